@@ -203,7 +203,7 @@ impl Capture {
     fn first_pdu(&mut self, connection_id: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
         let state = self.analysis.state.connection_mut(connection_id);
         if segment.sequence.is_none() {
-            state.on_decrypted_data(sender);
+            state.tls.on_decrypted_data(sender);
         }
         state.first_pdu(sender, segment)
     }

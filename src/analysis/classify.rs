@@ -55,13 +55,13 @@ impl Analysis {
         let tracked = self.tracked_route(route);
         let route = tracked.as_ref().unwrap_or(route);
         let id = self.state.add_connection(route.socket_addrs());
-        let expected_client = route.client(&self.state.ports);
+        let expected_client = route.client(&self.state.capture.ports);
         let connection = self.state.connection_mut(id);
         connection.expected_client = expected_client;
-        connection.gaps.lacks_tcp = self.segment.is_none();
+        connection.transport.gaps.lacks_tcp = self.segment.is_none();
         // Without the TCP handshake, the capture may begin in the middle of a message.
         if route.server_port.is_none() {
-            connection.gaps.lacks_start = true;
+            connection.transport.gaps.lacks_start = true;
         }
         if tracked.is_some() {
             self.attach_connection(id);
@@ -86,7 +86,7 @@ impl Analysis {
     fn may_continue_request(&self, route: &Route) -> bool {
         let port = route.ports[route.sender.other() as usize];
         route.server_port.is_none()
-            && (route.client(&self.state.ports) == Some(route.sender)
+            && (route.client(&self.state.capture.ports) == Some(route.sender)
                 || resembles_default_port(port)
                 || self.is_receiver_known_as_kafka(route))
     }
@@ -104,7 +104,9 @@ impl Analysis {
         let is_recognized = stream
             .connection
             .map(|id| self.state.connection(id))
-            .is_some_and(|connection| connection.client.is_some() || connection.is_kafka_at(stream.last_frame.frame));
+            .is_some_and(|connection| {
+                connection.client.is_some() || connection.transport.is_kafka_at(stream.last_frame.frame)
+            });
         !is_recognized && self.starts_kafka(&stream.route(sender), payload, tape)
     }
 
@@ -119,7 +121,7 @@ impl Analysis {
 
         let role = if self.is_receiver_known_as_kafka(route) {
             SenderRole::ClientOfKnownServer
-        } else if route.client(&self.state.ports) == Some(route.sender) {
+        } else if route.client(&self.state.capture.ports) == Some(route.sender) {
             SenderRole::Client
         } else if route.ports[route.sender as usize] > route.ports[route.sender.other() as usize] {
             SenderRole::LikelyClient
@@ -140,7 +142,7 @@ impl Analysis {
             host,
             port: route.ports[receiver],
         };
-        self.state.servers.get(server).is_kafka
+        self.state.endpoints.servers.get(server).is_kafka
     }
 
     /// Records which side is the client, after it has [started](Analysis::starts_kafka) a connection with a request.
@@ -161,7 +163,7 @@ impl Analysis {
         if is_expected_response(captured, connection) {
             return Direction::Response;
         }
-        let continues_request = !connection.flows[Side::A as usize].is_between_messages();
+        let continues_request = !connection.transport.flows[Side::A as usize].is_between_messages();
         if continues_request || is_kafka_connection(captured, length, MAX_SIZE, SenderRole::Client, tape) {
             Direction::Request
         } else {
@@ -178,7 +180,7 @@ impl Analysis {
     #[inline]
     pub(crate) fn on_segment(&mut self, connection: ConnectionId, segment: &Segment) {
         if segment.captured.len() < segment.length as usize {
-            self.state.connection_mut(connection).gaps.is_truncated = true;
+            self.state.connection_mut(connection).transport.gaps.is_truncated = true;
             self.record_gap(connection);
         }
     }
@@ -195,14 +197,14 @@ impl Analysis {
     ///
     /// Call this only in the first pass; later passes use the recorded PDUs.
     pub(crate) fn stray_bytes(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
-        if self.state.connection(connection).flows[sender as usize].follows_gap(segment) {
+        if self.state.connection(connection).transport.flows[sender as usize].follows_gap(segment) {
             self.record_gap(connection);
         }
-        let now = self.state.clock.now().unwrap_or(self.state.now);
+        let now = self.state.capture.clock.now().unwrap_or(self.state.now);
         let connection = self.state.connection_mut(connection);
-        connection.read[sender as usize].message_started_at = now;
+        connection.transport.read[sender as usize].message_started_at = now;
         let stray = connection.first_pdu(sender, segment).unwrap_or(segment.length);
-        if connection.flows[sender as usize].defers(segment, stray) {
+        if connection.transport.flows[sender as usize].defers(segment, stray) {
             None
         } else {
             Some(stray)
@@ -211,7 +213,7 @@ impl Analysis {
 
     /// Whether the incomplete PDU in the last segment has to be passed again with the next one, whatever its size is.
     pub(crate) fn has_candidate(&self, connection: ConnectionId, sender: Side) -> bool {
-        self.state.connection(connection).flows[sender as usize].has_candidate()
+        self.state.connection(connection).transport.flows[sender as usize].has_candidate()
     }
 
     /// Returns the length of the PROXY protocol header at the start of a segment, and the protocol of the data after it.
@@ -245,7 +247,7 @@ impl Analysis {
             let from_client = has_port(sender.other()) && !has_port(sender);
             connection.release_if_foreign(sender, from_client, incoming.frame, &incoming.segment);
         }
-        if connection.is_kafka_at(incoming.frame) {
+        if connection.transport.is_kafka_at(incoming.frame) {
             SegmentProtocol::Kafka
         } else {
             SegmentProtocol::Other

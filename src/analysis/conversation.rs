@@ -8,7 +8,9 @@ use crate::net::recognize::{RequestLikelihood, direction, is_kerberos_token, req
 use crate::schema::messages::SASL_AUTHENTICATE_REQUEST;
 use crate::schema::{self, Direction, header};
 use crate::state::State;
-use crate::state::connection::{Connection, PendingRequest, ReceivedResponse, SaslTurn, is_regular_api};
+use crate::state::connection::session::SaslTurn;
+use crate::state::connection::usage::{ReceivedResponse, is_regular_api};
+use crate::state::connection::{Connection, PendingRequest};
 use crate::util::pdu::PduId;
 
 /// The byte offset of the API key and version in a request, after the size prefix.
@@ -38,13 +40,13 @@ pub(crate) struct NewPdu {
 pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Option<NewPdu>) {
     let recorded_id = match pass {
         Pass::First => None,
-        Pass::Again(id) => id.filter(|id| state.pdus.frame(*id) == Some(pdu.frame.frame)),
+        Pass::Again(id) => id.filter(|id| state.capture.pdus.frame(*id) == Some(pdu.frame.frame)),
     };
-    let direction = match recorded_id.and_then(|id| state.pdus.direction(id)) {
+    let direction = match recorded_id.and_then(|id| state.capture.pdus.direction(id)) {
         Some(direction) => direction,
         None => detect_direction(pdu, pass, state.connection_mut(pdu.connection)),
     };
-    let kind = match recorded_id.and_then(|id| state.pdus.kind(id)) {
+    let kind = match recorded_id.and_then(|id| state.capture.pdus.kind(id)) {
         Some(kind) => kind,
         // Nothing is known about bytes that the first pass has not recorded. They may even be a password.
         None if pass != Pass::First => PduKind::Stray,
@@ -58,7 +60,7 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
         None
     };
     let id = new_pdu.as_ref().map(|new_pdu| new_pdu.id).or(recorded_id);
-    let counterpart_id = id.and_then(|id| state.pdus.counterpart_id(id));
+    let counterpart_id = id.and_then(|id| state.capture.pdus.counterpart_id(id));
 
     let mut summary = Summary {
         id,
@@ -70,12 +72,12 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
         is_malformed: false,
         inner: None,
         request: None,
-        counterpart: counterpart_id.and_then(|id| state.pdus.frame_ref(id)),
+        counterpart: counterpart_id.and_then(|id| state.capture.pdus.frame_ref(id)),
         response_time: None,
     };
     if let (Direction::Response, Some(request)) = (direction, counterpart_id) {
         summary.request = Some(request);
-        summary.api = state.pdus.api(request);
+        summary.api = state.capture.pdus.api(request);
         summary.response_time = summary.counterpart.map(|request| pdu.frame.time - request.time);
     }
     (summary, new_pdu)
@@ -83,21 +85,21 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
 
 /// Records a PDU in the first pass.
 fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
-    let id = state.pdus.next_id();
+    let id = state.capture.pdus.next_id();
     state.now = pdu.frame.time;
     if header.direction == Direction::Response {
         return record_response(pdu, id, header, state);
     }
 
-    state.pdus.record(pdu.frame, header, None);
+    state.capture.pdus.record(pdu.frame, header, None);
     if let Some(api) = header.api {
         on_request_header(pdu, api, state.connection_mut(pdu.connection));
         record_client_id(pdu, id, api, state);
     } else if opens_with_kerberos(pdu, state.connection(pdu.connection)) {
         let connection = state.connection_mut(pdu.connection);
         connection.client = Some(pdu.sender);
-        connection.sasl_tokens = true;
-        connection.has_had_sasl_tokens = true;
+        connection.session.sasl_tokens = true;
+        connection.session.has_had_sasl_tokens = true;
     }
     NewPdu {
         id,
@@ -109,7 +111,7 @@ fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
 /// Records a response and matches it with its request.
 fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) -> NewPdu {
     let connection = state.connection_mut(pdu.connection);
-    connection.has_server_data = true;
+    connection.transport.has_server_data = true;
 
     let exchange = match header.correlation_id {
         Some(correlation_id) => connection.exchanges.match_response(correlation_id, id, pdu.frame.time),
@@ -119,10 +121,10 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
         Some(exchange) => Some(exchange.request),
         None => connection.exchanges.match_partial_response(header.id_prefix),
     };
-    state.pdus.record(pdu.frame, header, request);
+    state.capture.pdus.record(pdu.frame, header, request);
 
     if header.kind == PduKind::Message {
-        let api = request.and_then(|request| state.pdus.api(request));
+        let api = request.and_then(|request| state.capture.pdus.api(request));
         on_response_header(pdu, id, api, state.connection_mut(pdu.connection));
     }
     NewPdu {
@@ -135,8 +137,8 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
 /// Updates a connection from the API key and version of a request.
 fn on_request_header(pdu: &Pdu, api: (i16, i16), connection: &mut Connection) {
     let (key, _) = api;
-    connection.sasl_tokens = false;
-    connection.count_request(api, pdu.frame.time);
+    connection.session.sasl_tokens = false;
+    connection.usage.count_request(api, pdu.frame.time);
     // A client that sends a regular request has authenticated, even if the last SASL response was not captured.
     if is_regular_api(key) {
         connection.session.sasl_turn = None;
@@ -146,30 +148,30 @@ fn on_request_header(pdu: &Pdu, api: (i16, i16), connection: &mut Connection) {
 /// Records the client id of a request if it differs from that of the previous request.
 fn record_client_id(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
     let Some(bytes) = read_client_id(pdu, api) else { return };
-    let previous = state.connection(pdu.connection).client_ids.last().flatten();
+    let previous = state.connection(pdu.connection).parties.client_ids.last().flatten();
     if previous.is_some_and(|previous| state.names.equals(previous, bytes)) {
         return;
     }
     let name = intern_client_id(bytes, &state.names);
-    state.connection_mut(pdu.connection).client_ids.set(id, name);
+    state.connection_mut(pdu.connection).parties.client_ids.set(id, name);
 }
 
 /// Updates a connection from the header of a response. `api` is the key and version of its request, if that was
 /// captured.
 fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection: &mut Connection) {
-    connection.gaps.has_recent_gap = false;
-    connection.last_response = Some(ReceivedResponse {
+    connection.transport.gaps.has_recent_gap = false;
+    connection.usage.last_response = Some(ReceivedResponse {
         frame: pdu.frame,
         size: pdu.length,
     });
-    connection.count_response(id, api.map(|(key, _)| key));
+    connection.usage.count_response(id, api.map(|(key, _)| key));
     let Some((key, version)) = api else { return };
 
     // Raw SASL tokens follow a successful SaslHandshake v0, whose body starts with its error code.
     let tokens_may_follow = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
     if tokens_may_follow && pdu.captured.get(RESPONSE_BODY_AT..RESPONSE_BODY_AT + 2) == Some(&[0, 0]) {
-        connection.sasl_tokens = true;
-        connection.has_had_sasl_tokens = true;
+        connection.session.sasl_tokens = true;
+        connection.session.has_had_sasl_tokens = true;
     }
 }
 
@@ -183,9 +185,9 @@ pub(crate) fn count_header(summary: &Summary, id: PduId, pdu: &Pdu, state: &mut 
 }
 
 fn count_request(pdu: &Pdu, state: &mut State) {
-    state.coverage.has_requests = true;
+    state.capture.coverage.has_requests = true;
     state.record_client_connection(pdu.connection, pdu.sender);
-    if state.connection(pdu.connection).activity.is_some() {
+    if state.connection(pdu.connection).usage.activity.is_some() {
         state.clients.has_any_bootstrapped = true;
     }
 }
@@ -194,24 +196,27 @@ fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State)
     let connection = state.connection(pdu.connection);
     let server = connection.endpoints[pdu.sender as usize];
     let is_plaintext = connection.is_plaintext();
-    let is_first_response = connection.first_matched_response == Some(id);
-    if connection.first_regular_response == Some(id) {
+    let is_first_response = connection.usage.first_matched_response == Some(id);
+    if connection.usage.first_regular_response == Some(id) {
         let client = connection.client_key(pdu.sender.other(), id);
         if connection.is_broker_response(key) {
-            state.servers.all.entry(server).is_broker = true;
+            state.endpoints.servers.all.entry(server).is_broker = true;
         }
         if let Some(client) = state.clients.all.get_mut(&client) {
             client.is_served = true;
         }
     }
     if is_first_response {
-        state.servers.record_first_response(server, is_plaintext);
-        if state.connection(pdu.connection).has_proxy_header {
-            state.servers.all.entry(server).accepts_proxy_header = true;
+        state.endpoints.servers.record_first_response(server, is_plaintext);
+        if state.connection(pdu.connection).transport.has_proxy_header {
+            state.endpoints.servers.all.entry(server).accepts_proxy_header = true;
         }
     }
     if schema::CONTROLLER_APIS.contains(&key) {
-        state.servers.record_controller_response(server, pdu.frame.time);
+        state
+            .endpoints
+            .servers
+            .record_controller_response(server, pdu.frame.time);
     }
 }
 
@@ -220,7 +225,7 @@ fn detect_kind(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduK
     if pdu.is_stray {
         return PduKind::Stray;
     }
-    if !connection.sasl_tokens {
+    if !connection.session.sasl_tokens {
         let is_bare_token = direction == Direction::Request && is_bare_token(pdu, connection);
         return if is_bare_token {
             PduKind::SaslToken
@@ -262,7 +267,7 @@ fn is_bare_token(pdu: &Pdu, connection: &Connection) -> bool {
 
 /// Whether a client starts to exchange raw SASL tokens before any request.
 fn opens_with_kerberos(pdu: &Pdu, connection: &Connection) -> bool {
-    connection.first_request_at.is_none() && is_kerberos_token(pdu.captured)
+    connection.usage.first_request_at.is_none() && is_kerberos_token(pdu.captured)
 }
 
 /// Determines the direction of a PDU. The first unmistakable request also determines the client of the connection.

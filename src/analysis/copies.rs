@@ -11,7 +11,8 @@ use crate::net::relay::{MessageHash, RelayOutcome, WatchedRequest};
 use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
 use crate::state::State;
 use crate::state::connection::copies::{CopyStatus, SuspectedPdu};
-use crate::state::connection::{Connection, PendingRequest, is_workload_api};
+use crate::state::connection::usage::is_workload_api;
+use crate::state::connection::{Connection, PendingRequest};
 use crate::util::name::Endpoint;
 use crate::util::pdu::{Direction, PduId};
 
@@ -27,13 +28,13 @@ pub(super) fn classify(
 ) -> bool {
     let client_side = summary.client_side(pdu.sender);
     let connection = state.connection_mut(pdu.connection);
-    let is_watched = connection.proxy.is_watched();
+    let is_watched = connection.copy.proxy.is_watched();
     if new_pdu.exchange.is_some() || !expects_response {
-        connection.proxy.exchanges = connection.proxy.exchanges.saturating_add(1);
+        connection.copy.proxy.exchanges = connection.copy.proxy.exchanges.saturating_add(1);
     }
 
     let status = match (&new_pdu.exchange, new_pdu.correlation_id, summary.api) {
-        _ if connection.is_duplicate => CopyStatus::Copy,
+        _ if connection.copy.is_duplicate => CopyStatus::Copy,
         (Some(exchange), ..) => classify_response(exchange, pdu, state),
         (None, Some(_), Some((key, _))) if is_watched && summary.direction == Direction::Request => {
             let hash = MessageHash::of(pdu.captured);
@@ -48,12 +49,12 @@ pub(super) fn classify(
     match status {
         CopyStatus::Original => true,
         CopyStatus::Copy => {
-            state.copies.add_copy(new_pdu.id);
+            state.connections.copies.add_copy(new_pdu.id);
             false
         }
         CopyStatus::Suspected => {
             let connection = state.connection(pdu.connection);
-            state.copies.add_suspect(SuspectedPdu {
+            state.connections.copies.add_suspect(SuspectedPdu {
                 id: new_pdu.id,
                 connection: pdu.connection,
                 client: connection.client_key(client_side, new_pdu.id),
@@ -85,11 +86,11 @@ fn watched_request(id: PduId, hash: MessageHash, pdu: &Pdu, client: Side, connec
 
 /// Compares a request, whose API has this `key`, with the requests that its sender has received.
 fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, state: &mut State) -> CopyStatus {
-    let leg = &state.connection(request.connection).proxy;
-    let is_from_proxy = state.copies.proxies.get(&request.client).is_some();
-    let may_be_forwarded = expects_response || state.copies.proxies.get(&request.server.host).is_some();
+    let leg = &state.connection(request.connection).copy.proxy;
+    let is_from_proxy = state.connections.copies.proxies.get(&request.client).is_some();
+    let may_be_forwarded = expects_response || state.connections.copies.proxies.get(&request.server.host).is_some();
 
-    let inbound = state.copies.relayed.find_inbound(&request);
+    let inbound = state.connections.copies.relayed.find_inbound(&request);
     let status = match inbound {
         None => CopyStatus::Original,
         Some(_) if leg.is_refuted => CopyStatus::Original,
@@ -98,22 +99,22 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
         Some(inbound) if inbound.client == request.client && !is_workload_api(key) => CopyStatus::Original,
         Some(_) if is_from_proxy => CopyStatus::Copy,
         Some(inbound) if may_be_dual_write(&inbound, &request, state) => CopyStatus::Original,
-        Some(_) if expects_response && state.copies.can_suspect() => CopyStatus::Suspected,
+        Some(_) if expects_response && state.connections.copies.can_suspect() => CopyStatus::Suspected,
         Some(_) => CopyStatus::Original,
     };
 
     if status == CopyStatus::Original {
-        state.connection_mut(request.connection).proxy.is_outbound = false;
+        state.connection_mut(request.connection).copy.proxy.is_outbound = false;
         state.clear_suspects(request.connection);
     } else {
-        state.copies.relayed.add_outbound(&request);
+        state.connections.copies.relayed.add_outbound(&request);
     }
     if let (CopyStatus::Copy, Some(inbound)) = (status, inbound) {
         state.mark_inbound(inbound.connection);
         state.mark_outbound(request.connection);
     }
     if may_be_forwarded {
-        state.copies.relayed.add_inbound(request);
+        state.connections.copies.relayed.add_inbound(request);
     }
     status
 }
@@ -127,10 +128,10 @@ fn may_be_dual_write(inbound: &WatchedRequest, outbound: &WatchedRequest, state:
         return false;
     }
     let servers = [inbound.server, outbound.server];
-    let is_advertised = |server: &Endpoint| state.advertised.find(*server, &state.names).is_some();
-    match servers.map(|server| state.servers.get(server).metadata_cluster) {
+    let is_advertised = |server: &Endpoint| state.endpoints.advertised.find(*server, &state.names).is_some();
+    match servers.map(|server| state.endpoints.servers.get(server).metadata_cluster) {
         [Some(one), Some(other)] => one != other || servers.iter().all(is_advertised),
-        _ => !state.connection(outbound.connection).gaps.lacks_start,
+        _ => !state.connection(outbound.connection).transport.gaps.lacks_start,
     }
 }
 
@@ -141,12 +142,12 @@ fn classify_response(exchange: &Exchange<PendingRequest>, pdu: &Pdu, state: &mut
         let request = watched_request(exchange.request, hash, pdu, pdu.sender.other(), connection);
         let (key, _) = exchange.api;
         let host = request.server.host;
-        match state.copies.relayed.on_response(&request, pdu.captured) {
+        match state.connections.copies.relayed.on_response(&request, pdu.captured) {
             Some(RelayOutcome::Nested) if !is_same_for_all_clients(key) => state.confirm_proxy(host),
             Some(RelayOutcome::Unconfirmed(outbound)) => state.doubt_proxy(host, outbound, false),
             Some(RelayOutcome::Refuted(outbound)) => state.doubt_proxy(host, outbound, true),
             Some(RelayOutcome::Nested) | None => {}
         }
     }
-    state.copies.status(exchange.request)
+    state.connections.copies.status(exchange.request)
 }

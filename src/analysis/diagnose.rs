@@ -32,10 +32,11 @@ use crate::net::recognize::{Side, expects_no_response};
 use crate::schema::messages::*;
 use crate::schema::{self, Direction, MessageSpec};
 use crate::state::State;
+use crate::state::capture::coverage::count_with_example;
 use crate::state::cluster::raft;
 use crate::state::connection::Connection;
-use crate::state::connection::{PendingRequest, ThrottleDoubt};
-use crate::state::coverage::count_with_example;
+use crate::state::connection::PendingRequest;
+use crate::state::connection::validation::ThrottleDoubt;
 use crate::state::latency::tracker::MessageTimes;
 use crate::state::latency::update_latency;
 use crate::state::partition::update_accounts;
@@ -108,7 +109,7 @@ pub(crate) fn diagnose(
     decoded.check(&mut pending, state, engine);
     let has_unchecked_records = !engine.skips_report && decoded.check_batches(batches, &mut pending, state, engine);
     if has_unchecked_records || decoded.exceeds_limits() {
-        count_with_example(&mut state.coverage.oversized_messages, pdu.frame.frame);
+        count_with_example(&mut state.capture.coverage.oversized_messages, pdu.frame.frame);
     }
     settle(&decoded, pending.is_doubtful, state);
     track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
@@ -116,7 +117,9 @@ pub(crate) fn diagnose(
 
 /// Whether unexpected bytes may show the protocol of the server. After a gap, they may be any part of a record.
 fn may_be_other_protocol(connection: &Connection) -> bool {
-    !connection.exchanges.has_seen_response() && !connection.gaps.lacks_start && connection.gaps.holes == 0
+    !connection.exchanges.has_seen_response()
+        && !connection.transport.gaps.lacks_start
+        && connection.transport.gaps.holes == 0
 }
 
 /// Records that a message has arrived in full, and returns the first data to keep if it is a request.
@@ -192,8 +195,8 @@ fn track_exchange(
     } else if summary.kind == PduKind::Message && summary.direction == Direction::Response {
         update_latency::on_unmatched_response(id, receiver, pdu_ref, state);
         // Long after the start of the capture, its request was more likely dropped than sent before.
-        let is_late = pdu.frame.time - state.coverage.start > STALE;
-        if is_late && state.connection(id).first_request_at.is_none() {
+        let is_late = pdu.frame.time - state.capture.coverage.start > STALE;
+        if is_late && state.connection(id).usage.first_request_at.is_none() {
             state.record_gap(id, pdu.frame);
         }
     }
@@ -226,12 +229,15 @@ impl<'a> MessageContext<'a> {
         let id = self.new_pdu.id;
         if self.summary.direction == Direction::Request {
             self.record_forwarded_header(state);
-            state.request_ids.on_request(id, self.kind, &self.view, &state.names);
+            state
+                .connections
+                .request_ids
+                .on_request(id, self.kind, &self.view, &state.names);
             if self.kind.id == PRODUCE_REQUEST.id && expects_response {
-                state.appends.on_request(id, self.partitions);
+                state.partitions.appends.on_request(id, self.partitions);
             }
         } else if let (Some(request), true) = (self.summary.request, self.kind.id == PRODUCE_RESPONSE.id) {
-            state.appends.on_response(request, self.partitions);
+            state.partitions.appends.on_response(request, self.partitions);
         }
     }
 
@@ -257,8 +263,9 @@ impl<'a> MessageContext<'a> {
         }
         if is_request {
             let connection = state.connection_mut(self.pdu.connection);
-            connection.is_one_way = !expects_response;
+            connection.usage.is_one_way = !expects_response;
             connection
+                .validation
                 .throttle_doubt
                 .on_request(self.new_pdu.id, self.pdu.frame.time);
         }
@@ -289,7 +296,8 @@ impl<'a> MessageContext<'a> {
         if let Some((millis, _)) = errors.throttle {
             let connection = state.connection_mut(self.pdu.connection);
             if !self.summary.has_credible_throttle(self.tape, connection) {
-                connection.throttle_doubt = ThrottleDoubt::Until(self.pdu.frame.time + TimeDelta::from_millis(millis));
+                connection.validation.throttle_doubt =
+                    ThrottleDoubt::Until(self.pdu.frame.time + TimeDelta::from_millis(millis));
                 errors.throttle = None;
             }
         }
@@ -318,7 +326,7 @@ impl<'a> MessageContext<'a> {
         }
 
         let request = self.summary.request.unwrap_or(self.new_pdu.id);
-        if let Some(frame) = state.pdus.frame_ref(request) {
+        if let Some(frame) = state.capture.pdus.frame_ref(request) {
             state.clients.record_outdated(client, api, PduRef::new(request, frame));
         }
     }
@@ -342,7 +350,7 @@ impl<'a> MessageContext<'a> {
             api: inner.api,
             client_id: ForwardedClient::read(&self.view, &state.names).client_id,
         };
-        state.pdus.set_forwarded_header(self.new_pdu.id, header);
+        state.capture.pdus.set_forwarded_header(self.new_pdu.id, header);
     }
 
     /// The original sender of the request in an Envelope exchange.
@@ -385,7 +393,7 @@ impl<'a> MessageContext<'a> {
         let message = self.view;
         if self.summary.direction == Direction::Request {
             if let Some(broker) = read_broker_id(kind, &message) {
-                state.pdus.set_named_broker(self.new_pdu.id, broker);
+                state.capture.pdus.set_named_broker(self.new_pdu.id, broker);
             }
         }
 
@@ -481,18 +489,20 @@ impl<'a> MessageContext<'a> {
     /// Reads the partitions of a Fetch response whose fetch offset is known. Returns `None` if a replica gets them.
     fn read_fetched_partitions(&self, state: &State) -> Option<Vec<FetchedPartition<'a>>> {
         let connection = state.connection(self.pdu.connection);
-        let config = connection.fetch_config;
+        let config = connection.fetch.config;
         if connection.is_follower(&state.names) {
             return None;
         }
 
         let partitions = self.partitions.iter().filter_map(|partition| {
             // `record_offsets` has already stored the lag of the partition.
-            let fetch_offset = state
-                .lags
-                .fetch_offset(self.new_pdu.id, partition.range.at, partition.offset)?;
+            let fetch_offset =
+                state
+                    .partitions
+                    .lags
+                    .fetch_offset(self.new_pdu.id, partition.range.at, partition.offset)?;
             let mut fetched = partition.to_fetched(fetch_offset, config.is_read_committed, &state.names)?;
-            let target = state.inferred_topics.resolve(fetched.target);
+            let target = state.partitions.inferred_topics.resolve(fetched.target);
             if target != fetched.target {
                 fetched.unnamed_target = Some(std::mem::replace(&mut fetched.target, target));
             }
@@ -510,14 +520,14 @@ impl<'a> MessageContext<'a> {
         }
         if let Some(config) = FetchConfig::read(id, &self.view) {
             let connection = state.connection_mut(self.pdu.connection);
-            let previous = std::mem::replace(&mut connection.fetch_config, config);
+            let previous = std::mem::replace(&mut connection.fetch.config, config);
             // The offsets of a fetch session are out of date if the capture lacks one of their changes.
             if id == FETCH_REQUEST.id && (self.tape.stop().is_some() || config.skips_epoch_after(previous)) {
-                connection.fetch_offsets.clear();
+                connection.fetch.offsets.clear();
             }
             if let (None, Some(replica)) = (previous.replica_id, config.replica_id) {
                 let host = connection.endpoints[self.client_side as usize].host;
-                state.servers.record_follower(host, replica);
+                state.endpoints.servers.record_follower(host, replica);
             }
         }
 
@@ -545,18 +555,18 @@ impl<'a> MessageContext<'a> {
         if connection.exchanges.next_expected().is_some() {
             pending.fetch_offsets = changes.collect();
         } else {
-            connection.apply_fetch_offsets(changes);
+            connection.fetch.apply_offsets(changes);
         }
     }
 
     fn record_lags(&self, state: &mut State) {
         if let Some(exchange) = &self.new_pdu.exchange {
             let pipelined = exchange.fact.fetch_offsets.iter().copied();
-            state.connection_mut(self.pdu.connection).apply_fetch_offsets(pipelined);
+            state.connection_mut(self.pdu.connection).fetch.apply_offsets(pipelined);
         }
         for partition in self.partitions {
-            if let Some(lag) = state.connection(self.pdu.connection).lag(partition) {
-                state.lags.add(self.new_pdu.id, partition.range.at, lag);
+            if let Some(lag) = state.connection(self.pdu.connection).fetch.lag(partition) {
+                state.partitions.lags.add(self.new_pdu.id, partition.range.at, lag);
             }
         }
     }

@@ -12,7 +12,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::net::dns::{DnsKind, DnsMessage};
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use crate::state::State;
-use crate::state::connection::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
+use crate::state::client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::{ConnectionId, FrameRef};
 
@@ -43,8 +43,8 @@ pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, eng
     endpoint::on_encrypted_response(session, &mut recorder(host, server, at, state, engine));
 
     let may_be_bootstrapping = session.has_client_hello && session.responses <= MAX_BOOTSTRAP_REQUESTS;
-    let previous = state.encrypted.contacts.get(&host);
-    if !may_be_bootstrapping && previous.is_some() && state.encrypted.servers.get(&server).is_some() {
+    let previous = state.clients.encrypted.contacts.get(&host);
+    if !may_be_bootstrapping && previous.is_some() && state.clients.encrypted.servers.get(&server).is_some() {
         return;
     }
 
@@ -57,7 +57,7 @@ pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, eng
     };
     let is_parallel = previous
         .is_some_and(|previous| previous.connection != id && !state.connection(previous.connection).is_closed());
-    state.encrypted.record_response(host, contact, is_parallel);
+    state.clients.encrypted.record_response(host, contact, is_parallel);
 }
 
 /// Records that the client has abandoned an encrypted request, or that the request was lost on an idle connection: TCP
@@ -79,8 +79,8 @@ pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
         connection.endpoints[client.other() as usize],
     );
     if event == TcpEvent::Closed && frame.sender == client {
-        if session.is_overdue(now) && connection.retransmitted_at.is_none() {
-            state.encrypted.abandoned_at.insert(path, now);
+        if session.is_overdue(now) && connection.transport.retransmitted_at.is_none() {
+            state.clients.encrypted.abandoned_at.insert(path, now);
         }
         return;
     }
@@ -94,6 +94,7 @@ pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
         TcpEvent::DataRetransmitted => {
             // The loss only counts once, because TCP keeps retransmitting after a new connection has replaced this one.
             let was_counted = connection
+                .transport
                 .retransmitted_at
                 .is_some_and(|time| time - request.started_at >= LOSS_TIMEOUT);
             // A large request may be lost because of its size.
@@ -103,7 +104,11 @@ pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
         _ => false,
     };
     if is_lost && request.idle_before >= IDLE_THRESHOLD {
-        state.encrypted.lost_requests.insert(path, (id, frame.frame_ref));
+        state
+            .clients
+            .encrypted
+            .lost_requests
+            .insert(path, (id, frame.frame_ref));
     }
 }
 
@@ -129,7 +134,11 @@ pub(super) fn on_dns_response(
     let names = &state.names;
     if response.kind == DnsKind::Resolved {
         let is_same_name = |name| names.equals(name, &response.name);
-        if let Some(cleared) = state.encrypted.record_resolved(&response.name, at.time, is_same_name) {
+        if let Some(cleared) = state
+            .clients
+            .encrypted
+            .record_resolved(&response.name, at.time, is_same_name)
+        {
             let server = Endpoint::host_only(cleared.name);
             on_name_resolved(&mut recorder(cleared.client_host, server, at, state, engine));
         }
@@ -150,7 +159,10 @@ pub(super) fn on_dns_response(
             client_host,
         })
     };
-    let lookup = state.encrypted.record_nxdomain(&response.name, at.time, find_suspect);
+    let lookup = state
+        .clients
+        .encrypted
+        .record_nxdomain(&response.name, at.time, find_suspect);
     let suspect = lookup.suspect?;
     Some(UnresolvedBroker {
         event: NetworkEvent::UnknownHost {
@@ -158,6 +170,6 @@ pub(super) fn on_dns_response(
             since: lookup.first,
         },
         client: Endpoint::host_only(suspect.client_host),
-        server: state.encrypted.contacts.get(&suspect.client_host)?.server,
+        server: state.clients.encrypted.contacts.get(&suspect.client_host)?.server,
     })
 }

@@ -39,9 +39,9 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
     state.now = frame.frame_ref.time;
     if let Some(id) = id {
         let connection = state.connection_mut(id);
-        connection.gaps.stream = Some(frame.gaps);
+        connection.transport.gaps.stream = Some(frame.gaps);
         if frame.follows_gap {
-            connection.gaps.has_recent_gap = true;
+            connection.transport.gaps.has_recent_gap = true;
         }
     }
 
@@ -63,15 +63,15 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
     let Some(id) = id else { return };
     let connection = state.connection_mut(id);
     if frame.follows_gap {
-        for status in &mut connection.decryption {
+        for status in &mut connection.tls.decryption {
             status.on_gap();
         }
     }
     match frame.event {
-        Some(TcpEvent::DataRetransmitted) => connection.retransmitted_at = Some(frame.frame_ref.time),
+        Some(TcpEvent::DataRetransmitted) => connection.transport.retransmitted_at = Some(frame.frame_ref.time),
         Some(TcpEvent::Closed) => {
             connection.close(frame.sender, frame.frame_ref.frame);
-            if let Some((client_side, tls_event)) = connection.tls.on_close() {
+            if let Some((client_side, tls_event)) = connection.tls.reader.on_close() {
                 on_tls_event(tls_event, client_side, id, frame.frame_ref, state, engine);
             }
             // No further exchange can prove that a proxy has forwarded the last ones.
@@ -87,15 +87,16 @@ fn may_be_kafka_server(server: SocketAddr, state: &State) -> bool {
     let host = state.names.known_host(server.ip());
     let port = server.port();
     is_common_broker_port(port)
-        || state.ports.is_server_port(port)
-        || state.ports.is_tls_only_port(port)
+        || state.capture.ports.is_server_port(port)
+        || state.capture.ports.is_tls_only_port(port)
         || resembles_default_port(port)
-        || state.advertised.has_port(port)
+        || state.endpoints.advertised.has_port(port)
         || state
+            .endpoints
             .servers
-            .kind(host, port, state.ports.is_controller_port(port))
+            .kind(host, port, state.capture.ports.is_controller_port(port))
             .is_some()
-        || host.is_some_and(|host| state.servers.get(Endpoint { host, port }).is_kafka)
+        || host.is_some_and(|host| state.endpoints.servers.get(Endpoint { host, port }).is_kafka)
 }
 
 /// Applies the checks to a TCP event, and records what it shows about the server and the network path.
@@ -120,7 +121,7 @@ fn on_tcp_event(
     // If only one direction was captured, every connection seems to fail.
     let is_one_way = context
         .connection
-        .is_some_and(|connection| connection.gaps.lacks_direction());
+        .is_some_and(|connection| connection.transport.gaps.lacks_direction());
     if !is_one_way {
         checks::on_event(&context, id, None, engine);
     }
@@ -130,17 +131,17 @@ fn on_tcp_event(
     let awaits_response = context.is_unanswered() || context.pending_request().is_some();
     match (event, id) {
         (TcpEvent::Accepted, _) => {
-            state.servers.record_accept(server, at, &state.names);
+            state.endpoints.servers.record_accept(server, at, &state.names);
             state.clients.lost_requests.remove(&(client.host, server));
         }
         (TcpEvent::Refused | TcpEvent::SynRetransmitted, _) => {
             record_unreachable(client.host, server, event == TcpEvent::Refused, at, state);
         }
         (TcpEvent::Closed, Some(id)) if awaits_response && !state.connection(id).exchanges.has_seen_response() => {
-            state.servers.record_failure(server, at.time);
+            state.endpoints.servers.record_failure(server, at.time);
         }
         (TcpEvent::Closed, Some(id)) if frame.sender != client_side && is_busy(state.connection(id)) => {
-            state.servers.all.entry(server).closed_busy_connection_at = Some(at.time);
+            state.endpoints.servers.all.entry(server).closed_busy_connection_at = Some(at.time);
         }
         // A large request may be lost because of its size, and not because the connection was idle.
         (TcpEvent::DataRetransmitted, Some(id)) if frame.lost_segment_size[frame.sender as usize] < LARGE_SEGMENT => {
@@ -161,10 +162,13 @@ fn on_tcp_event(
 
 /// Records that a server has refused a connection, or has not responded to a SYN.
 fn record_unreachable(client_host: Name, server: Endpoint, is_refused: bool, at: FrameRef, state: &mut State) {
-    state.servers.record_unreachable(server, is_refused, at, &state.names);
+    state
+        .endpoints
+        .servers
+        .record_unreachable(server, is_refused, at, &state.names);
     state.clients.lost_requests.remove(&(client_host, server));
-    if state.advertised.find(server, &state.names).is_some() {
-        state.advertised.has_failed_connection = true;
+    if state.endpoints.advertised.find(server, &state.names).is_some() {
+        state.endpoints.advertised.has_failed_connection = true;
     }
 }
 
@@ -192,17 +196,17 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
 
     let responses_before = count_responses(connection);
     let is_decrypted = connection.client.is_some();
-    let event = connection.tls.read(
+    let event = connection.tls.reader.read(
         &tls.segment,
         (tls.sender, tls.frame.time),
         connection.expected_client,
         is_decrypted,
     );
     if has_application_data(&tls.segment) {
-        connection.decryption[tls.sender as usize].on_encrypted_data();
+        connection.tls.decryption[tls.sender as usize].on_encrypted_data();
     }
     let is_new_response = count_responses(connection) > responses_before && !connection.is_copy();
-    if connection.has_stopped_decrypting() {
+    if connection.tls.has_stopped_decrypting() {
         state.record_gap(id, tls.frame);
     }
 
@@ -212,7 +216,7 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
     if is_new_response {
         encrypted::on_response(id, tls.frame, state, engine);
     }
-    state.connection(id).tls.needs_more()
+    state.connection(id).tls.reader.needs_more()
 }
 
 /// Applies the checks to a TLS event, and then updates the state.
@@ -235,8 +239,8 @@ fn on_tls_event(
     let client = context.client;
     let server = context.server;
     // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
-    if matches!(event, NetworkEvent::Tls(TlsEvent::Established)) && !connection.gaps.may_hide_response() {
-        state.encrypted.lost_requests.remove(&(client.host, server));
+    if matches!(event, NetworkEvent::Tls(TlsEvent::Established)) && !connection.transport.gaps.may_hide_response() {
+        state.clients.encrypted.lost_requests.remove(&(client.host, server));
     }
 }
 
@@ -249,7 +253,7 @@ pub(crate) fn on_dns_response(
     engine: &mut Engine,
 ) {
     if response.kind == DnsKind::NxDomain {
-        state.advertised.record_nxdomain(&response.name);
+        state.endpoints.advertised.record_nxdomain(&response.name);
     }
     if let Some(unresolved) = encrypted::on_dns_response(response, querier, at, state, engine) {
         let endpoints = [unresolved.client, unresolved.server];
@@ -279,7 +283,7 @@ fn event_context<'a>(
     let connection = id.map(|id| state.connection(id));
     let client = ClientKey {
         host: endpoints[client_side as usize].host,
-        id: connection.and_then(|connection| connection.client_ids.last().flatten()),
+        id: connection.and_then(|connection| connection.parties.client_ids.last().flatten()),
     };
     let server = endpoints[client_side.other() as usize];
     EventContext {

@@ -47,7 +47,7 @@ impl Analysis {
             return None;
         }
         let (key, _) = response.api?;
-        let NamedBroker::Id(broker) = self.state.pdus.named_broker(response.id?)? else {
+        let NamedBroker::Id(broker) = self.state.capture.pdus.named_broker(response.id?)? else {
             return None;
         };
         let request = schema::api(key)?.request;
@@ -68,7 +68,7 @@ impl Analysis {
         let request = if is_lookup { summary.id } else { summary.request };
         let ids = request
             .into_iter()
-            .flat_map(|request| self.state.request_ids.of_request(request));
+            .flat_map(|request| self.state.connections.request_ids.of_request(request));
         ids.map(|id| match id.kind() {
             NameKind::Group => (FieldSubject::Group, id),
             _ => (FieldSubject::Transaction, id),
@@ -95,6 +95,6 @@ impl Analysis {
     /// The number of the frame that gives the name of a topic id, or `None` if no frame does.
     pub(crate) fn frame_of_topic_name(&self, id: [u8; 16]) -> Option<u32> {
         let (_, pdu) = self.state.names.topic_name(id)?;
-        self.state.pdus.frame(pdu)
+        self.state.capture.pdus.frame(pdu)
     }
 }

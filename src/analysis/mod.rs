@@ -97,17 +97,17 @@ impl Analysis {
     /// Ends a frame of any protocol in the first pass. `start` is the time of the first frame in the file.
     pub fn on_frame(&mut self, at: FrameRef, start: Timestamp) {
         if self.segment.as_ref().is_none_or(CurrentSegment::tells_time) {
-            self.state.clock.tick(at);
+            self.state.capture.clock.tick(at);
         }
         self.finish_tcp_segment();
-        self.state.coverage.frames = self.state.coverage.frames.max(at.frame);
-        self.state.coverage.start = start;
+        self.state.capture.coverage.frames = self.state.capture.coverage.frames.max(at.frame);
+        self.state.capture.coverage.start = start;
         self.catch_up();
     }
 
     /// Returns to the time that the capture has reached, after data from earlier frames was dissected.
     pub(crate) fn catch_up(&mut self) {
-        self.state.now = self.state.clock.now().unwrap_or(self.state.now);
+        self.state.now = self.state.capture.clock.now().unwrap_or(self.state.now);
     }
 
     /// Processes a segment with TLS records. Returns whether later segments of the connection could still reveal
@@ -128,8 +128,8 @@ impl Analysis {
         if matches!(message.kind, DnsKind::Resolved | DnsKind::NxDomain) {
             events::on_dns_response(&message, receiver, at, &mut self.state, &mut self.engine);
         }
-        if let (Some(hosts), false) = (hosts, self.state.coverage.has_requests) {
-            self.state.lookups.record(&message, hosts, at);
+        if let (Some(hosts), false) = (hosts, self.state.capture.coverage.has_requests) {
+            self.state.endpoints.lookups.record(&message, hosts, at);
             self.engine.mark_evidence(at.frame);
         }
     }
@@ -157,7 +157,7 @@ impl Analysis {
         let mut needed: HashSet<PduId> = self.state.referenced_pdus().collect();
 
         // The outcome of a broker's second to last registration may be the latest that is known about the broker.
-        for broker in self.state.brokers.values() {
+        for broker in self.state.cluster.brokers.values() {
             let Some(attempt) = broker.last_attempt else { continue };
             let findings = self.engine.log.items_of(attempt.request);
             let retries = findings
@@ -166,7 +166,7 @@ impl Analysis {
             needed.extend(retries.filter_map(|finding| finding.evidence()));
         }
 
-        let pdus = &self.state.pdus;
+        let pdus = &self.state.capture.pdus;
         let responses: Vec<PduId> = needed
             .iter()
             .filter(|pdu| pdus.direction(**pdu) == Some(Direction::Request))
@@ -195,7 +195,7 @@ impl Analysis {
     /// Returns `None` if the finding has no evidence apart from its own frame.
     pub fn evidence_frame(&self, finding: &ExpertItem) -> Option<u32> {
         match finding.site() {
-            Site::Pdu(_) => self.state.pdus.frame(finding.evidence()?),
+            Site::Pdu(_) => self.state.capture.pdus.frame(finding.evidence()?),
             Site::Frame(own_frame) => {
                 let first_frame = self.engine.log.get(finding.finding)?.occurrences.first.frame;
                 if first_frame == own_frame {

@@ -7,7 +7,8 @@ use crate::net::pdus::PduKind;
 use crate::net::recognize::Side;
 use crate::schema::messages::{API_VERSIONS_RESPONSE, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
 use crate::schema::{self, Direction, MessageSpec, header};
-use crate::state::connection::{Connection, ThrottleDoubt};
+use crate::state::connection::Connection;
+use crate::state::connection::validation::ThrottleDoubt;
 use crate::util::pdu::{ConnectionId, FrameRef, PduId};
 use crate::util::time::TimeDelta;
 
@@ -105,7 +106,7 @@ impl Summary {
     /// Whether the throttle time of this response may be used as evidence. If the response has trailing bytes, it may
     /// have been misread, so a client must have paused for an earlier one.
     pub(crate) fn has_credible_throttle(&self, tape: &Tape, connection: &Connection) -> bool {
-        if let ThrottleDoubt::ConfirmedBy(request) = connection.throttle_doubt {
+        if let ThrottleDoubt::ConfirmedBy(request) = connection.validation.throttle_doubt {
             if self.id > Some(request) {
                 return true;
             }

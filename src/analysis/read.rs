@@ -49,7 +49,9 @@ pub(crate) fn decode_pdu(
                 chunk,
                 may_contain_secrets,
                 assigned_offsets: &assigned_offsets,
-                forwarded_api: summary.request.and_then(|request| state.pdus.forwarded_api(request)),
+                forwarded_api: summary
+                    .request
+                    .and_then(|request| state.capture.pdus.forwarded_api(request)),
                 records_wanted: pdu.wanted_records,
                 ..DecodeContext::default()
             };
@@ -61,7 +63,7 @@ pub(crate) fn decode_pdu(
         }
         summary.is_malformed = first_fatal_fault(tape).is_some();
         if !has_valid_size && pass == Pass::First {
-            state.connection_mut(pdu.connection).flows[pdu.sender as usize].lose_sync();
+            state.connection_mut(pdu.connection).transport.flows[pdu.sender as usize].lose_sync();
         }
     }
 
@@ -75,7 +77,7 @@ pub(crate) fn decode_pdu(
 
     let api = summary.api.and_then(|(key, _)| schema::api(key));
     if api.is_some_and(|api| api.request.secret) {
-        hide_echoed_secrets(summary, pdu, pass, &mut state.echoes, tape);
+        hide_echoed_secrets(summary, pdu, pass, &mut state.connections.echoes, tape);
     }
 }
 
@@ -87,7 +89,7 @@ fn assigned_offsets(summary: &Summary, state: &State) -> SmallVec<[AssignedOffse
     let (Some(request), true) = (summary.id, is_produce && has_response) else {
         return offsets;
     };
-    for append in state.appends.of_request(request) {
+    for append in state.partitions.appends.of_request(request) {
         if let Some(base_offset) = append.base_offset() {
             offsets.push(AssignedOffset {
                 records_at: append.records_at,

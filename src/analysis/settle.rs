@@ -1,4 +1,4 @@
-//! Enters each PDU into the [account of bytes](crate::state::coverage::ByteAccount).
+//! Enters each PDU into the [account of bytes](crate::state::capture::coverage::ByteAccount).
 
 use super::pdu::{Pdu, Summary};
 use super::violations::DecodedPdu;
@@ -7,15 +7,15 @@ use crate::net::pdus::PduKind;
 use crate::schema::messages::API_VERSIONS_REQUEST;
 use crate::schema::{self, Direction};
 use crate::state::State;
+use crate::state::capture::coverage::{UnreadExample, UnreadReason};
 use crate::state::connection::Connection;
-use crate::state::coverage::{UnreadExample, UnreadReason};
 use crate::thresholds::PATIENCE;
 
 /// Settles the bytes of a PDU that is a copy of another one.
 pub(super) fn settle_copy(pdu: &Pdu, state: &mut State) {
     let bytes = pdu.captured.len() as u64;
-    state.connection_mut(pdu.connection).read[pdu.sender as usize].settled += bytes;
-    state.coverage.settled.copies += bytes;
+    state.connection_mut(pdu.connection).transport.read[pdu.sender as usize].settled += bytes;
+    state.capture.coverage.settled.copies += bytes;
 }
 
 /// Settles the bytes of a PDU after its checks. If they are no known message, only the end of the capture tells why.
@@ -24,30 +24,32 @@ pub(super) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State)
     let bytes = pdu.captured.len() as u64;
     let sender = pdu.sender as usize;
     let connection = state.connection(pdu.connection);
-    let is_before_first = connection.read[sender].before_first_message.is_none();
+    let is_before_first = connection.transport.read[sender].before_first_message.is_none();
     let is_identified = summary.api.is_some() || summary.kind == PduKind::SaslToken;
 
     if has_unknown_api(summary, connection) {
         let requests = u64::from(summary.direction == Direction::Request);
         let example = example(summary, pdu, connection);
         state
+            .capture
             .coverage
             .settled
             .add_unread(UnreadReason::UnknownApi, requests, bytes, example);
     } else if is_doubtful {
         let example = example(summary, pdu, connection);
         state
+            .capture
             .coverage
             .settled
             .add_unread(UnreadReason::Doubtful, 1, bytes, example);
     } else if is_identified || is_foreign_response(summary, pdu, connection) {
-        state.coverage.settled.decoded += bytes;
+        state.capture.coverage.settled.decoded += bytes;
     } else if answers_earlier_request(decoded, connection) {
-        state.coverage.settled.cut_off += bytes;
+        state.capture.coverage.settled.cut_off += bytes;
     } else {
-        let may_be_cut_off = connection.gaps.lacks_start && is_before_first;
+        let may_be_cut_off = connection.transport.gaps.lacks_start && is_before_first;
         if !may_be_cut_off {
-            let read = &mut state.connection_mut(pdu.connection).read[sender];
+            let read = &mut state.connection_mut(pdu.connection).transport.read[sender];
             read.unidentified = read.unidentified.saturating_add(bytes as u32);
         }
         return;
@@ -55,15 +57,19 @@ pub(super) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State)
 
     if is_identified && is_before_first {
         let before = bytes_before_first_message(summary, pdu, state);
-        state.connection_mut(pdu.connection).read[sender].before_first_message = Some(before);
+        state.connection_mut(pdu.connection).transport.read[sender].before_first_message = Some(before);
     }
-    state.connection_mut(pdu.connection).read[sender].settled += bytes;
+    state.connection_mut(pdu.connection).transport.read[sender].settled += bytes;
 }
 
 /// The number of unsettled bytes before the first identified message of a direction, if they may be cut off.
 fn bytes_before_first_message(summary: &Summary, pdu: &Pdu, state: &State) -> u32 {
     let connection = state.connection(pdu.connection);
-    let Some(stream) = connection.stream.and_then(|index| state.streams.get(index)) else {
+    let Some(stream) = connection
+        .transport
+        .stream
+        .and_then(|index| state.connections.streams.get(index))
+    else {
         return 0;
     };
     // The response to an earlier request of the capture must have been among them.
@@ -74,7 +80,7 @@ fn bytes_before_first_message(summary: &Summary, pdu: &Pdu, state: &State) -> u3
     {
         return 0;
     }
-    let read = connection.read[pdu.sender as usize].settled + u64::from(pdu.length);
+    let read = connection.transport.read[pdu.sender as usize].settled + u64::from(pdu.length);
     let before = stream.tcp.sent[pdu.sender as usize].bytes().saturating_sub(read);
     before.try_into().unwrap_or(u32::MAX)
 }
@@ -92,7 +98,7 @@ fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> boo
     // A server responds in order, and a client would not wait for ever behind earlier requests.
     let oldest = connection.exchanges.first();
     let is_overdue = oldest.is_some_and(|oldest| decoded.pdu.frame.time - oldest.sent_at > PATIENCE);
-    is_response && !is_overdue && connection.gaps.lacks_start && !connection.exchanges.has_seen_response()
+    is_response && !is_overdue && connection.transport.gaps.lacks_start && !connection.exchanges.has_seen_response()
 }
 
 /// Whether something is lost because the API or the version of a message is newer than the schema.

@@ -11,7 +11,7 @@ use crate::net::streams::{TcpStream, TrackedSegment};
 use crate::net::tcp::{TcpFrame, TcpHeader};
 use crate::net::tcp_timing::TimedSegment;
 use crate::state::State;
-use crate::state::connection::survey::SurveyedSegment;
+use crate::state::endpoint::survey::SurveyedSegment;
 use crate::state::latency::update_latency;
 use crate::util::pdu::{ConnectionId, FrameRef};
 
@@ -47,16 +47,19 @@ impl Analysis {
         self.finish_tcp_segment();
 
         let state = &mut self.state;
-        let tracked = state.streams.on_segment(header, frame, &state.ports);
+        let tracked = state
+            .connections
+            .streams
+            .on_segment(header, frame, &state.capture.ports);
         let segment = self.segment.insert(CurrentSegment {
             header: *header,
             tracked,
         });
         if segment.tells_time() {
-            state.clock.tick(frame);
+            state.capture.clock.tick(frame);
         }
         if let Some(duplicate) = tracked.duplicate.or(tracked.translated_duplicate) {
-            state.clock.on_duplicate(tracked.sender, duplicate);
+            state.capture.clock.on_duplicate(tracked.sender, duplicate);
         }
         if !segment.is_duplicate() {
             apply_to_connection(segment, state);
@@ -70,7 +73,7 @@ impl Analysis {
             return;
         };
         let state = &mut self.state;
-        let stream = state.streams.stream_mut(tracked.stream);
+        let stream = state.connections.streams.stream_mut(tracked.stream);
         if stream.connection.is_some() || stream.is_surveyed || stream.is_copy() || tracked.duplicate.is_some() {
             return;
         }
@@ -80,8 +83,8 @@ impl Analysis {
             tracked,
             stream,
         };
-        stream.is_surveyed = state.survey.on_segment(&segment, &state.ports);
-        if std::mem::take(&mut state.survey.has_new_evidence) {
+        stream.is_surveyed = state.endpoints.survey.on_segment(&segment, &state.capture.ports);
+        if std::mem::take(&mut state.endpoints.survey.has_new_evidence) {
             self.engine.mark_evidence(tracked.frame.frame);
         }
     }
@@ -92,33 +95,34 @@ impl Analysis {
         let state = &mut self.state;
         // Wireshark 4.4 starts another conversation at a SYN that is captured late. Only the newest connection of a stream
         // is in the account of bytes.
-        let stream = state.streams.get(segment.tracked.stream);
+        let stream = state.connections.streams.get(segment.tracked.stream);
         if let Some(previous) = stream.and_then(|stream| stream.connection) {
-            state.connection_mut(connection).read = state.connection(previous).read;
+            state.connection_mut(connection).transport.read = state.connection(previous).transport.read;
         }
         state
+            .connections
             .streams
-            .attach(&segment.header, &mut segment.tracked, connection, &state.ports);
-        let stream = state.streams.get(segment.tracked.stream);
+            .attach(&segment.header, &mut segment.tracked, connection, &state.capture.ports);
+        let stream = state.connections.streams.get(segment.tracked.stream);
         if let Some(stream) = stream {
-            state.survey.on_dissected(segment.tracked.stream, stream);
+            state.endpoints.survey.on_dissected(segment.tracked.stream, stream);
         }
         let has_proxy_header = stream.is_some_and(TcpStream::has_proxy_header);
-        let sent = stream.map(|stream| stream.to_frame(&segment.tracked, &state.ports).sent);
+        let sent = stream.map(|stream| stream.to_frame(&segment.tracked, &state.capture.ports).sent);
         let total_sent: u64 = sent.into_iter().flatten().flatten().map(u64::from).sum();
 
         let connection = state.connection_mut(connection);
-        connection.stream = Some(segment.tracked.stream);
-        connection.has_proxy_header = has_proxy_header;
+        connection.transport.stream = Some(segment.tracked.stream);
+        connection.transport.has_proxy_header = has_proxy_header;
         // The heuristics may only recognize a later request.
-        connection.gaps.lacks_start |= total_sent > u64::from(segment.header.payload_range().length());
+        connection.transport.gaps.lacks_start |= total_sent > u64::from(segment.header.payload_range().length());
         apply_to_connection(segment, state);
     }
 
     /// The stream and the sender of the current segment. Returns `None` if the frame has no TCP header.
     pub(super) fn current_stream(&self) -> Option<(&TcpStream, Side)> {
         let tracked = &self.segment.as_ref()?.tracked;
-        Some((self.state.streams.get(tracked.stream)?, tracked.sender))
+        Some((self.state.connections.streams.get(tracked.stream)?, tracked.sender))
     }
 
     /// The route of the current segment, which knows about the handshake. Returns `None` if a payload with this `route`
@@ -151,7 +155,7 @@ impl Analysis {
     pub(super) fn finish_tcp_segment(&mut self) {
         let Some(segment) = self.segment.take() else { return };
         let tracked = &segment.tracked;
-        let Some(stream) = self.state.streams.get(tracked.stream) else {
+        let Some(stream) = self.state.connections.streams.get(tracked.stream) else {
             return;
         };
         if segment.is_duplicate() || !is_news(tracked, stream, &self.state) {
@@ -159,7 +163,7 @@ impl Analysis {
         }
 
         let connection = stream.connection;
-        let frame = stream.to_frame(tracked, &self.state.ports);
+        let frame = stream.to_frame(tracked, &self.state.capture.ports);
         if stream.is_copy() && connection.is_none() {
             return;
         }
@@ -180,9 +184,9 @@ impl Analysis {
 fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     let tracked = &segment.tracked;
     if let Some(demoted) = tracked.demoted {
-        state.connection_mut(demoted).is_duplicate = true;
+        state.connection_mut(demoted).copy.is_duplicate = true;
     }
-    let Some(stream) = state.streams.get(tracked.stream) else {
+    let Some(stream) = state.connections.streams.get(tracked.stream) else {
         return;
     };
     let Some(id) = stream.connection else { return };
@@ -191,24 +195,30 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     // A leg that has just become the copy has already had this segment.
     let is_duplicate = stream.is_copy() || tracked.demoted.is_some();
     let connection = state.connection_mut(id);
-    connection.is_duplicate = is_duplicate;
+    connection.copy.is_duplicate = is_duplicate;
     if connection.is_copy() || segment.is_duplicate() {
         return;
     }
 
     let analysis = &tracked.analysis;
     if analysis.follows_gap() {
-        connection.gaps.count_hole();
+        connection.transport.gaps.count_hole();
     }
     // A segment that the network has lost is no gap: its receiver lacks it, too, and it is retransmitted.
     if analysis.ack.acks_unseen {
         state.record_gap(id, tracked.frame);
-        state.gaps.record_drop(tracked.previous_frame.time, tracked.frame.time);
+        state
+            .capture
+            .gaps
+            .record_drop(tracked.previous_frame.time, tracked.frame.time);
     }
 
     // The network loses packets in one direction at a time. If both have a gap, the capture was not recording.
     if analysis.payload.follows_hole && analysis.ack.acks_unseen {
-        state.clock.on_interruption(tracked.previous_frame, tracked.frame);
+        state
+            .capture
+            .clock
+            .on_interruption(tracked.previous_frame, tracked.frame);
     }
     let timed = TimedSegment {
         header: &segment.header,
@@ -227,19 +237,21 @@ fn is_news(tracked: &TrackedSegment, stream: &TcpStream, state: &State) -> bool 
     }
     stream
         .connection
-        .is_some_and(|id| state.connection(id).gaps.stream != Some(stream.gaps()))
+        .is_some_and(|id| state.connection(id).transport.gaps.stream != Some(stream.gaps()))
 }
 
 /// Counts a segment that was captured after its acknowledgment, if it is likely to be Kafka's.
 fn count_late_segment(frame: &TcpFrame, connection: Option<ConnectionId>, state: &mut State) {
     let is_kafka = match connection {
-        Some(id) => !state.connection(id).is_copy() && state.connection(id).is_kafka_at(frame.frame_ref.frame),
+        Some(id) => {
+            !state.connection(id).is_copy() && state.connection(id).transport.is_kafka_at(frame.frame_ref.frame)
+        }
         None => frame
             .addresses
             .iter()
-            .any(|address| state.ports.is_server_port(address.port())),
+            .any(|address| state.capture.ports.is_server_port(address.port())),
     };
     if is_kafka {
-        state.coverage.count_late_segment(frame.frame_ref.frame);
+        state.capture.coverage.count_late_segment(frame.frame_ref.frame);
     }
 }

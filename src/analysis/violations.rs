@@ -19,7 +19,8 @@ use crate::schema::messages::{
     FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SASL_AUTHENTICATE_REQUEST,
 };
 use crate::state::State;
-use crate::state::connection::{LastViolation, PendingRequest, RequestedPartitions};
+use crate::state::connection::validation::LastViolation;
+use crate::state::connection::{PendingRequest, RequestedPartitions};
 use crate::util::pdu::{FindingId, PduRef};
 
 /// A PDU that the first pass has just decoded.
@@ -56,7 +57,7 @@ impl DecodedPdu<'_> {
         let reaction = violation.rule.violation;
         let is_invalid = !violation.rule.needs_reaction;
         // In the middle of a stream, the payload of a record may be taken for a message.
-        if !checked.connection.gaps.is_in_step() {
+        if !checked.connection.transport.gaps.is_in_step() {
             pending.is_doubtful = is_invalid;
             return;
         }
@@ -64,8 +65,8 @@ impl DecodedPdu<'_> {
         pending.violation = Some(self.report(violation, &checked, engine));
         if reaction == Some(PeerReaction::Disconnects) {
             let connection = state.connection_mut(self.pdu.connection);
-            connection.fatal_violation = pending.violation;
-            connection.last_violation = Some(LastViolation::Reported(self.summary.direction));
+            connection.validation.fatal_violation = pending.violation;
+            connection.validation.last_violation = Some(LastViolation::Reported(self.summary.direction));
         }
     }
 
@@ -76,26 +77,26 @@ impl DecodedPdu<'_> {
         let reported = violation.map(|violation| self.report(violation, &checked, engine));
 
         let connection = state.connection_mut(self.pdu.connection);
-        connection.gaps.count_hole();
+        connection.transport.gaps.count_hole();
         if reported.is_some() {
-            connection.fatal_violation = reported;
-            connection.last_violation = Some(LastViolation::Reported(self.summary.direction));
+            connection.validation.fatal_violation = reported;
+            connection.validation.last_violation = Some(LastViolation::Reported(self.summary.direction));
         }
     }
 
     /// Records whether the connection is still read correctly, and whether it has recovered from a violation.
     fn track_framing(&self, pending: &mut PendingRequest, state: &mut State) {
         let connection = state.connection_mut(self.pdu.connection);
-        pending.holes = connection.gaps.holes;
+        pending.holes = connection.transport.gaps.holes;
         if let (Some(exchange), false) = (&self.new_pdu.exchange, self.summary.is_malformed) {
-            connection.last_violation = None;
-            connection.fatal_violation = None;
+            connection.validation.last_violation = None;
+            connection.validation.fatal_violation = None;
             if exchange.fact.is_complete && pending.is_complete {
-                connection.gaps.holes_at_last_exchange = Some(exchange.fact.holes);
+                connection.transport.gaps.holes_at_last_exchange = Some(exchange.fact.holes);
             }
             if exchange.fact.is_unlisted {
                 let server = connection.endpoints[self.pdu.sender as usize];
-                state.servers.all.entry(server).accepts_unlisted = true;
+                state.endpoints.servers.all.entry(server).accepts_unlisted = true;
             }
         }
     }
@@ -104,18 +105,19 @@ impl DecodedPdu<'_> {
     fn may_blame_sender(&self, pending: &mut PendingRequest, state: &mut State) -> bool {
         let connection = state.connection_mut(self.pdu.connection);
         // After a wrong size prefix, the next message is read from the wrong place.
-        if connection.last_violation.is_some() && self.new_pdu.exchange.is_none() {
+        if connection.validation.last_violation.is_some() && self.new_pdu.exchange.is_none() {
             return false;
         }
         // If nothing on the connection has looked like Kafka, the client may speak another protocol.
-        let is_kafka = connection.client.is_some() || connection.first_request_at.is_some();
-        if !connection.gaps.is_in_step() {
+        let is_kafka = connection.client.is_some() || connection.usage.first_request_at.is_some();
+        if !connection.transport.gaps.is_in_step() {
             pending.is_doubtful = true;
             return false;
         }
         if let Some(Fault::FrameLength { size }) = first_fatal_fault(self.tape).map(|first| first.fault) {
             if is_kafka {
-                connection.last_violation = Some(LastViolation::ImplausibleSize(self.summary.direction, size));
+                connection.validation.last_violation =
+                    Some(LastViolation::ImplausibleSize(self.summary.direction, size));
             }
             return false;
         }
@@ -124,8 +126,8 @@ impl DecodedPdu<'_> {
 
     fn check_request(&self, request: &CheckedPdu, pending: &mut PendingRequest) -> Option<Finding> {
         let connection = request.connection;
-        if connection.gaps.is_in_step() && connection.last_violation.is_none() {
-            if self.summary.kind == PduKind::SaslToken && !connection.sasl_tokens {
+        if connection.transport.gaps.is_in_step() && connection.validation.last_violation.is_none() {
+            if self.summary.kind == PduKind::SaslToken && !connection.session.sasl_tokens {
                 return Some(encoding::bare_token(request));
             }
             if let Some(violation) = versions::check(request) {
@@ -172,7 +174,7 @@ impl DecodedPdu<'_> {
             .map_or(&[][..], |partitions| partitions);
         let (message, view) = self.complete_body()?;
         match message {
-            _ if !response.connection.gaps.is_in_step() => None,
+            _ if !response.connection.transport.gaps.is_in_step() => None,
             id if id == PRODUCE_RESPONSE.id => {
                 partitions::check_same_partitions(response, id, &view, self.partitions, requested)
             }
@@ -203,13 +205,13 @@ impl DecodedPdu<'_> {
         if message == PRODUCE_RESPONSE.id {
             // The next batches may have the mistake that the error is about.
             if self.partitions.iter().any(PartitionEntry::has_error) {
-                state.connection_mut(self.pdu.connection).sample = RecordSample::FIRST_BATCHES;
+                state.connection_mut(self.pdu.connection).validation.sample = RecordSample::FIRST_BATCHES;
             }
             return false;
         }
 
         let origin = BatchOrigin::of(message, self.summary.body_version);
-        let mut sample = state.connection(self.pdu.connection).sample;
+        let mut sample = state.connection(self.pdu.connection).validation.sample;
         checker.begin_message(self.pdu.captured.len());
         for partition in self.partitions {
             if partition.batches().is_empty() {
@@ -218,7 +220,7 @@ impl DecodedPdu<'_> {
             let checked = self.context(state);
             let verdict = checker.check(&checked, origin, partition, &mut sample);
             match verdict.violation {
-                Some(violation) if checked.connection.gaps.is_in_step() => {
+                Some(violation) if checked.connection.transport.gaps.is_in_step() => {
                     pending
                         .violation
                         .get_or_insert(self.report(violation, &checked, engine));
@@ -230,13 +232,14 @@ impl DecodedPdu<'_> {
                 None => {}
             }
             if verdict.is_dropped_silently {
-                state.connection_mut(self.pdu.connection).fatal_violation = pending.violation;
+                state.connection_mut(self.pdu.connection).validation.fatal_violation = pending.violation;
                 state
+                    .capture
                     .pdus
                     .add_dropped_partition(self.new_pdu.id, partition.view.range().at);
             }
         }
-        state.connection_mut(self.pdu.connection).sample = sample;
+        state.connection_mut(self.pdu.connection).validation.sample = sample;
         checker.has_skipped_records()
     }
 

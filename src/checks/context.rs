@@ -19,8 +19,10 @@ use crate::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
 use crate::state::State;
 use crate::state::client::Client;
 use crate::state::cluster::broker::Broker;
-use crate::state::connection::server::Server;
-use crate::state::connection::{ClientRole, Connection, PendingRequest, SaslTurn, Session};
+use crate::state::connection::parties::ClientRole;
+use crate::state::connection::session::{SaslTurn, Session};
+use crate::state::connection::{Connection, PendingRequest};
+use crate::state::endpoint::server::Server;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{EPISODE_GAP, PATIENCE, REPEATED};
 use crate::util::name::{Endpoint, Name, NameKind};
@@ -133,7 +135,7 @@ impl<'a> Context<'a> {
 
     /// The transactional id in the request of a response. Producers with different ids may share a client id.
     pub(crate) fn transactional_id(&self) -> Option<Name> {
-        self.state.request_ids.transactional_id(self.request)
+        self.state.connections.request_ids.transactional_id(self.request)
     }
 
     /// The state of the client.
@@ -259,7 +261,7 @@ impl<'a> EventContext<'a> {
     /// Whether the server may have answered although the capture does not show it.
     pub(crate) fn may_lack_answer(&self) -> bool {
         self.connection
-            .is_some_and(|connection| connection.gaps.may_hide_response())
+            .is_some_and(|connection| connection.transport.gaps.may_hide_response())
     }
 
     /// The state of TCP, if the server has closed the connection.
@@ -270,7 +272,7 @@ impl<'a> EventContext<'a> {
     /// The call that the server has to answer next. If decryption has stopped, nobody knows.
     pub(crate) fn pending_request(&self) -> Option<&'a Exchange<PendingRequest>> {
         self.connection
-            .filter(|connection| !connection.has_stopped_decrypting())?
+            .filter(|connection| !connection.tls.has_stopped_decrypting())?
             .exchanges
             .next_expected()
     }
@@ -304,7 +306,7 @@ impl<'a> EventContext<'a> {
 
     /// The state of the server before the event.
     pub(crate) fn known_server(&self) -> Server {
-        self.state.servers.get(self.server)
+        self.state.endpoints.servers.get(self.server)
     }
 }
 

@@ -218,7 +218,7 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
         RequestInfo::Registration(registration) => Some(registration.cluster),
         other => other.quorum_request().and_then(|request| request.cluster),
     };
-    let accepted = context.state.servers.get(server).cluster;
+    let accepted = context.state.endpoints.servers.get(server).cluster;
 
     let (cause, remedy) = match (requested, accepted) {
         (Some(cluster), Some((known, _))) if cluster == known => (
@@ -256,7 +256,14 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
 fn not_controller(context: &Context, range: ByteRange) -> Finding {
     let server = context.server;
     let cluster = context.subject.map(|(cluster, _)| cluster);
-    let rejecting = cluster.and_then(|cluster| context.state.controllers.get(&cluster)?.all_not_controller(server));
+    let rejecting = cluster.and_then(|cluster| {
+        context
+            .state
+            .cluster
+            .controllers
+            .get(&cluster)?
+            .all_not_controller(server)
+    });
     if let Some((nodes, first)) = rejecting {
         let cause = say!(
             "There is likely no active controller: all {nodes} controllers in the capture responded with NOT_CONTROLLER",

@@ -10,7 +10,7 @@ use crate::schema::error_codes::code;
 use crate::schema::messages::{ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST};
 use crate::schema::values::{ACL_OPERATIONS, CONFIG_RESOURCES, PERMISSION_TYPES, RESOURCE_TYPES, ValueNames};
 use crate::state::State;
-use crate::state::connection::ClientRole;
+use crate::state::connection::parties::ClientRole;
 use crate::util::name::{Name, NameKind};
 
 /// The SASL user, or else the client: `User alice`.

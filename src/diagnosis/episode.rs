@@ -15,7 +15,7 @@ use super::sentence::Sentence;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::net::clock::CaptureClock;
-use crate::state::gaps::Senders;
+use crate::state::capture::gaps::Senders;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, REPEATED, SAME_EVENT, STALE, WINDOW};
 use crate::util::name::{Endpoint, Name};

@@ -13,7 +13,7 @@ use crate::diagnosis::sentence::{Argument, Certainty};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
-use crate::state::connection::ClientRole;
+use crate::state::connection::parties::ClientRole;
 use crate::util::name::is_loopback;
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::FindingId;
@@ -82,7 +82,7 @@ impl<'a> Diagnosis<'a> {
             }
         }
         // Without messages, only its frequency suggests that something matters.
-        if !state.coverage.has_requests {
+        if !state.capture.coverage.has_requests {
             diagnosis
                 .notes
                 .sort_by_key(|group| Reverse(group.main().episode.attempts));
@@ -349,7 +349,7 @@ impl Links {
                     }
                     Argument::Machine(server) if server.port != 0 => {
                         self.named.insert(Entity::server(server, state));
-                        let advertised = state.advertised.find(server, &state.names);
+                        let advertised = state.endpoints.advertised.find(server, &state.names);
                         let broker = advertised
                             .filter(|found| found.is_certain)
                             .and_then(|found| found.broker);

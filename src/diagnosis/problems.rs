@@ -164,7 +164,7 @@ impl<'a> JudgedCapture<'a> {
     fn add(&mut self, episode: &Episode, open: Option<&Rc<Episode>>) {
         let past = self.engine.past.get(episode.component, episode);
         let has_worked = self.engine.has_worked(episode.component);
-        let judgment = judge(open, past, has_worked, self.state.now, &self.state.clock);
+        let judgment = judge(open, past, has_worked, self.state.now, &self.state.capture.clock);
         match &judgment {
             Some(judgment) if judgment.is_notable() => self.add_judged(judgment),
             Some(blip) => self.blips.push((self.latest_component(episode), blip.status)),
@@ -339,7 +339,12 @@ impl<'a> JudgedCapture<'a> {
 
     /// The component under the name that its topic has by now.
     fn with_latest_name(&self, component: Component) -> Component {
-        let named = |target| self.state.inferred_topics.latest_name(target, &self.state.names);
+        let named = |target| {
+            self.state
+                .partitions
+                .inferred_topics
+                .latest_name(target, &self.state.names)
+        };
         match component {
             Component::Partition(target) => Component::Partition(named(target)),
             Component::Producer(client, target) => Component::Producer(client, named(target)),

@@ -12,7 +12,7 @@ use super::finding::{Finding, LoggedFinding, Occasion, add_client, hash_of};
 use super::log::ExpertItem;
 use super::rule::{Rule, RuleRole};
 use crate::state::State;
-use crate::state::gaps::Senders;
+use crate::state::capture::gaps::Senders;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, PATIENCE};
 use crate::util::pdu::{FindingId, PduRef};
@@ -88,7 +88,7 @@ impl<'a> Recorder<'a> {
         }
         // A note that explains this failure is about the same error.
         self.occasion.involved.error = failure.involved.error;
-        let episode = self.engine.take_episode(component, failure, &self.state.clock);
+        let episode = self.engine.take_episode(component, failure, &self.state.capture.clock);
         OpenEpisode {
             out: self,
             episode,
@@ -131,7 +131,7 @@ impl<'a> Recorder<'a> {
     /// Like [`report`](Recorder::report), for a finding that is inferred from the absence of a message of `senders` since
     /// the one that it cites. Nothing is recorded if the capture may lack that message.
     pub(crate) fn report_absence(&mut self, senders: Senders, finding: Finding) {
-        let cited = finding.evidence.and_then(|pdu| self.state.pdus.frame_ref(pdu));
+        let cited = finding.evidence.and_then(|pdu| self.state.capture.pdus.frame_ref(pdu));
         if cited.is_none_or(|since| self.state.would_show(senders, since)) {
             self.report(finding);
         }
@@ -143,7 +143,7 @@ impl<'a> Recorder<'a> {
             if episode.persistence != Persistence::Held {
                 false
             } else if episode.is_of_one_connection {
-                self.state.clock.is_interrupted_since(episode.last.at.frame)
+                self.state.capture.clock.is_interrupted_since(episode.last.at.frame)
             } else {
                 let senders = episode.senders(episode.component);
                 !self.state.would_show(senders, episode.last.at)
@@ -154,7 +154,7 @@ impl<'a> Recorder<'a> {
             self.engine.discard(&episode);
             if episode.seen().duration() >= BRIEF {
                 Rc::make_mut(&mut episode).failure.persistence = Persistence::Transient;
-                self.engine.end(episode, None, &self.state.clock);
+                self.engine.end(episode, None, &self.state.capture.clock);
             }
         }
     }
@@ -246,7 +246,7 @@ impl<'a> Recorder<'a> {
         if let (Detail::Target(_), Some(pdu), Some(cause)) = (episode.detail, location.pdu, episode.causes.first()) {
             self.engine.log.recoveries.push((pdu, *cause));
         }
-        self.engine.end(episode, Some(location), &self.state.clock);
+        self.engine.end(episode, Some(location), &self.state.capture.clock);
     }
 
     /// Ends the episodes of a component with this symptom, without any evidence that it works again.
@@ -259,7 +259,7 @@ impl<'a> Recorder<'a> {
             .cloned()
             .collect();
         for episode in lapsed {
-            self.engine.end(episode, None, &self.state.clock);
+            self.engine.end(episode, None, &self.state.capture.clock);
         }
     }
 
@@ -275,7 +275,7 @@ impl<'a> Recorder<'a> {
         for episode in self.with_symptoms(symptoms) {
             if episode.is_open() && is_over(&episode, self.state) {
                 let last = episode.last;
-                self.engine.end(episode, Some(last), &self.state.clock);
+                self.engine.end(episode, Some(last), &self.state.capture.clock);
             }
         }
     }
@@ -437,7 +437,7 @@ impl Drop for OpenEpisode<'_, '_> {
         if self.is_over {
             self.out
                 .engine
-                .end(episode, Some(self.episode.last), &self.out.state.clock);
+                .end(episode, Some(self.episode.last), &self.out.state.capture.clock);
         } else {
             self.out.engine.keep(episode);
         }

@@ -222,7 +222,7 @@ mod tests {
             engine.past.of(NODE).first(),
             has_worked,
             Timestamp::from_secs(now),
-            &state.clock,
+            &state.capture.clock,
         );
         judgment.map(|judgment| judgment.status)
     }

@@ -38,7 +38,13 @@ extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> sys::
         let analysis = &mut plugin.analysis;
         analysis.on_tcp_segment(&header, packet.frame_ref());
         analysis.survey_segment(payload.captured);
-        if header.is_syn && analysis.state.ports.may_be_server_port(header.destination.port()) {
+        if header.is_syn
+            && analysis
+                .state
+                .capture
+                .ports
+                .may_be_server_port(header.destination.port())
+        {
             sys::KRAFT_MAY_OPEN
         } else if analysis.resumes_kafka(&payload, &mut plugin.tape) {
             sys::KRAFT_RESUMES
@@ -62,19 +68,19 @@ extern "C" fn kraft_route_payload(connection: u32) -> u32 {
 /// Adds a range of the preference `kraft.tls.port`.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_add_tls_ports(low: u16, high: u16) {
-    with_plugin(|plugin| plugin.analysis.state.ports.tls.push(low..=high));
+    with_plugin(|plugin| plugin.analysis.state.capture.ports.tls.push(low..=high));
 }
 
 /// Adds a port that the user has given to Wireshark's built-in Kafka dissector.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_add_builtin_port(port: u16) {
-    with_plugin(|plugin| plugin.analysis.state.ports.builtin.push(port));
+    with_plugin(|plugin| plugin.analysis.state.capture.ports.builtin.push(port));
 }
 
 /// Whether TLS on this port is assumed to carry Kafka.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_tls_port(port: u16) -> c_int {
-    let is_tls = with_plugin(|plugin| plugin.analysis.state.ports.is_tls_only_port(port));
+    let is_tls = with_plugin(|plugin| plugin.analysis.state.capture.ports.is_tls_only_port(port));
     is_tls.unwrap_or(false).into()
 }
 

@@ -14,7 +14,7 @@ use super::plugin::with_plugin;
 use super::registry::{HeaderField, registry};
 use super::sys;
 use crate::schema::generated::MARK_FIELDS;
-use crate::state::coverage::Frontend;
+use crate::state::capture::coverage::Frontend;
 
 /// The options of this process; `None` unless it is tshark.
 static TSHARK: LazyLock<Option<TsharkOptions>> = LazyLock::new(|| {

@@ -35,8 +35,8 @@ const PLAIN_SPLIT: sys::kraft_split = sys::kraft_split {
 extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     with_plugin(|plugin| {
         plugin.analysis = Analysis::new();
-        plugin.analysis.state.coverage.session_resets = demand::count_session();
-        plugin.analysis.state.coverage.frontend = demand::frontend();
+        plugin.analysis.state.capture.coverage.session_resets = demand::count_session();
+        plugin.analysis.state.capture.coverage.frontend = demand::frontend();
         plugin.frames = FrameNumbers::default();
         plugin.fingerprints = Fingerprints::default();
         plugin.trees = StatsTrees::default();
@@ -46,7 +46,8 @@ extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
 
         // SAFETY: the shim passes the ranges of the preference.
         let ranges = (0..count as usize).map(|index| unsafe { &*ranges.add(index) });
-        plugin.analysis.state.ports.controllers = ranges.map(|range| range.low as u16..=range.high as u16).collect();
+        plugin.analysis.state.capture.ports.controllers =
+            ranges.map(|range| range.low as u16..=range.high as u16).collect();
     });
 }
 
@@ -144,7 +145,7 @@ extern "C" fn kraft_paint_marks(packet: *mut sys::kraft_pdu) {
 extern "C" fn kraft_begin_frame() {
     with_plugin(|plugin| {
         plugin.begin_packet();
-        plugin.analysis.state.pdus.begin_frame();
+        plugin.analysis.state.capture.pdus.begin_frame();
     });
 }
 
@@ -153,7 +154,7 @@ extern "C" fn kraft_begin_frame() {
 extern "C" fn kraft_revisit_frame(frame: u32) -> u32 {
     let first = with_plugin(|plugin| {
         plugin.begin_packet();
-        plugin.analysis.state.pdus.first_of_frame(frame)
+        plugin.analysis.state.capture.pdus.first_of_frame(frame)
     });
     match first.flatten() {
         Some(PduId(id)) => id + 1,
@@ -164,7 +165,7 @@ extern "C" fn kraft_revisit_frame(frame: u32) -> u32 {
 /// Whether the first pass has found Kafka PDUs in a frame.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_frame_has_pdus(frame: u32) -> c_int {
-    let first = with_plugin(|plugin| plugin.analysis.state.pdus.first_of_frame(frame));
+    let first = with_plugin(|plugin| plugin.analysis.state.capture.pdus.first_of_frame(frame));
     first.flatten().is_some().into()
 }
 
@@ -182,7 +183,7 @@ fn infer_sender(plugin: &mut Plugin, pdu: &mut sys::kraft_pdu, captured: &[u8]) 
     let analysis = &mut plugin.analysis;
     let direction = match pdu.pass() {
         Pass::First => Some(analysis.infer_direction(pdu.connection(), captured, &mut plugin.tape)),
-        Pass::Again(id) => id.and_then(|id| analysis.state.pdus.direction(id)),
+        Pass::Again(id) => id.and_then(|id| analysis.state.capture.pdus.direction(id)),
     };
     pdu.sender_is_b = (direction == Some(Direction::Response)).into();
 }
@@ -202,7 +203,7 @@ fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segme
                 };
             }
         },
-        Pass::Again(Some(id)) => analysis.state.pdus.stray_bytes(id, next.frame, segment.length),
+        Pass::Again(Some(id)) => analysis.state.capture.pdus.stray_bytes(id, next.frame, segment.length),
         Pass::Again(None) => 0,
     };
     let will_be_cut = segment
@@ -224,11 +225,12 @@ fn record_segment(analysis: &mut Analysis, next: &sys::kraft_pdu, segment: &Segm
         analysis
             .state
             .connection_mut(next.connection())
+            .tls
             .on_decrypted_data(next.sender());
     }
     let stray = analysis.stray_bytes(next.connection(), next.sender(), segment)?;
     if 0 < stray && stray < segment.length {
-        analysis.state.pdus.set_next_stray_bytes(stray);
+        analysis.state.capture.pdus.set_next_stray_bytes(stray);
     }
     analysis.snap.observe(segment, next.frame);
     Some(stray)
@@ -241,12 +243,15 @@ extern "C" fn kraft_decode(packet: *mut sys::kraft_pdu) {
     let packet = unsafe { &mut *packet };
     let mut id = PduId::default();
     let result = with_plugin(|plugin| {
-        id = plugin.analysis.state.pdus.next_id();
+        id = plugin.analysis.state.capture.pdus.next_id();
         // SAFETY: `captured` is epan's memory for this packet.
         unsafe { decode(packet, plugin) };
     });
     if result.is_none() && packet.first_pass != 0 {
-        with_plugin(|plugin| plugin.analysis.state.pdus.record_undissected(id, packet.frame_ref()));
+        with_plugin(|plugin| {
+            let pdus = &mut plugin.analysis.state.capture.pdus;
+            pdus.record_undissected(id, packet.frame_ref());
+        });
     }
 }
 
@@ -268,12 +273,12 @@ unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
     let pass = match packet.pass() {
         Pass::First => {
             plugin.frames.mark_kafka();
-            plugin.fingerprints.record(analysis.state.pdus.next_id(), &pdu);
+            plugin.fingerprints.record(analysis.state.capture.pdus.next_id(), &pdu);
             Pass::First
         }
         Pass::Again(expected) => Pass::Again(expected.filter(|id| plugin.fingerprints.matches(*id, &pdu))),
     };
-    analysis.state.assumed_timeout = Some(TimeDelta::from_millis(packet.session_timeout_ms.into()));
+    analysis.state.cluster.assumed_timeout = Some(TimeDelta::from_millis(packet.session_timeout_ms.into()));
     analysis.verify_all_records(packet.verifies_all_records != 0);
     analysis.is_reassembly_off = packet.is_reassembly_off != 0;
 

@@ -27,7 +27,7 @@ use crate::report::scope::{Narrowing, Scope};
 use crate::report::selection::TappedPdu;
 use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap, TapId};
 use crate::report::text::Style;
-use crate::state::coverage::Frontend;
+use crate::state::capture::coverage::Frontend;
 
 /// The tap of each table that the shim has, in the order of their registration.
 static TABLE_TAPS: OnceLock<Vec<TapId>> = OnceLock::new();

@@ -39,7 +39,7 @@ extern "C" fn kraft_collect_pdu_stats(packet: *const sys::kraft_pdu, out: *mut s
         let Some(summary) = &plugin.summary else { return false };
         // epan's counters cannot be taken back, and nothing tells them that the capture ends. So a PDU that is only
         // suspected to be a copy counts, as it does for the filter `not kraft.copy`.
-        let copies = &plugin.analysis.state.copies;
+        let copies = &plugin.analysis.state.connections.copies;
         if summary.id.is_some_and(|id| copies.status(id) == CopyStatus::Copy) {
             return false;
         }

@@ -30,8 +30,10 @@ use crate::schema::messages::{
 use crate::schema::values::{self, SECURITY_PROTOCOLS, ValueNames};
 use crate::schema::{self, Direction, MessageSpec};
 use crate::state::State;
-use crate::state::connection::{Connection, is_fetch_api, is_regular_api};
-use crate::state::coverage::count_with_example;
+use crate::state::capture::coverage::count_with_example;
+use crate::state::connection::Connection;
+use crate::state::connection::fetch::is_fetch_api;
+use crate::state::connection::usage::is_regular_api;
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::PduId;
 
@@ -444,7 +446,7 @@ fn incomplete(text: &str, remedy: &str) -> NotRead {
 fn client_of(request: PduId, connection: &Connection, state: &State) -> Option<Program> {
     let id = connection.client_id(request).filter(|id| !state.names.equals(*id, b""));
     let is_coordinator = id.is_some_and(|id| is_coordinator_client_id(&state.names.bytes(id)));
-    if is_coordinator || connection.is_follower(&state.names) || connection.requesters.at(request).is_some() {
+    if is_coordinator || connection.is_follower(&state.names) || connection.parties.requesters.at(request).is_some() {
         return None;
     }
     Some(Program::Client(id))
@@ -452,13 +454,14 @@ fn client_of(request: PduId, connection: &Connection, state: &State) -> Option<P
 
 /// Whether the server of a connection is a controller.
 fn is_to_controller(connection: &Connection, state: &State) -> bool {
-    let is_controller =
-        |server: Endpoint| state.servers.get(server).is_controller || state.ports.is_controller_port(server.port);
+    let is_controller = |server: Endpoint| {
+        state.endpoints.servers.get(server).is_controller || state.capture.ports.is_controller_port(server.port)
+    };
     connection.server().is_some_and(is_controller)
 }
 
 fn authentication_of(connection: &Connection) -> Behavior {
-    let uses_tls = connection.inside_tls;
+    let uses_tls = connection.tls.is_decrypted;
     let mechanism = connection.session.mechanism;
     let has_start = connection.session.has_sent_api_versions || connection.is_captured_whole();
     if uses_tls || mechanism.is_some() || has_start {
@@ -566,6 +569,7 @@ fn describe_feature(name: &str, min: i16, max: i16) -> String {
 /// The name of a topic; `None` if the capture has only its id.
 fn name_of_topic(topic: Name, state: &State) -> Option<Name> {
     let latest = state
+        .partitions
         .inferred_topics
         .latest_name(TopicPartition::topic(topic), &state.names);
     Some(latest.topic).filter(|name| name.kind() != NameKind::Id)

@@ -495,7 +495,7 @@ impl FieldCollector<'_> {
                         let lag = self
                             .summary
                             .id
-                            .and_then(|response| self.analysis.state.lags.get(response, at));
+                            .and_then(|response| self.analysis.state.partitions.lags.get(response, at));
                         self.add(generated::LAG, lag.map(int));
                     }
                 }

@@ -23,8 +23,8 @@ use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, APIS, Api, Direction, FieldType, header};
 use crate::state::State;
+use crate::state::capture::coverage::count_with_example;
 use crate::state::connection::copies::{CopyStatus, OriginalsOnly};
-use crate::state::coverage::count_with_example;
 use crate::util::text::kafka_uuid;
 
 /// Looks up an API that the user has named: `Metadata` in any case, or an API key in decimal.
@@ -100,7 +100,7 @@ impl<W: Write> MessageExport<W> {
     }
 
     fn write(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> io::Result<()> {
-        let copies = &analysis.state.copies;
+        let copies = &analysis.state.connections.copies;
         while let Some(line) = self.suspects.next_released(copies) {
             self.out.write_all(&line)?;
             self.count += 1;
@@ -145,7 +145,7 @@ impl<W: Write> MessageExport<W> {
         if let Some(error) = self.failure.take() {
             return Err(error);
         }
-        for line in self.suspects.release_all(&state.copies) {
+        for line in self.suspects.release_all(&state.connections.copies) {
             self.out.write_all(&line)?;
             self.count += 1;
         }

@@ -238,7 +238,10 @@ impl PastedConversation {
     fn pending_api(&self, content: &[u8]) -> Option<(i16, i16)> {
         let state = &self.analysis.state;
         let exchanges = &state.connection(self.connection).exchanges;
-        state.pdus.api(exchanges.first_with_id(guess::first_i32(content)?)?)
+        state
+            .capture
+            .pdus
+            .api(exchanges.first_with_id(guess::first_i32(content)?)?)
     }
 
     fn api_of_response(&self, content: &[u8]) -> Option<(i16, i16)> {
@@ -292,7 +295,7 @@ impl PastedConversation {
         let is_response = matches!(next, NextMessage::Response | NextMessage::NamedResponse(_));
         let mut pdu = self.next_pdu(bytes, length, if is_response { SERVER } else { CLIENT });
         pdu.is_stray = next == NextMessage::Unknown;
-        self.analysis.state.connection_mut(self.connection).sasl_tokens = next == NextMessage::SaslToken;
+        self.analysis.state.connection_mut(self.connection).session.sasl_tokens = next == NextMessage::SaslToken;
         // Each message gets its own findings, even if an earlier one has had the same.
         self.analysis.engine = Engine::default();
         self.analysis.engine.skips_report = true;
@@ -347,7 +350,7 @@ impl PastedConversation {
         ]
         .concat();
         let pdu = self.next_pdu(&start, PREFIX_LENGTH + SIZE as usize, CLIENT);
-        self.analysis.state.connection_mut(self.connection).sasl_tokens = false;
+        self.analysis.state.connection_mut(self.connection).session.sasl_tokens = false;
         self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
     }
 

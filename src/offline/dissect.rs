@@ -227,7 +227,7 @@ impl<O: PduObserver> PduSplitter<'_, O> {
         let ended_truncated_pdu = reassembler.add(chunk, &mut |chunk| self.split(chunk));
         if ended_truncated_pdu {
             let connection = self.sink.analysis.state.connection_mut(self.connection);
-            connection.read[self.route.sender as usize].evicted_messages += 1;
+            connection.transport.read[self.route.sender as usize].evicted_messages += 1;
         }
     }
 

@@ -15,8 +15,8 @@ use crate::net::recognize::expects_no_response;
 use crate::report::NotRead;
 use crate::report::not_read::describe_oversized_messages;
 use crate::state::State;
+use crate::state::capture::coverage::count_with_example;
 use crate::state::connection::copies::OriginalsOnly;
-use crate::state::coverage::count_with_example;
 use crate::util::pdu::{ConnectionId, Direction, PduId};
 
 /// The memory in bytes that the messages behind a request may take while it waits for its response.
@@ -68,7 +68,11 @@ impl<'a> Messages<'a> {
         }
         let sink = &mut self.pipeline.processor.sink;
         if self.is_finished {
-            for undecided in sink.observer.originals.release_all(&sink.analysis.state.copies) {
+            for undecided in sink
+                .observer
+                .originals
+                .release_all(&sink.analysis.state.connections.copies)
+            {
                 sink.observer.push(undecided);
             }
         }
@@ -163,7 +167,7 @@ impl PduObserver for MessageQueue {
     const NEEDS_HISTORY: bool = true;
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        let copies = &analysis.state.copies;
+        let copies = &analysis.state.connections.copies;
         // The PDU may have shown that earlier ones are no copies.
         while let Some(released) = self.originals.next_released(copies) {
             self.push(released);

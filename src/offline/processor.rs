@@ -71,8 +71,11 @@ impl<O: PduObserver> FrameProcessor<O> {
 
         let memory_before = self.estimated_memory();
         let state = &self.sink.analysis.state;
-        let payload = self.parser.parse(packet, number, &state.ports);
-        if self.lookahead.must_queue(&payload.transport, &state.streams) {
+        let payload = self.parser.parse(packet, number, &state.capture.ports);
+        if self
+            .lookahead
+            .must_queue(&payload.transport, &state.connections.streams)
+        {
             self.lookahead.push(frame, payload);
             self.process_queued_frames(false);
         } else {
@@ -100,20 +103,28 @@ impl<O: PduObserver> FrameProcessor<O> {
             frame: frames.last.frame + 1,
             time: next_time,
         };
-        self.sink.analysis.state.clock.on_interruption(frames.last, next);
+        self.sink
+            .analysis
+            .state
+            .capture
+            .clock
+            .on_interruption(frames.last, next);
     }
 
     /// Processes the queued frames that need not wait any longer. None has to wait `at_end` of the capture.
     fn process_queued_frames(&mut self, at_end: bool) {
         let Some(frames) = self.frames else { return };
-        while let Some(queued) = self.lookahead.pop(&self.sink.analysis.state.streams, at_end) {
+        while let Some(queued) = self
+            .lookahead
+            .pop(&self.sink.analysis.state.connections.streams, at_end)
+        {
             dispatch(queued.payload(), queued.frame, &mut self.streams, &mut self.sink);
             self.sink.analysis.on_frame(queued.frame, frames.first_time);
         }
     }
 
     fn pdu_count(&self) -> u32 {
-        self.sink.analysis.state.pdus.next_id().0
+        self.sink.analysis.state.capture.pdus.next_id().0
     }
 
     /// The estimated bytes for all PDUs so far and for the current connections. Only differences are meaningful.
@@ -141,7 +152,8 @@ impl<O: PduObserver> FrameProcessor<O> {
         self.process_queued_frames(true);
         self.streams.flush(&mut self.sink);
         if let Some(frames) = self.frames {
-            self.parser.finish(frames.last.frame, &self.sink.analysis.state.ports);
+            self.parser
+                .finish(frames.last.frame, &self.sink.analysis.state.capture.ports);
             self.sink.analysis.catch_up();
         }
     }

@@ -116,20 +116,21 @@ impl<'a> Reader<'a> {
     /// Adds a broker port, in addition to 9092. Plaintext Kafka is detected on any port by its first request, so this
     /// is only needed for connections that start before the capture, that fail, or that use TLS.
     pub fn port(mut self, port: u16) -> Self {
-        self.analysis.state.ports.brokers.push(port);
+        self.analysis.state.capture.ports.brokers.push(port);
         self
     }
 
     /// Adds a controller port, in addition to 9093.
     pub fn controller_port(mut self, port: u16) -> Self {
-        self.analysis.state.ports.controllers.push(port..=port);
+        self.analysis.state.capture.ports.controllers.push(port..=port);
         self
     }
 
     /// Sets the controllers' `broker.session.timeout.ms`, if it is not the default of 9 s. A value in the metadata log
     /// takes precedence.
     pub fn session_timeout(mut self, timeout: Duration) -> Self {
-        self.analysis.state.assumed_timeout = Some(TimeDelta(timeout.as_nanos().try_into().unwrap_or(i64::MAX)));
+        self.analysis.state.cluster.assumed_timeout =
+            Some(TimeDelta(timeout.as_nanos().try_into().unwrap_or(i64::MAX)));
         self
     }
 
@@ -365,8 +366,8 @@ impl IncrementalReader<'_> {
     pub fn detected_ports(&self) -> Vec<u16> {
         let state = &self.pipeline.processor.sink.analysis.state;
         let mut ports = BTreeSet::new();
-        for (address, server) in state.servers.all.iter() {
-            if server.is_plaintext && !state.ports.is_server_port(address.port) {
+        for (address, server) in state.endpoints.servers.all.iter() {
+            if server.is_plaintext && !state.capture.ports.is_server_port(address.port) {
                 ports.insert(address.port);
             }
         }

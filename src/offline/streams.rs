@@ -85,7 +85,7 @@ impl StreamTable {
             .streams
             .entry(tracked.stream)
             .or_insert_with(|| StreamPayload::new(frame));
-        let Some(tcp_stream) = sink.analysis.state.streams.get(tracked.stream) else {
+        let Some(tcp_stream) = sink.analysis.state.connections.streams.get(tracked.stream) else {
             return;
         };
         let route = tcp_stream.route(tracked.sender);
@@ -152,7 +152,7 @@ impl StreamTable {
             let (oldest, _, _) = last_frames.select_nth_unstable(surplus);
             evicted_frames.extend(oldest.iter().copied());
             if class.is_reported() {
-                sink.analysis.state.coverage.evicted_connections += surplus as u64;
+                sink.analysis.state.capture.coverage.evicted_connections += surplus as u64;
             }
         }
 
@@ -333,7 +333,7 @@ impl StreamPayload {
     ) -> Option<StreamDissector> {
         let route = position.route;
         let PduSink { analysis, tape, .. } = sink;
-        let ports = &analysis.state.ports;
+        let ports = &analysis.state.capture.ports;
         let candidates = [route.server_port, Some(route.ports[0]), Some(route.ports[1])];
         let server_port = candidates
             .into_iter()

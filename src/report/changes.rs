@@ -5,27 +5,27 @@ use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::facts::admin::{ChangeSubject, ChangeValue, ClusterChange, MAX_REQUESTED};
 use crate::facts::quorum::VoterChange;
 use crate::state::State;
-use crate::state::changes::{BrokerChange, Change, ElectionRound, GroupChange};
 use crate::state::cluster::process::BrokerProcess;
-use crate::state::cluster_changes::{Author, MAX_LISTED, RecordedChange};
+use crate::state::timeline::changes::{BrokerChange, Change, ElectionRound, GroupChange};
+use crate::state::timeline::cluster_changes::{Author, MAX_LISTED, RecordedChange};
 
 /// The sentence for a change. Returns `None` if a rule reports the change instead, or if its process was evicted.
 pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
     use Change::*;
     let sentence = match change {
-        RegistrationRequested(process) => describe_registration_request(state.processes.get(process)?),
+        RegistrationRequested(process) => describe_registration_request(state.cluster.processes.get(process)?),
         RegistrationAccepted(process) => {
-            let process = state.processes.get(process)?;
+            let process = state.cluster.processes.get(process)?;
             let id = process.broker;
             let epoch = process.accepted.map_or(-1, |(_, epoch)| epoch);
             say!("Broker {id} was accepted with broker epoch {epoch}", id, epoch)
         }
-        RegistrationRejected { process, error } => describe_rejection(state.processes.get(process)?, error),
+        RegistrationRejected { process, error } => describe_rejection(state.cluster.processes.get(process)?, error),
         Broker(id, change) => say!("Broker {id} {does}", id, does = describe_broker_change(change)?),
         Group(group, GroupChange::Joined(client)) => say!("{client} joined group {group}", client, group),
         Group(group, GroupChange::Left(client)) => say!("{client} left group {group}", client, group),
         Group(group, GroupChange::Rebalanced) => say!("Group {group} rebalanced", group),
-        Cluster(id) => describe_cluster_change(state.cluster_changes.get(id)?),
+        Cluster(id) => describe_cluster_change(state.timeline.cluster_changes.get(id)?),
         VoteRequested(round) => {
             let node = round.candidate;
             let kind = vote_kind(round);

@@ -228,7 +228,7 @@ impl<'a> EntryBuilder<'a> {
     pub(crate) fn new(state: &'a State) -> EntryBuilder<'a> {
         EntryBuilder {
             state,
-            inferred_ids: state.inferred_topics.ids_by_name(),
+            inferred_ids: state.partitions.inferred_topics.ids_by_name(),
             shared_ids: state.clients.shared_ids(),
         }
     }

@@ -23,9 +23,9 @@ use crate::diagnosis::sentence::{Sentence, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
-use crate::state::changes::{BrokerChange, Change, ChangeId};
-use crate::state::cluster_changes::{MAX_CLUSTER_CHANGES, RecordedChange};
 use crate::state::occurrences::Occurrences;
+use crate::state::timeline::changes::{BrokerChange, Change, ChangeId};
+use crate::state::timeline::cluster_changes::{MAX_CLUSTER_CHANGES, RecordedChange};
 use crate::thresholds::STALE;
 use crate::util::name::RedactableText;
 use crate::util::pdu::{FindingId, FrameRef, PduId};
@@ -180,7 +180,7 @@ impl PendingEvent {
             EventSource::Change {
                 change: Change::Cluster(id),
                 ..
-            } => match analysis.state.cluster_changes.get(id) {
+            } => match analysis.state.timeline.cluster_changes.get(id) {
                 Some(recorded) => labels_of_change(recorded, &analysis.state),
                 None => SmallVec::new(),
             },
@@ -197,7 +197,7 @@ impl PendingEvent {
             return Importance::Normal;
         };
         match change {
-            Change::Cluster(id) => match state.cluster_changes.get(id) {
+            Change::Cluster(id) => match state.timeline.cluster_changes.get(id) {
                 Some(recorded) if !recorded.change.subject.is_automatic() => Importance::Administrative,
                 _ => Importance::Normal,
             },
@@ -278,7 +278,7 @@ impl EventLog {
         let mut rejection_reason = None;
         let mut listed = Vec::new();
         self.counted_in_pdu.clear();
-        for (id, change) in analysis.state.changes.caused_by(pdu.id) {
+        for (id, change) in analysis.state.timeline.changes.caused_by(pdu.id) {
             if let Change::RegistrationRejected { .. } = change {
                 rejection_reason = findings.iter().find(|finding| finding.is_reason());
                 self.add_rejection(id, change, rejection_reason.map(|item| item.finding), pdu, log);

@@ -19,9 +19,9 @@ use crate::facts::client::ClientKey;
 use crate::schema;
 use crate::schema::messages::METADATA_REQUEST;
 use crate::state::State;
-use crate::state::changes::Change;
-use crate::state::connection::Requester;
 use crate::state::connection::copies::OriginalsOnly;
+use crate::state::connection::parties::Requester;
+use crate::state::timeline::changes::Change;
 use crate::util::name::{Endpoint, Name, RedactableText};
 use crate::util::pdu::{ConnectionId, Direction, FrameRef, PduId};
 
@@ -76,9 +76,9 @@ impl EvidenceLog {
         let state = &analysis.state;
         if !pdu.is_stray {
             self.originals
-                .push(pdu.id, &state.copies, MessageDigest::new(pdu, state));
+                .push(pdu.id, &state.connections.copies, MessageDigest::new(pdu, state));
         }
-        while let Some(digest) = self.originals.next_released(&state.copies) {
+        while let Some(digest) = self.originals.next_released(&state.connections.copies) {
             if self.digests.len() >= MAX_DIGESTS {
                 self.evict(&analysis.engine);
             }
@@ -88,7 +88,7 @@ impl EvidenceLog {
 
     /// Adds the PDUs that were held back as possible copies, because nothing has proven it.
     pub(super) fn admit_suspects(&mut self, state: &State) {
-        for digest in self.originals.release_all(&state.copies) {
+        for digest in self.originals.release_all(&state.connections.copies) {
             self.insert(digest);
         }
     }
@@ -190,7 +190,10 @@ impl EvidenceLog {
                 .find(|digest| digest.connection == connection);
         }
         let host = occasion.affected().client()?.host;
-        let _advertised = state.advertised.find(occasion.involved.server?, &state.names)?;
+        let _advertised = state
+            .endpoints
+            .advertised
+            .find(occasion.involved.server?, &state.names)?;
         self.backwards_from(occasion.location.at).find(|digest| {
             let class = &digest.class;
             let is_metadata = class.api.is_some_and(|(key, _)| key == METADATA_REQUEST.key);
@@ -249,7 +252,12 @@ impl MessageDigest {
         let change = if is_request {
             None
         } else {
-            state.changes.caused_by(pdu.id).next().map(|(_, change)| change)
+            state
+                .timeline
+                .changes
+                .caused_by(pdu.id)
+                .next()
+                .map(|(_, change)| change)
         };
 
         MessageDigest {
@@ -329,13 +337,13 @@ impl MessageDigest {
 fn requester_name(requester: Requester, state: &State) -> Option<Sentence> {
     match requester {
         Requester::Broker(id) => {
-            let process = state.processes.get(id)?;
+            let process = state.cluster.processes.get(id)?;
             let listener = process.listener;
             let at = listener.is_known().then(|| say!(" at {listener}", listener));
             Some(say!("broker {broker}{at}", broker = process.broker, at))
         }
         Requester::Node(id) => {
-            let node = state.quorum_nodes.get(id)?;
+            let node = state.cluster.quorum_nodes.get(id)?;
             let second = if node.is_duplicate { ", second process" } else { "" };
             Some(say!("node {id}{second}", id = node.node, second))
         }

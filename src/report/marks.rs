@@ -131,7 +131,7 @@ fn logged_frames(analysis: &Analysis) -> LoggedFrames {
     let mut logged = LoggedFrames::default();
     for (site, finding) in analysis.engine.log.occurrences() {
         let frame = match site {
-            Site::Pdu(pdu) => analysis.state.pdus.frame(pdu),
+            Site::Pdu(pdu) => analysis.state.capture.pdus.frame(pdu),
             Site::Frame(frame) => Some(frame),
         };
         logged.entry(finding).or_default().extend(frame);
@@ -145,7 +145,7 @@ fn evidence_frames(group: &EntryGroup, entry: &Entry, logged: &LoggedFrames, ana
         Some(frames) => frames.to_vec(),
         None => unlisted_occurrences(group, entry.first_frame..=entry.last_frame, logged),
     };
-    let pdus = &analysis.state.pdus;
+    let pdus = &analysis.state.capture.pdus;
     let mut frames: Vec<u32> = entry.proof.iter().map(|item| item.frame).collect();
     for frame in occurrences {
         frames.push(frame);

@@ -41,7 +41,7 @@ use crate::analysis::Analysis;
 use crate::diagnosis::fold::Diagnosis;
 use crate::diagnosis::problems::ComponentCounts;
 use crate::state::State;
-use crate::state::coverage::Coverage;
+use crate::state::capture::coverage::Coverage;
 use crate::util::name::RedactableText;
 use crate::util::time::Timestamp;
 
@@ -357,7 +357,7 @@ impl CaptureSummary {
         for process in rows("brokers") {
             brokers.insert(["broker", "cluster"].map(|key| process.get(key).map(ToString::to_string)));
         }
-        let Coverage { start, frames, .. } = state.coverage;
+        let Coverage { start, frames, .. } = state.capture.coverage;
         CaptureSummary {
             start: if frames > 0 { Some(start) } else { None },
             end: if frames > 0 { Some(state.now) } else { None },

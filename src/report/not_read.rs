@@ -6,8 +6,8 @@ use crate::analysis::Analysis;
 use crate::diagnosis::sentence::{Sentence, say};
 use crate::schema;
 use crate::state::State;
-use crate::state::coverage::{ByteAccount, Frontend, UnreadBytes, UnreadExample, UnreadReason};
-use crate::state::unidentified::{TlsHint, tls_servers};
+use crate::state::capture::coverage::{ByteAccount, Frontend, UnreadBytes, UnreadExample, UnreadReason};
+use crate::state::endpoint::unidentified::{TlsHint, tls_servers};
 
 /// Confluent Server and others number their own APIs from here on.
 const FIRST_VENDOR_API_KEY: i16 = 10_000;
@@ -19,8 +19,9 @@ const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reas
 /// warnings and notes for which the report has no room.
 pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead> {
     let mut list = NotReadList::of_traffic(&analysis.state);
-    list.entries
-        .extend(describe_oversized_messages(analysis.state.coverage.oversized_messages));
+    list.entries.extend(describe_oversized_messages(
+        analysis.state.capture.coverage.oversized_messages,
+    ));
     list.add_missing_tcp();
     list.add_clock_faults();
     for (what, count) in analysis.state.evictions() {
@@ -39,7 +40,7 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
 pub(crate) fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead> {
     let mut entries = NotReadList::of_traffic(&analysis.state).entries;
     entries.extend(of_host);
-    if entries.is_empty() && !analysis.state.coverage.has_requests {
+    if entries.is_empty() && !analysis.state.capture.coverage.has_requests {
         entries.push(NotRead {
             reason: NotReadReason::Undecoded,
             text: "The capture has no Kafka requests".to_owned().into(),
@@ -110,8 +111,8 @@ impl NotReadList<'_> {
         }
         list.add_unidentified_tls();
         list.add_late_segments();
-        list.add_evictions("connections at a time", state.coverage.evicted_connections);
-        list.add_evictions("outstanding requests", state.coverage.evicted_requests);
+        list.add_evictions("connections at a time", state.capture.coverage.evicted_connections);
+        list.add_evictions("outstanding requests", state.capture.coverage.evicted_requests);
 
         list
     }
@@ -165,7 +166,7 @@ impl NotReadList<'_> {
             "Decryption stopped at a gap in {which}. The traffic after the gap was not read, in one or both directions",
             which = connections_to(count, first)
         );
-        let remedy = match self.state.coverage.frontend {
+        let remedy = match self.state.capture.coverage.frontend {
             Frontend::CommandLine => {
                 "If packets are only out of order, tshark -o tcp.reassemble_out_of_order:TRUE reads on. \
                  If one is missing, capture again with a larger buffer (dumpcap -B 64)"
@@ -179,7 +180,7 @@ impl NotReadList<'_> {
     }
 
     fn advice_to_split(&self) -> &'static str {
-        match self.state.coverage.frontend {
+        match self.state.capture.coverage.frontend {
             Frontend::CommandLine => "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)",
             Frontend::Gui => "Save a part of the capture with File > Export Specified Packets, and open that",
         }
@@ -239,7 +240,7 @@ impl NotReadList<'_> {
             which = connections_to(count, first)
         );
         let port = first.server.port;
-        let remedy = match self.state.coverage.frontend {
+        let remedy = match self.state.capture.coverage.frontend {
             Frontend::CommandLine => format!("Leave out -d tcp.port=={port},kafka, or remove the port from Decode As"),
             Frontend::Gui => format!("Remove port {port} from Analyze > Decode As"),
         };
@@ -258,8 +259,8 @@ impl NotReadList<'_> {
         );
         let port = unread.first.server.port;
         let mut remedy = look_at(unread.first);
-        if !self.state.ports.is_server_port(port) {
-            let how = match self.state.coverage.frontend {
+        if !self.state.capture.ports.is_server_port(port) {
+            let how = match self.state.capture.coverage.frontend {
                 Frontend::CommandLine => format!("kraftshark --port {port}, or tshark -d tcp.port=={port},kraft"),
                 Frontend::Gui => format!("set TCP port {port} to KRaft in Analyze > Decode As"),
             };
@@ -273,7 +274,7 @@ impl NotReadList<'_> {
             "Segments are out of order, and not all messages were read, on {which}",
             which = connections_to(count, first)
         );
-        let remedy = match self.state.coverage.frontend {
+        let remedy = match self.state.capture.coverage.frontend {
             Frontend::CommandLine => {
                 "kraftshark puts segments in order. Wireshark needs -o tcp.reassemble_out_of_order:TRUE"
             }
@@ -335,7 +336,7 @@ impl NotReadList<'_> {
 
     /// Adds the frames that tshark has made the plugin forget.
     fn add_session_resets(&mut self) {
-        let count = self.state.coverage.session_resets;
+        let count = self.state.capture.coverage.session_resets;
         if count > 0 {
             let text = say!("tshark has reset its session (-M), so this covers only the frames after the last reset");
             let remedy = "Leave out -M, or use kraftshark, whose memory does not grow with the capture";
@@ -377,7 +378,7 @@ impl NotReadList<'_> {
                 server = busiest.by_name(self.state),
                 reason
             );
-            let how = match self.state.coverage.frontend {
+            let how = match self.state.capture.coverage.frontend {
                 Frontend::CommandLine => format!("use --port {port}, or kraft.tls.port in Wireshark"),
                 Frontend::Gui => format!("add TLS port {port} in Edit > Preferences > Protocols > KRaft"),
             };
@@ -390,12 +391,17 @@ impl NotReadList<'_> {
     fn add_clock_faults(&mut self) {
         // Without messages and failed connections, no duration is judged.
         let state = self.state;
-        let has_failures = state.servers.all.values().any(|server| server.down_since.is_some());
-        if self.entries.is_empty() && !state.coverage.has_requests && !has_failures {
+        let has_failures = state
+            .endpoints
+            .servers
+            .all
+            .values()
+            .any(|server| server.down_since.is_some());
+        if self.entries.is_empty() && !state.capture.coverage.has_requests && !has_failures {
             return;
         }
 
-        let clock = self.state.clock;
+        let clock = self.state.capture.clock;
         if let Some(steps) = clock.steps_back {
             let how_often = match steps.count {
                 1 => say!(""),
@@ -426,7 +432,7 @@ impl NotReadList<'_> {
 
     /// Adds the segments that were captured after their acknowledgment.
     fn add_late_segments(&mut self) {
-        let Some((count, frame)) = self.state.coverage.late_segments else {
+        let Some((count, frame)) = self.state.capture.coverage.late_segments else {
             return;
         };
         let frame = i64::from(frame);

@@ -117,7 +117,7 @@ impl<'a> RowEntries<'a> {
 
 /// The rows that a problem belongs to.
 fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
-    let latest_name = |target| state.inferred_topics.latest_name(target, &state.names);
+    let latest_name = |target| state.partitions.inferred_topics.latest_name(target, &state.names);
     let target = problem
         .component
         .target()

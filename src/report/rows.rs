@@ -356,7 +356,7 @@ impl<'a> TableContext<'a> {
 
     /// A point in time, as seconds since the first frame.
     pub(crate) fn time_cell(&self, time: Timestamp) -> Cell {
-        Cell::Float((time - self.analysis.state.coverage.start).as_secs_f64())
+        Cell::Float((time - self.analysis.state.capture.coverage.start).as_secs_f64())
     }
 
     /// A name from the wire.

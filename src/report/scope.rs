@@ -146,7 +146,7 @@ fn is_of_cluster(component: Component) -> bool {
 
 fn latest_name(topic: Name, state: &State) -> Name {
     let target = TopicPartition::topic(topic);
-    state.inferred_topics.latest_name(target, &state.names).topic
+    state.partitions.inferred_topics.latest_name(target, &state.names).topic
 }
 
 /// A set of clients, groups and topics.
@@ -329,7 +329,7 @@ impl Scope {
     /// Whether any client or group is in the scope.
     fn has_any_user(&self, state: &State) -> bool {
         let clients = state.clients.all.iter().map(|(client, _)| Labels::client(client));
-        let groups = state.groups.iter().map(|(group, _)| Labels::group(group));
+        let groups = state.groups.all.iter().map(|(group, _)| Labels::group(group));
         clients.chain(groups).any(|labels| self.contains(labels))
     }
 
@@ -435,14 +435,14 @@ fn with_uses(kind: LabelKind, mut named: LabelSet, state: &State) -> LabelSet {
 
 /// The topics that each client or share group has produced to, has consumed, or has last looked up.
 fn topic_uses(state: &State) -> Vec<Labels> {
-    let produced = state.produced.iter().map(|(key, _)| key);
-    let attempted = state.producer_accounts.iter().map(|(key, _)| key);
-    let consumed = state.consumed.iter().map(|(key, _)| key);
+    let produced = state.partitions.produced.iter().map(|(key, _)| key);
+    let attempted = state.partitions.producer_accounts.iter().map(|(key, _)| key);
+    let consumed = state.partitions.consumed.iter().map(|(key, _)| key);
     let mut uses = Vec::new();
     for (client, target) in produced.chain(attempted).chain(consumed) {
         uses.push(Labels::client(client).with_topic(target.topic, state));
     }
-    for ((reader, target), _) in state.reader_accounts.iter() {
+    for ((reader, target), _) in state.partitions.reader_accounts.iter() {
         uses.push(Labels::reader(reader).with_topic(target.topic, state));
     }
     for (key, client) in state.clients.all.iter() {
@@ -454,7 +454,7 @@ fn topic_uses(state: &State) -> Vec<Labels> {
 /// The present and past members of each group, and its topics.
 fn group_uses(state: &State) -> Vec<Labels> {
     let mut uses = Vec::new();
-    for (name, group) in state.groups.iter() {
+    for (name, group) in state.groups.all.iter() {
         for member in group.members.all().values() {
             let labels = Labels::group(name).with_client(member.client);
             let topics = member.subscription.iter().flat_map(|topics| topics.iter());
@@ -467,7 +467,7 @@ fn group_uses(state: &State) -> Vec<Labels> {
             uses.push(Labels::group(name).with_topic(topic, state));
         }
     }
-    for rebalance in state.rebalances.past() {
+    for rebalance in state.groups.rebalances.past() {
         for assignee in rebalance.assignees.values() {
             if let MemberLabel::Client(client) = assignee.member {
                 uses.push(Labels::group(rebalance.group).with_client(client));
@@ -478,7 +478,7 @@ fn group_uses(state: &State) -> Vec<Labels> {
         // Monitoring tools look up groups, too. So a lookup only counts if no member has got any further.
         let sought = client
             .coordinator_group
-            .filter(|group| state.groups.get(group).is_none());
+            .filter(|group| state.groups.all.get(group).is_none());
         uses.extend(
             client
                 .group()

@@ -17,11 +17,11 @@ use crate::net::pdus::{ForwardedHeader, PduKind};
 use crate::schema::Direction;
 use crate::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST};
 use crate::state::State;
-use crate::state::changes::Change;
 use crate::state::cluster::process::ProcessId;
 use crate::state::cluster::quorum_node::QuorumNodeId;
-use crate::state::connection::Requester;
+use crate::state::connection::parties::Requester;
 use crate::state::latency::tracker::Timing;
+use crate::state::timeline::changes::Change;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, FrameRef, PduId};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -78,7 +78,7 @@ impl TappedPdu {
         let connection = state.connection(pdu.connection);
         let client_side = summary.client_side(pdu.sender);
         let forwarded = match (summary.inner, summary.request) {
-            (Some(_), Some(request)) => state.pdus.forwarded_header(request),
+            (Some(_), Some(request)) => state.capture.pdus.forwarded_header(request),
             _ => None,
         };
         let timing = summary.response_time.and_then(|response_time| {
@@ -95,13 +95,13 @@ impl TappedPdu {
             client: connection.client_key(client_side, summary.request.unwrap_or(id)),
             forwarded,
             server: connection.endpoints[client_side.other() as usize],
-            is_replica: connection.is_follower(&state.names) || connection.requesters.at(id).is_some(),
+            is_replica: connection.is_follower(&state.names) || connection.parties.requesters.at(id).is_some(),
             frame_ref: pdu.frame,
             timing,
             bytes: pdu.length,
             traffic: read_traffic(summary, pdu, tape, state).unwrap_or_default(),
             is_stray: summary.kind == PduKind::Stray,
-            is_decrypted: connection.inside_tls,
+            is_decrypted: connection.tls.is_decrypted,
         })
     }
 
@@ -134,14 +134,18 @@ impl TappedPdu {
 
     /// The broker or quorum node that sends the request. Returns `None` for other clients.
     pub(crate) fn requester(&self, state: &State) -> Option<Requester> {
-        state.connection(self.connection).requesters.at(self.request_id())
+        state
+            .connection(self.connection)
+            .parties
+            .requesters
+            .at(self.request_id())
     }
 
     /// The `node.id` of the broker or quorum node that sends the request. Returns `None` for other clients.
     pub(crate) fn node_id(&self, state: &State) -> Option<i32> {
         match self.requester(state)? {
-            Requester::Broker(process) => Some(state.processes.get(process)?.broker),
-            Requester::Node(node) => Some(state.quorum_nodes.get(node)?.node),
+            Requester::Broker(process) => Some(state.cluster.processes.get(process)?.broker),
+            Requester::Node(node) => Some(state.cluster.quorum_nodes.get(node)?.node),
         }
     }
 
@@ -153,7 +157,7 @@ impl TappedPdu {
         };
         ConnectedNodes {
             client,
-            server: state.connection(self.connection).nodes.at(self.id),
+            server: state.connection(self.connection).parties.nodes.at(self.id),
         }
     }
 
@@ -162,7 +166,7 @@ impl TappedPdu {
     pub(crate) fn process(&self, state: &State) -> Option<ProcessId> {
         match self.requester(state)? {
             Requester::Broker(process) => Some(process),
-            Requester::Node(node) => self.process_of(state.quorum_nodes.get(node)?.node, state),
+            Requester::Node(node) => self.process_of(state.cluster.quorum_nodes.get(node)?.node, state),
         }
     }
 
@@ -170,7 +174,7 @@ impl TappedPdu {
     /// known.
     pub(crate) fn process_of(&self, broker: i32, state: &State) -> Option<ProcessId> {
         let cluster = self.requester(state).and_then(|client| state.cluster_of_client(client));
-        state.processes.of_broker(cluster, broker, self.id)
+        state.cluster.processes.of_broker(cluster, broker, self.id)
     }
 
     /// The process that a change in this PDU is about: the one that a metadata record names, or else the requester.
@@ -184,7 +188,7 @@ impl TappedPdu {
     /// The group that the PDU is about. Returns `None` if there is none, or if that group is not tracked.
     pub(crate) fn group(&self, state: &State) -> Option<Name> {
         let group = self.traffic.group.or_else(|| self.implied_group(state))?;
-        if state.groups.get(&group).is_some() {
+        if state.groups.all.get(&group).is_some() {
             Some(group)
         } else {
             None
@@ -199,10 +203,10 @@ impl TappedPdu {
         let request = if is_offset_fetch { self.request } else { None };
         let requested = request
             .into_iter()
-            .flat_map(|request| state.request_ids.of_request(request));
+            .flat_map(|request| state.connections.request_ids.of_request(request));
         let known = fetched
             .chain(requested)
-            .filter(|group| state.groups.get(group).is_some());
+            .filter(|group| state.groups.all.get(group).is_some());
         self.group(state).into_iter().chain(known)
     }
 
@@ -238,8 +242,8 @@ fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Opt
         ));
     }
     let id = summary.id?;
-    let dropped = state.pdus.dropped_partitions(id);
-    let fetch_offset_of = |entry: &PartitionEntry| state.lags.fetch_offset(id, entry.range.at, entry.offset);
+    let dropped = state.capture.pdus.dropped_partitions(id);
+    let fetch_offset_of = |entry: &PartitionEntry| state.partitions.lags.fetch_offset(id, entry.range.at, entry.offset);
     let mut traffic = MessageTraffic::read(
         summary.body?,
         &body,
@@ -255,7 +259,7 @@ fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Opt
     // A producer that has closed its connection does not learn the result.
     let is_too_late = state.connection(pdu.connection).is_closed_before(pdu.frame.frame);
     if let (Some(request), true) = (summary.request, has_failed && !is_too_late) {
-        state.appends.count_rejected(request, &mut traffic.topics);
+        state.partitions.appends.count_rejected(request, &mut traffic.topics);
     }
     Some(traffic)
 }

@@ -206,7 +206,7 @@ impl PduStats {
             direction: summary.direction,
             kind: summary.kind,
             api: summary.api,
-            broker: summary.id.and_then(|id| analysis.state.pdus.named_broker(id)),
+            broker: summary.id.and_then(|id| analysis.state.capture.pdus.named_broker(id)),
             request,
             response_time: summary.response_time.map(|time| time + timing.sending),
             long_poll_time: timing.long_poll,
@@ -429,12 +429,12 @@ impl UnansweredRequests {
         let (Some(id), Some(request)) = (stats.id, CountedRequest::new(stats)) else {
             return;
         };
-        let is_one_sided = analysis.state.connection(stats.connection).is_one_sided();
+        let is_one_sided = analysis.state.connection(stats.connection).transport.is_one_sided();
         if !is_one_sided {
             self.on_server_data(stats.connection, set_row);
         }
 
-        let has_response = analysis.state.pdus.counterpart_id(id).is_some();
+        let has_response = analysis.state.capture.pdus.counterpart_id(id).is_some();
         let mut change = 0;
         if has_response {
             let was_counted = self.requests.remove(&id);
@@ -730,7 +730,12 @@ mod tests {
                 ..StreamGaps::default()
             })
         };
-        peer.analysis.state.connection_mut(peer.connection).gaps.stream = captured([true, false]);
+        peer.analysis
+            .state
+            .connection_mut(peer.connection)
+            .transport
+            .gaps
+            .stream = captured([true, false]);
         let request = peer.heartbeat(1, 3);
         peer.count(&request);
         let one_sided =
@@ -739,7 +744,12 @@ mod tests {
             (peer.rows(UNANSWERED), peer.rows(ONE_SIDED)),
             (vec![], one_sided(1).to_vec())
         );
-        peer.analysis.state.connection_mut(peer.connection).gaps.stream = captured([true, true]);
+        peer.analysis
+            .state
+            .connection_mut(peer.connection)
+            .transport
+            .gaps
+            .stream = captured([true, true]);
         let request = peer.heartbeat(2, 3);
         peer.count(&request);
         let two_pending = ONE_PENDING.map(|row| row.replace(" 1", " 2"));

@@ -73,7 +73,7 @@ impl Tap {
 
     /// Adds a PDU that has passed the filter. Adding it again, or adding a copy of another PDU, has no effect.
     pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let copies = &analysis.state.copies;
+        let copies = &analysis.state.connections.copies;
         while let Some(released) = self.originals.next_released(copies) {
             self.count_pdu(&released, analysis);
         }
@@ -84,7 +84,7 @@ impl Tap {
 
     /// Counts the PDUs that may be copies, because nothing has proven it.
     fn count_suspects(&mut self, analysis: &Analysis) {
-        for pdu in self.originals.release_all(&analysis.state.copies) {
+        for pdu in self.originals.release_all(&analysis.state.connections.copies) {
             self.count_pdu(&pdu, analysis);
         }
     }
@@ -152,7 +152,7 @@ impl Tap {
         let [table] = &mut self.tables[..] else {
             let log = self.events.get_or_insert_default();
             let events = log.events(analysis, &self.selection, &Scope::default(), &LabelSet::default());
-            return vec![events.into_section(analysis.state.coverage.start)];
+            return vec![events.into_section(analysis.state.capture.coverage.start)];
         };
         let judged = analysis.judge();
         let diagnosis = Diagnosis::new(&judged, &analysis.state);

@@ -91,7 +91,7 @@ impl ProblemTracker {
         let recovered = group_by_cause(problems.iter().filter(is_news));
 
         let mut updates = Vec::new();
-        let last_frame = state.coverage.frames;
+        let last_frame = state.capture.coverage.frames;
         let recoveries = self.confirm_ongoing(&problems, last_frame);
         let failing = group_by_cause(failing_problems());
         for group in recovered.iter().filter(|group| self.number_of(group).is_none()) {

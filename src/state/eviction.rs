@@ -19,7 +19,7 @@ impl State {
     pub(crate) fn evict_connections(&mut self, is_active: impl Fn(ConnectionId) -> bool) {
         let max_requests = self.in_flight_limit();
         self.connections.all.retain(|id, connection| {
-            self.coverage.evicted_requests += connection.evict_history(max_requests) as u64;
+            self.capture.coverage.evicted_requests += connection.evict_history(max_requests) as u64;
             is_active(ConnectionId(id))
         });
     }
@@ -47,8 +47,8 @@ impl State {
     ///
     /// Other PDUs are only cited as evidence, which only a protocol tree shows.
     pub(crate) fn referenced_pdus(&self) -> impl Iterator<Item = PduId> {
-        let of_brokers = self.brokers.values().flat_map(pdus_of_broker);
-        let log_fetches = self.quorum_nodes.last_fetches().map(|fetch| fetch.request);
+        let of_brokers = self.cluster.brokers.values().flat_map(pdus_of_broker);
+        let log_fetches = self.cluster.quorum_nodes.last_fetches().map(|fetch| fetch.request);
         let forwarded = self
             .clients
             .all
@@ -56,14 +56,18 @@ impl State {
             .filter_map(|client| Some(client.rejected_forward?.request));
         let connections = self.connections.all.values();
         let in_flight = connections.flat_map(|connection| connection.exchanges.requests());
-        let undecided = in_flight.chain(self.copies.suspects());
-        let elections = self.quorums.starts_of_elections();
-        let log_readers = self.log_readers.values().flatten().map(|reader| reader.first);
-        let voter_lists = self.quorums.clusters().filter_map(|(_, quorum)| quorum.voters().1);
+        let undecided = in_flight.chain(self.connections.copies.suspects());
+        let elections = self.cluster.quorums.starts_of_elections();
+        let log_readers = self.cluster.log_readers.values().flatten().map(|reader| reader.first);
+        let voter_lists = self
+            .cluster
+            .quorums
+            .clusters()
+            .filter_map(|(_, quorum)| quorum.voters().1);
         of_brokers
             .chain(voter_lists)
             .chain(log_readers)
-            .chain(self.quorums.last_fetches())
+            .chain(self.cluster.quorums.last_fetches())
             .chain(log_fetches)
             .chain(elections)
             .chain(forwarded)
@@ -72,15 +76,15 @@ impl State {
 
     /// Evicts all PDUs except `needed`, and all data that is only shown next to a PDU.
     pub(crate) fn evict_pdus(&mut self, needed: &HashSet<PduId>) {
-        self.pdus.keep_only(needed);
-        self.copies.keep_only(needed);
-        self.appends.keep_only(needed);
-        self.request_ids.keep_only(needed);
-        self.lags = FetchLags::default();
+        self.capture.pdus.keep_only(needed);
+        self.connections.copies.keep_only(needed);
+        self.partitions.appends.keep_only(needed);
+        self.connections.request_ids.keep_only(needed);
+        self.partitions.lags = FetchLags::default();
         self.latency.timings = Timings::default();
-        self.changes.evict_pdus();
-        self.echoes.clear_responses();
-        self.snapshots.forget_responses();
+        self.timeline.changes.evict_pdus();
+        self.connections.echoes.clear_responses();
+        self.cluster.snapshots.forget_responses();
     }
 }
 

@@ -12,10 +12,10 @@ use crate::facts::replicas::IsrUpdate;
 use crate::schema::messages::*;
 use crate::state::client::update_client;
 use crate::state::cluster::{update_broker, update_log, update_quorum};
-use crate::state::cluster_changes::Author;
 use crate::state::connection::update_session;
 use crate::state::group::update_group;
 use crate::state::partition::update_progress;
+use crate::state::timeline::cluster_changes::Author;
 
 /// The requests with which a client looks up a topic, a group or a transactional id.
 const LOOKUP_REQUESTS: [u16; 3] = [
@@ -37,13 +37,13 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     }
     let has_deleted_topic_error = facts.errors.with_code(DELETED_TOPIC_ERRORS).next().is_some();
     if facts.kind.id == DELETE_TOPICS_RESPONSE.id || has_deleted_topic_error {
-        state.topic_deleted_at = facts.now;
+        state.partitions.topic_deleted_at = facts.now;
     }
 
     let mut info = apply_content(facts, state);
 
     if let Some(commit) = OffsetCommit::read(facts.kind, &facts.message, &state.names) {
-        if let Some(group) = state.groups.get_mut(&commit.group) {
+        if let Some(group) = state.groups.all.get_mut(&commit.group) {
             group.has_tried_commit = true;
         }
         let member = info.group_request().cloned();
@@ -134,9 +134,11 @@ fn on_alter_partition_response(facts: &Facts, state: &mut State) {
         return;
     }
     for update in IsrUpdate::from_alter_partition(&facts.message) {
-        let change = state
-            .replicas
-            .apply_change(update, IsrSource::AlterPartition, facts.pdu_ref(), &state.names);
+        let change =
+            state
+                .partitions
+                .replicas
+                .apply_change(update, IsrSource::AlterPartition, facts.pdu_ref(), &state.names);
         state.record_partition_change(change, facts.pdu_ref());
     }
 }

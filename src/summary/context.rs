@@ -26,6 +26,6 @@ impl<'a> SummaryContext<'a> {
     /// For a Produce response: the partitions of its request.
     pub(crate) fn appends(&self) -> &'a [Append] {
         self.request
-            .map_or(&[], |request| self.state.appends.of_request(request))
+            .map_or(&[], |request| self.state.partitions.appends.of_request(request))
     }
 }

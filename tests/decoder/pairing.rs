@@ -13,7 +13,7 @@ use crate::support::standalone::pdu;
 /// Dissects a message in a frame of its own.
 fn dissect(analysis: &mut Analysis, connection: ConnectionId, sender: Side, message: &[u8]) -> PduId {
     let bytes = with_size_prefix(message.to_vec());
-    let id = analysis.state.pdus.next_id();
+    let id = analysis.state.capture.pdus.next_id();
     analysis.dissect(
         &pdu(&bytes, connection, sender, id.0 + 1),
         Pass::First,
@@ -50,7 +50,7 @@ fn correlation_ids_only_match_within_a_connection() {
     let request = send_request(&mut analysis, one, 1, 3);
     let ids = [other, one].map(|connection| send_response(&mut analysis, connection, 1));
     assert_eq!(
-        ids.map(|id| analysis.state.pdus.counterpart_id(id)),
+        ids.map(|id| analysis.state.capture.pdus.counterpart_id(id)),
         [None, Some(request)]
     );
 }
@@ -62,9 +62,9 @@ fn a_truncated_response_does_not_take_the_request_of_another() {
     let request = send_request(&mut analysis, connection, 0x102, 3);
     let foreign = [&[][..], &[1], &[0, 0, 2]].map(|bytes| dissect(&mut analysis, connection, Side::B, bytes));
     let part = dissect(&mut analysis, connection, Side::B, &[0, 0, 1]);
-    assert_eq!(analysis.state.pdus.counterpart_id(request), Some(part));
+    assert_eq!(analysis.state.capture.pdus.counterpart_id(request), Some(part));
     let response = send_response(&mut analysis, connection, 0x102);
-    let counterpart = |id| analysis.state.pdus.counterpart_id(id);
+    let counterpart = |id| analysis.state.capture.pdus.counterpart_id(id);
     assert_eq!(foreign.map(counterpart), [None; 3]);
     assert_eq!(
         [request, part, response].map(counterpart),
@@ -81,7 +81,7 @@ fn a_response_names_the_broker_of_its_request_for_the_first_thousand_brokers() {
             send_request(&mut analysis, connection, broker, broker),
             send_response(&mut analysis, connection, broker),
         ];
-        ids.map(|id| analysis.state.pdus.named_broker(id))
+        ids.map(|id| analysis.state.capture.pdus.named_broker(id))
     };
     for _ in 0..2 {
         for broker in 0..1000 {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use End::{Client, Server};
-use kraft::internals::state::coverage::ByteAccount;
+use kraft::internals::state::capture::coverage::ByteAccount;
 use kraft::{NotRead, NotReadReason, Reader, Verdict};
 
 use super::report::read;

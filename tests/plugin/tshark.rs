@@ -348,6 +348,7 @@ impl<'a> ExpectedTree<'a> {
                 let source = self
                     .analysis
                     .state
+                    .capture
                     .pdus
                     .frame_ref(source)
                     .expect("the PDU should have a frame");
@@ -390,7 +391,10 @@ fn finding_items(finding: &ExpertItem, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
     let mut items = vec![item(&format!("kraft.expert.{}", rule.name), 0, 0, String::new())];
     if rule.evidence == Evidence::Cause {
-        if let Some(cause) = finding.evidence().and_then(|id| analysis.state.pdus.frame_ref(id)) {
+        if let Some(cause) = finding
+            .evidence()
+            .and_then(|id| analysis.state.capture.pdus.frame_ref(id))
+        {
             items.push(item("kraft.evidence", 0, 0, cause.frame.to_string()));
         }
     }
@@ -412,7 +416,13 @@ fn link(finding: &ExpertItem, analysis: &Analysis) -> Option<Item> {
         filter,
         0,
         0,
-        analysis.state.pdus.frame_ref(finding.evidence()?)?.frame.to_string(),
+        analysis
+            .state
+            .capture
+            .pdus
+            .frame_ref(finding.evidence()?)?
+            .frame
+            .to_string(),
     ))
 }
 
@@ -425,7 +435,7 @@ fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
         items.push(item("kraft.api_version", 0, 0, version.to_string()));
         let names_broker = schema::api(key).is_some_and(|api| api.request.top_level("BrokerId").is_some());
         let named = match summary.id {
-            Some(id) if names_broker => analysis.state.pdus.named_broker(id),
+            Some(id) if names_broker => analysis.state.capture.pdus.named_broker(id),
             _ => None,
         };
         if let Some(NamedBroker::Id(id)) = named {

@@ -28,7 +28,7 @@ fn final_quorum(capture: &str) -> FinalQuorum {
         .find(|path| name(path) == capture)
         .expect("the capture should exist");
     let DissectedCapture { analysis, .. } = dissect_capture(&path);
-    let quorums = &analysis.state.quorums;
+    let quorums = &analysis.state.cluster.quorums;
     let cluster = quorums.only_cluster().expect("there should be exactly one cluster");
     assert_eq!(
         analysis.state.names.bytes(cluster).len(),

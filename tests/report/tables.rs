@@ -16,7 +16,7 @@ use kraft::internals::net::recognize::Side;
 use kraft::internals::report::Report;
 use kraft::internals::report::cell::{Cell, ColumnType};
 use kraft::internals::report::taps::{EVENTS_TAP, REPORT_TAP, Tap, TapId, Taps};
-use kraft::internals::state::changes::Change;
+use kraft::internals::state::timeline::changes::Change;
 use kraft::internals::util::pdu::PduId;
 use uuid::Uuid;
 
@@ -551,9 +551,10 @@ fn the_report_says_how_many_changes_are_missing() {
     for node in 0.. {
         analysis
             .state
+            .timeline
             .changes
             .record(PduId(node as u32), Change::FetchStarted { node, offset: 0 });
-        if analysis.state.changes.evicted() == 3 {
+        if analysis.state.timeline.changes.evicted() == 3 {
             break;
         }
     }

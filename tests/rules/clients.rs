@@ -462,7 +462,12 @@ fn look_up_missing_topic(scenario: &mut Scenario, seconds: i64) {
 /// Like [`bootstrap_producer`], after DNS has returned NXDOMAIN for the broker's name.
 fn bootstrap_with_nxdomain(scenario: &mut Scenario, connects: bool) {
     look_up_topic(scenario, 0);
-    scenario.analysis.state.advertised.record_nxdomain(b"kafka-1.internal");
+    scenario
+        .analysis
+        .state
+        .endpoints
+        .advertised
+        .record_nxdomain(b"kafka-1.internal");
     bootstrap_producer(scenario, connects);
 }
 

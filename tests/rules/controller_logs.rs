@@ -564,7 +564,7 @@ fn a_repeated_cause_has_the_same_text() {
                 .into_iter()
                 .filter(|item| item.rule.severity > Severity::Chat)
             {
-                let broker = format!("{:?}", analysis.state.pdus.named_broker(id));
+                let broker = format!("{:?}", analysis.state.capture.pdus.named_broker(id));
                 texts.entry((item.rule.name, broker)).or_default().insert(item.text);
             }
         }

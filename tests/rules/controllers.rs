@@ -6,7 +6,7 @@ use kraft::internals::analysis::Analysis;
 use kraft::internals::net::gaps::StreamGaps;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::{TcpEvent, TcpFrame, seen};
-use kraft::internals::state::connection::SaslTurn;
+use kraft::internals::state::connection::session::SaslTurn;
 use kraft::internals::util::pdu::FrameRef;
 use kraft::internals::util::time::Timestamp;
 
@@ -53,7 +53,7 @@ impl OneClient {
     /// Adds a quorum of which a voter has not been seen yet.
     fn awaiting_voter(mut self) -> OneClient {
         let state = &mut self.analysis.state;
-        state.quorums.get_or_insert(state.unknown_cluster());
+        state.cluster.quorums.get_or_insert(state.unknown_cluster());
         self
     }
 
@@ -68,8 +68,16 @@ impl OneClient {
     fn record_response(&mut self, server: &str) {
         let server = self.analysis.state.names.endpoint(socket_addresses(server)[0]);
         let now = self.now().time;
-        self.analysis.state.servers.record_first_response(server, true);
-        self.analysis.state.servers.record_controller_response(server, now);
+        self.analysis
+            .state
+            .endpoints
+            .servers
+            .record_first_response(server, true);
+        self.analysis
+            .state
+            .endpoints
+            .servers
+            .record_controller_response(server, now);
     }
 
     /// Makes `times` connections to `server` with the same outcome, one every `interval` tenths of a second.

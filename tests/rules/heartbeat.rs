@@ -27,11 +27,11 @@ const REQUEST: &[Pair] = &[
         // The assumed session timeout is a preference.
         rule: "heartbeat_gap",
         triggers: |scenario| {
-            scenario.analysis.state.assumed_timeout = Some(TimeDelta::from_secs(6));
+            scenario.analysis.state.cluster.assumed_timeout = Some(TimeDelta::from_secs(6));
             heartbeat_after_gap(scenario, 8_500, 7);
         },
         does_not_trigger: |scenario| {
-            scenario.analysis.state.assumed_timeout = Some(TimeDelta::from_millis(18_500));
+            scenario.analysis.state.cluster.assumed_timeout = Some(TimeDelta::from_millis(18_500));
             heartbeat_after_gap(scenario, 18_500, 7);
         },
         field: "",

@@ -285,8 +285,8 @@ fn idle_brokers_are_evicted_for_new_ones() {
     let state = &mut scenario.analysis.state;
     let cluster = state.names.intern(NameKind::Cluster, CLUSTER.as_bytes());
     let is_full = |id: &i32| {
-        state.brokers.entry((cluster, *id));
-        state.brokers.evictions() > 0
+        state.cluster.brokers.entry((cluster, *id));
+        state.cluster.brokers.evictions() > 0
     };
     let last = (1..1_000_000)
         .find(is_full)

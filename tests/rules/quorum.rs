@@ -877,7 +877,7 @@ fn old_leaders_are_not_new_leaders() {
         log_election(scenario, &[1, 2, 3]);
     });
     assert_eq!(count_findings(&scenario, "leader_changed"), 0);
-    let quorums = &scenario.analysis.state.quorums;
+    let quorums = &scenario.analysis.state.cluster.quorums;
     let quorum = quorums
         .get(quorums.only_cluster().expect("there should be exactly one cluster"))
         .expect("the quorum should be known");

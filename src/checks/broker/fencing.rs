@@ -46,7 +46,7 @@ pub(super) fn on_unfenced(broker: Component, id: i32, unfencing: Unfencing, out:
 
 /// Adds the brokers that are silent or fenced at the end.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for ((cluster, id), life) in state.life_cycles.iter() {
+    for ((cluster, id), life) in state.cluster.life_cycles.iter() {
         // Without the broker's heartbeats, nothing follows its unfencing.
         if let Some(start) = life.fresh_start {
             on_unfenced(Component::Broker { cluster, id }, id, start, out);
@@ -59,7 +59,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             episode.inherit(broker.as_node(), Detail::Whole, &[&HEARTBEAT_GAP]);
         }
     }
-    for ((cluster, id), life) in state.life_cycles.iter() {
+    for ((cluster, id), life) in state.cluster.life_cycles.iter() {
         let broker = Component::Broker { cluster, id };
         if life.status != BrokerStatus::Fenced || out.current(broker, &HEARTBEATS_STOPPED).is_some() {
             continue;
@@ -118,7 +118,7 @@ fn has_run_since(episode: &Episode, state: &State) -> bool {
 
 /// The brokers whose session has ended although they have not asked to shut down.
 fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
-    state.processes.newest().filter_map(|(id, process)| {
+    state.cluster.processes.newest().filter_map(|(id, process)| {
         let cluster = state.stored_cluster(process.cluster, process.broker)?;
         let broker = state.broker(cluster, process.broker)?;
         let ProcessStatus::SessionEnded(heartbeat, end) = state.process_status(id) else {
@@ -135,7 +135,7 @@ fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
                 id
             ),
         };
-        let failure = Failure::new(&HEARTBEATS_STOPPED, state.pdus.pdu_ref(heartbeat)?)
+        let failure = Failure::new(&HEARTBEATS_STOPPED, state.capture.pdus.pdu_ref(heartbeat)?)
             .saying(text, SILENCE_REMEDY)
             .lasting(Persistence::Final);
         Some((Component::broker(Some(cluster), id, state), failure))
@@ -152,13 +152,14 @@ fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
     if heartbeat.epoch != history.last.epoch {
         return None;
     }
-    let previous_frame = context.state.pdus.frame_ref(request);
+    let previous_frame = context.state.capture.pdus.frame_ref(request);
     if previous_frame.is_some_and(|since| !context.state.would_show(context.client.into(), since)) {
         return None;
     }
     // A controller that restarts starts new sessions, so no broker is fenced.
     let was_cut_off = context
         .state
+        .endpoints
         .servers
         .cut_off_at
         .is_some_and(|cut_off_at| cut_off_at > history.last.time);
@@ -191,7 +192,7 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
     let text = say!("Broker {id} sent no heartbeat {long}", id, long = Extent::HowLong);
     let failure = Failure::new(&HEARTBEATS_STOPPED, at)
         .saying(text, SILENCE_REMEDY)
-        .since(state.pdus.pdu_ref(previous).unwrap_or(at))
+        .since(state.capture.pdus.pdu_ref(previous).unwrap_or(at))
         .lasting(Persistence::Final);
     let cluster = context.subject.map(|(cluster, _)| cluster);
     out.episode(Component::broker(cluster, id, state), failure)
@@ -249,7 +250,7 @@ fn is_log_longer(context: &Context, beat: &HeartbeatRequest) -> bool {
     let quorum = context
         .state
         .quorum_of(beat.cluster)
-        .and_then(|cluster| context.state.quorums.get(cluster));
+        .and_then(|cluster| context.state.cluster.quorums.get(cluster));
     quorum
         .and_then(|quorum| quorum.high_watermark())
         .is_some_and(|end| end > beat.offset)
@@ -257,7 +258,7 @@ fn is_log_longer(context: &Context, beat: &HeartbeatRequest) -> bool {
 
 /// Why a broker does not get on in the metadata log, and what to do: it does not process the records, or does not receive them.
 fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static str) {
-    let quorums = &context.state.quorums;
+    let quorums = &context.state.cluster.quorums;
     let node = context
         .state
         .quorum_of(beat.cluster)
@@ -279,7 +280,7 @@ fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static 
 ///
 /// A broker that pauses or loses its link is late, too. But its gaps differ, and it has normal ones in between.
 fn rare_heartbeats(state: &State, out: &mut Recorder) {
-    for ((cluster, id), broker) in state.brokers.iter() {
+    for ((cluster, id), broker) in state.cluster.brokers.iter() {
         let Some(heartbeats) = broker.evenly_late_heartbeats.as_deref() else {
             continue;
         };

@@ -31,6 +31,7 @@ pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
     if context.now - forward.began >= STALE && forward.server != context.server {
         let api = context
             .state
+            .capture
             .pdus
             .forwarded_api(forward.request)
             .and_then(|(key, _)| schema::api(key));

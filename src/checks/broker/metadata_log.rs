@@ -43,6 +43,7 @@ fn controller(context: &Context, entry: &LogEntry) -> Option<i32> {
         .quorum_of(context.state.cluster_of_log(context.connection))?;
     let leader = context
         .state
+        .cluster
         .quorums
         .get(quorum)?
         .leader_of(entry.epoch.try_into().ok()?)?;

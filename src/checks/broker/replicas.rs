@@ -92,7 +92,8 @@ pub(super) fn on_change(change: &PartitionChange, state: &State, out: &mut Recor
 /// Adds the brokers that are not in sync, and drops the offline partitions of deleted topics.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.revise(&[&PARTITION_OFFLINE], |episode, _| {
-        let is_deleted = matches!(episode.detail, Detail::TopicId(id) if state.replicas.deleted.get(&id).is_some());
+        let is_deleted =
+            matches!(episode.detail, Detail::TopicId(id) if state.partitions.replicas.deleted.get(&id).is_some());
         !(is_deleted && episode.is_open())
     });
     for (id, failure) in out_of_sync_brokers(state) {
@@ -101,6 +102,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     // The controller takes a broker out of all ISRs when it stops or is fenced, which is judged for that broker.
     let has_stopped_broker = state.has_stopped_broker();
     for shrunk in state
+        .partitions
         .replicas
         .shrunk_isrs()
         .filter(|shrunk| shrunk.is_requested || !has_stopped_broker)
@@ -138,7 +140,7 @@ struct Absences {
 fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (i32, Failure)> {
     let rank = |replica: &OutOfSyncReplica| (!has_dropped_out(replica, state), replica.occurrences.first.pdu);
     let mut brokers: BTreeMap<i32, Absences> = BTreeMap::new();
-    for ((topic_id, index), partition) in state.replicas.under_replicated() {
+    for ((topic_id, index), partition) in state.partitions.replicas.under_replicated() {
         let topic = partition
             .topic
             .unwrap_or_else(|| state.names.topic_name_or_id(topic_id));

@@ -83,7 +83,7 @@ pub(super) fn origin(facts: &Facts) -> RegistrationOrigin {
 
 /// The state of the broker's cluster before the message.
 fn cluster<'a>(context: &Context<'a>) -> Option<&'a Cluster> {
-    context.state.clusters.get(&context.subject?.0)
+    context.state.cluster.registrations.get(&context.subject?.0)
 }
 
 pub(super) fn place(context: &Context, ord: u16) -> ByteRange {
@@ -313,7 +313,7 @@ fn retry(context: &Context, out: &mut Recorder) {
     let known = context.state.connection(last.connection);
     match (last.error.map(Argument::Error), known.closed_by()) {
         (Some(error), _) => find(say!("Broker {id} tries to register again after {error}", id, error), ""),
-        (None, by) if known.is_one_sided() || by.is_none() && !known.has_server_data => {
+        (None, by) if known.transport.is_one_sided() || by.is_none() && !known.transport.has_server_data => {
             find(
                 say!(
                     "Broker {id} tries to register again: nothing from the controller was captured on the last connection",

@@ -23,9 +23,10 @@ use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
 use crate::facts::registration::{Registration, RegistrationOrigin};
 use crate::schema::error_codes;
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE as RESPONSE;
+use crate::state::State;
+use crate::state::cluster::DEFAULT_SESSION_TIMEOUT;
 use crate::state::cluster::broker::Broker;
 use crate::state::cluster::life_cycle::MAX_LIFE_CYCLES;
-use crate::state::{DEFAULT_SESSION_TIMEOUT, State};
 use crate::util::name::Name;
 use crate::util::pdu::PduId;
 use crate::util::time::TimeDelta;
@@ -76,7 +77,7 @@ fn cause(context: &Context) -> Option<Finding> {
 
 /// Adds the brokers that are still registering.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for ((cluster, id), _) in state.brokers.iter().rev().take(MAX_LIFE_CYCLES) {
+    for ((cluster, id), _) in state.cluster.brokers.iter().rev().take(MAX_LIFE_CYCLES) {
         if let Some(failure) = not_registered(cluster, id, state) {
             out.failure(Component::broker(Some(cluster), id, state), failure);
         }
@@ -85,14 +86,14 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// The failure of a broker that has requested its registration, and has been neither accepted nor rejected.
 fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
-    if !state.processes.is_registering(cluster, id) {
+    if !state.cluster.processes.is_registering(cluster, id) {
         return None;
     }
     let broker = state.broker(cluster, id)?;
     let attempt = broker.last_attempt?;
     let is_stuck = state.retrying_since(cluster, id).is_some();
-    let mut failure = Failure::new(&CANNOT_REGISTER, state.pdus.pdu_ref(attempt.request)?)
-        .since(state.pdus.pdu_ref(attempt.first)?)
+    let mut failure = Failure::new(&CANNOT_REGISTER, state.capture.pdus.pdu_ref(attempt.request)?)
+        .since(state.capture.pdus.pdu_ref(attempt.first)?)
         .lasting(Persistence::Final)
         .uncertain(!is_stuck);
     failure.attempts = u32::from(attempt.retries) + 1;
@@ -228,7 +229,7 @@ fn duplicate(context: &Context) -> Finding {
     let holder = holder(context, waiting);
     let heartbeat = holder.and(context.broker).and_then(Broker::heartbeat_despite_duplicate);
     let rival = heartbeat.map(|heartbeat| heartbeat.request);
-    let node = context.state.quorums.node(waiting.cluster, waiting.broker);
+    let node = context.state.cluster.quorums.node(waiting.cluster, waiting.broker);
     // Both processes send heartbeats, or both read the metadata log.
     if let Some(proof) = rival.or_else(|| node?.fetches.proof_of_two_processes()) {
         let twins = same_id(id, holder.and_then(|(other, _)| twins::locate(here, other)));

@@ -60,11 +60,15 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let Component::Broker { cluster, id } = episode.component else {
             return false;
         };
-        let start = state.life_cycles.get(&(cluster, id)).and_then(|life| life.fresh_start);
+        let start = state
+            .cluster
+            .life_cycles
+            .get(&(cluster, id))
+            .and_then(|life| life.fresh_start);
         start.is_some_and(|start| state.now - start.at.time >= FAILED_START)
     });
 
-    for ((cluster, id), broker) in state.brokers.iter() {
+    for ((cluster, id), broker) in state.cluster.brokers.iter() {
         let Some(starts) = broker.starts.as_deref() else {
             continue;
         };

@@ -26,7 +26,7 @@ rules! {
 /// Adds the brokers that are shutting down, or have done so.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&SHUTDOWN_TAKES_LONG], has_shut_down);
-    for ((cluster, id), life) in state.life_cycles.iter() {
+    for ((cluster, id), life) in state.cluster.life_cycles.iter() {
         let broker = Component::Broker { cluster, id };
         if life.status == BrokerStatus::ShuttingDown && out.current(broker, &HEARTBEATS_STOPPED).is_none() {
             let text = say!(
@@ -41,7 +41,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             out.failure(broker, failure.since(life.since).normal_for(PATIENCE));
         }
     }
-    for (number, _) in state.processes.newest() {
+    for (number, _) in state.cluster.processes.newest() {
         completed(number, state, out);
     }
 }
@@ -74,14 +74,14 @@ fn has_shut_down(episode: &Episode, state: &State) -> bool {
 
 /// Notes a broker whose last process has completed a controlled shutdown.
 fn completed(number: ProcessId, state: &State, out: &mut Recorder) -> Option<FindingId> {
-    let process = state.processes.get(number)?;
+    let process = state.cluster.processes.get(number)?;
     if state.process_status(number) != ProcessStatus::Known(BrokerStatus::Gone) {
         return None;
     }
     let id = process.broker;
     let cluster = state.stored_cluster(process.cluster, id)?;
     let (_, response) = state.broker(cluster, id)?.shutdown_granted?;
-    let seen = Occurrences::once(state.pdus.pdu_ref(response)?);
+    let seen = Occurrences::once(state.capture.pdus.pdu_ref(response)?);
     let cause = say!("Broker {id} completed a controlled shutdown", id);
     let broker = Component::broker(Some(cluster), id, state);
     Some(out.conclude(broker, seen, BROKER_SHUT_DOWN.says(cause, "")))

@@ -50,10 +50,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let Component::GroupPartition(group, target) = episode.component else {
             return true;
         };
-        let holds = state.groups.get(&group).is_some_and(|group| {
+        let holds = state.groups.all.get(&group).is_some_and(|group| {
             if *episode.symptom == READ_AGAIN {
                 // A group that may have been evicted has the benefit of the doubt.
-                !group.has_tried_commit && state.groups.evictions() == 0
+                !group.has_tried_commit && state.groups.all.evictions() == 0
             } else {
                 group.commits_one_short(target)
             }
@@ -69,7 +69,7 @@ fn behind(context: &Context, partitions: &[FetchedPartition], out: &mut Recorder
     let Some(group) = context.known_client().and_then(|client| client.group()) else {
         return;
     };
-    let Some(known) = context.state.groups.get(&group) else {
+    let Some(known) = context.state.groups.all.get(&group) else {
         return;
     };
     for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
@@ -102,6 +102,7 @@ fn starts_at_end(context: &Context, partitions: &[FetchedPartition], out: &mut R
         let target = fetched.target;
         let resuming = context
             .state
+            .partitions
             .consumed
             .get(&(context.client, target))
             .and_then(|reading| reading.resuming);
@@ -131,9 +132,14 @@ fn starts_at_end(context: &Context, partitions: &[FetchedPartition], out: &mut R
 /// Records a new process of a group without commits that starts at records which the group has had before.
 fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder) -> Option<FindingId> {
     let state = context.state;
-    let resuming = state.consumed.get(&(context.client, fetched.target))?.resuming?;
+    let resuming = state
+        .partitions
+        .consumed
+        .get(&(context.client, fetched.target))?
+        .resuming?;
     let progress = state
         .groups
+        .all
         .get(&resuming.group)?
         .partitions
         .all()
@@ -172,8 +178,12 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
 /// it has committed a record, so this only counts if the group has never caught up.
 fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder) -> Option<FindingId> {
     let state = context.state;
-    let resuming = state.consumed.get(&(context.client, fetched.target))?.resuming?;
-    let group = state.groups.get(&resuming.group)?;
+    let resuming = state
+        .partitions
+        .consumed
+        .get(&(context.client, fetched.target))?
+        .resuming?;
+    let group = state.groups.all.get(&resuming.group)?;
     let offset = group.habitual_short_commit(fetched.target)?;
     if resuming.committed != Some(offset) || fetched.fetch_offset != offset || fetched.data_end.is_none() {
         return None;

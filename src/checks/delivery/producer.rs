@@ -70,11 +70,11 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
 
 /// Adds the records that were dropped or deleted.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for (key, account) in state.producer_accounts.iter() {
+    for (key, account) in state.partitions.producer_accounts.iter() {
         check_dropped(key, account, out);
     }
     let starts = starts(state);
-    for (key @ (client, target), produced) in state.produced.iter() {
+    for (key @ (client, target), produced) in state.partitions.produced.iter() {
         let cluster = state.cluster_key(client, Some(produced.last.server));
         check_retention(key, produced, starts.get(&(cluster, target)).copied(), out);
     }
@@ -122,11 +122,15 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
 
 /// For each partition, the consumer that has last started at its first offset, that offset, and the response.
 fn starts(state: &State) -> HashMap<(ClusterKey, TopicPartition), (ClientKey, i64, PduRef)> {
-    let all = state.consumed.iter().filter_map(|((client, target), reading)| {
-        let (start, seen) = reading.reset_to_earliest?;
-        let leader = reading.last.and_then(|last| state.connection(last.connection).server());
-        Some(((state.cluster_key(client, leader), target), (client, start, seen)))
-    });
+    let all = state
+        .partitions
+        .consumed
+        .iter()
+        .filter_map(|((client, target), reading)| {
+            let (start, seen) = reading.reset_to_earliest?;
+            let leader = reading.last.and_then(|last| state.connection(last.connection).server());
+            Some(((state.cluster_key(client, leader), target), (client, start, seen)))
+        });
     all.collect()
 }
 

@@ -117,7 +117,8 @@ fn on_aborted(context: &Context, (reader, target): ReaderKey, records: u64, out:
     if context
         .state
         .connection(context.connection)
-        .fetch_config
+        .fetch
+        .config
         .is_read_committed
     {
         return;

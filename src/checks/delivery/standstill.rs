@@ -102,7 +102,7 @@ impl<'a> StandstillFinder<'a> {
         if length < patience || self.state.now - last.time > MONITORING_INTERVAL || !self.is_stable() {
             return None;
         }
-        let log_end = self.state.log_ends.get(target);
+        let log_end = self.state.partitions.log_ends.get(target);
         let latest = log_end.samples().max_by_key(|sample| sample.response.pdu)?;
         if latest.offset <= standstill.first_end || self.is_unassigned(target, progress) {
             return None;
@@ -164,7 +164,11 @@ impl<'a> StandstillFinder<'a> {
             let mut owners = HashMap::default();
             for member in self.group.live_members(self.state.now) {
                 for assigned in member.partitions.iter().flat_map(|partitions| partitions.iter()) {
-                    let target = self.state.inferred_topics.latest_name(*assigned, &self.state.names);
+                    let target = self
+                        .state
+                        .partitions
+                        .inferred_topics
+                        .latest_name(*assigned, &self.state.names);
                     owners.insert(target, member.client);
                 }
             }
@@ -202,7 +206,10 @@ impl<'a> StandstillFinder<'a> {
             return Some(Fetching::Unknown);
         };
         let targets = [target, target.as_first_known(&state.names)];
-        for consumed in targets.iter().filter_map(|it| state.consumed.get(&(owner, *it))) {
+        for consumed in targets
+            .iter()
+            .filter_map(|it| state.partitions.consumed.get(&(owner, *it)))
+        {
             let Some(last) = consumed.last else { continue };
             let fetched_at = state
                 .connection(last.connection)
@@ -216,7 +223,7 @@ impl<'a> StandstillFinder<'a> {
             }
         }
 
-        let mut unnamed = state.inferred_topics.unnamed_ids_of(owner).iter();
+        let mut unnamed = state.partitions.inferred_topics.unnamed_ids_of(owner).iter();
         let may_use_id = unnamed.any(|id| state.names.resolve_placeholder(*id).kind() == NameKind::Id);
         let is_at_leader = |connection: &Connection| connection.server() == Some(leader) && !connection.is_closed();
         let is_visible = state.connections_of(owner).any(is_at_leader)
@@ -244,7 +251,7 @@ impl<'a> StandstillFinder<'a> {
             let is_recent = |progress: &&GroupProgress| progress.advanced_at.is_some_and(|at| now - at < PATIENCE);
             let recent = self.group.partitions.all().values().filter(is_recent);
             let advances = recent.map(|progress| progress.advance_count).max()?;
-            (advances > MISSED_COMMITS).then(|| (now - self.state.coverage.start) / i64::from(advances))
+            (advances > MISSED_COMMITS).then(|| (now - self.state.capture.coverage.start) / i64::from(advances))
         })
     }
 }

@@ -57,7 +57,7 @@ struct Progress<'a> {
 /// Adds the partitions in which a group does not advance.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let inspector = RecordInspector::new(state);
-    for (name, group) in state.groups.iter() {
+    for (name, group) in state.groups.all.iter() {
         // A group that was stuck until its members fell silent has not recovered.
         let last_heard = group.last_active_member().map(|member| member.last_request);
         let standstills = StandstillFinder::new(name, group, state);
@@ -97,7 +97,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             }
         }
     }
-    for ((client, target), consumed) in state.consumed.iter() {
+    for ((client, target), consumed) in state.partitions.consumed.iter() {
         if let Some((offset, failure)) = refetch_loop(client, target, consumed, state) {
             let reader = Component::Reader(ReaderId::Consumer(client), target);
             // The deliveries of the same record are this loop.
@@ -116,7 +116,14 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 impl Progress<'_> {
     /// The offset up to which a consumer may read, according to its last response.
     fn end_for(&self, client: ClientKey) -> Option<i64> {
-        Some(self.state.consumed.get(&(client, self.target))?.last?.end_offset)
+        Some(
+            self.state
+                .partitions
+                .consumed
+                .get(&(client, self.target))?
+                .last?
+                .end_offset,
+        )
     }
 
     /// The group commits the same offset again and again while records wait.
@@ -218,7 +225,12 @@ impl Progress<'_> {
     /// `Group billing is stuck at offset 3 of orders-0, while 64 records wait`.
     fn describe(&self, client: ClientKey, offset: i64, is_uncertain: bool) -> Sentence {
         // The log may have grown since the consumer last fetched.
-        let last = self.state.consumed.get(&(client, self.target)).and_then(|it| it.last);
+        let last = self
+            .state
+            .partitions
+            .consumed
+            .get(&(client, self.target))
+            .and_then(|it| it.last);
         let is_old = last.is_some_and(|last| self.state.now - last.response.time > STALE);
         let at_least = if is_old { "at least " } else { "" };
         let backlog = match self.end_for(client).map_or(0, |end| end.saturating_sub(offset)) {
@@ -261,9 +273,12 @@ impl Progress<'_> {
 
 /// The failure of a partition that its owner has dropped from its Fetch requests, while it goes on fetching others.
 fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Option<(Name, Failure)> {
-    let last = state.consumed.get(&(client, target))?.last?;
+    let last = state.partitions.consumed.get(&(client, target))?.last?;
     let known = state.clients.get(client)?;
-    let account = state.reader_accounts.get(&(ReaderId::Consumer(client), target))?;
+    let account = state
+        .partitions
+        .reader_accounts
+        .get(&(ReaderId::Consumer(client), target))?;
     let latest = known.fetches?.last;
     if latest.time - last.response.time < PATIENCE || account.cursor?.has_error() {
         return None;
@@ -271,20 +286,21 @@ fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Opti
 
     // Within a session, a partition without new records is not in any response, but is fetched all the same.
     let connection = state.connection(last.connection);
-    let is_in_session = connection.fetch_config.has_session && connection.fetch_offsets.get(&last.key).is_some();
+    let is_in_session = connection.fetch.config.has_session && connection.fetch.offsets.get(&last.key).is_some();
     if is_in_session || connection.is_closed() {
         return None;
     }
 
     let name = known.group()?;
-    let group = state.groups.get(&name).filter(|group| group.rebalance.is_none())?;
-    let named = state.inferred_topics.latest_name(target, &state.names);
+    let group = state.groups.all.get(&name).filter(|group| group.rebalance.is_none())?;
+    let named = state.partitions.inferred_topics.latest_name(target, &state.names);
     let owns_it = |member: &GroupMember| {
         let has_new_assignment = member
             .assigned
             .is_some_and(|(_, response)| response.pdu > last.response.pdu);
         // A member goes on fetching a partition for a moment after it was told to give it up.
-        let is_target = |assigned: &TopicPartition| state.inferred_topics.latest_name(*assigned, &state.names) == named;
+        let is_target =
+            |assigned: &TopicPartition| state.partitions.inferred_topics.latest_name(*assigned, &state.names) == named;
         let is_assigned = member
             .partitions
             .as_ref()
@@ -361,7 +377,7 @@ impl<'a> RecordInspector<'a> {
         /// A consumer that commits after each `poll()` stands up to `max.poll.records` before the record on which it fails.
         const MAX_POLL_RECORDS: i64 = 500;
 
-        let (at, defect) = self.state.consumed.get(&(client, target))?.defect()?;
+        let (at, defect) = self.state.partitions.consumed.get(&(client, target))?.defect()?;
         if !(0..MAX_POLL_RECORDS).contains(&at.saturating_sub(offset)) {
             return None;
         }
@@ -392,7 +408,7 @@ impl<'a> RecordInspector<'a> {
     /// `, which shop produced,`, or `None` if the capture does not show who has produced a record.
     fn producer_of(&self, target: TopicPartition, offset: i64) -> Option<Sentence> {
         let producers = self.producers.get_or_init(|| {
-            let all = self.state.produced.iter();
+            let all = self.state.partitions.produced.iter();
             all.map(|((client, target), produced)| ((target, produced.first_offset), client))
                 .collect()
         });

@@ -20,14 +20,14 @@ rules! {
 /// Adds the consumers that have seen a transaction open for unusually long.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let mut producers = HashMap::default();
-    for ((client, target), produced) in state.produced.iter() {
+    for ((client, target), produced) in state.partitions.produced.iter() {
         if let Some(start) = produced.transaction {
             let names = [client.id.unwrap_or(client.host), start.transactional_id];
             producers.insert((target, start.first_offset), (names, produced.last.time));
         }
     }
 
-    for ((client, target), consumed) in state.consumed.iter() {
+    for ((client, target), consumed) in state.partitions.consumed.iter() {
         let Some((open, length)) = long_transaction(consumed, state) else {
             continue;
         };

@@ -23,11 +23,11 @@ rules! {
 /// of the leader, where it only affects records that were never committed.
 pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
     let state = response.state;
-    if state.replicas.elections.is_empty() {
+    if state.partitions.replicas.elections.is_empty() {
         return;
     }
     let connection = state.connection(response.connection);
-    let Some(follower) = connection.fetch_config.replica_id else {
+    let Some(follower) = connection.fetch.config.replica_id else {
         return;
     };
     for partition in response.partitions {
@@ -35,13 +35,14 @@ pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
             continue;
         };
         let Some(election) = state
+            .partitions
             .replicas
             .unclean_election_before(target, response.frame, &state.names)
         else {
             continue;
         };
         let may_have_been_in_sync = election.previous_isr.is_empty() || election.previous_isr.contains(&follower);
-        let Some(&from) = connection.fetch_offsets.get(&partition.key()) else {
+        let Some(&from) = connection.fetch.offsets.get(&partition.key()) else {
             continue;
         };
         if may_have_been_in_sync && from > to {
@@ -56,20 +57,23 @@ pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
 /// Adds the partitions that have lost their end.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let clusters: HashSet<Name> = state
+        .endpoints
         .servers
         .all
         .values()
         .filter_map(|server| server.metadata_cluster)
         .collect();
-    for (target, truncation) in state.truncations.iter() {
+    for (target, truncation) in state.partitions.truncations.iter() {
         // Partitions in two clusters have offsets of their own.
         let client = state.clients.get(truncation.client);
         if truncation.has_two_logs || client.is_some_and(|client| client.other_cluster.is_some()) {
             continue;
         }
-        let election = state
-            .replicas
-            .unclean_election_before(target, truncation.response.frame, &state.names);
+        let election =
+            state
+                .partitions
+                .replicas
+                .unclean_election_before(target, truncation.response.frame, &state.names);
         let is_one_log = truncation
             .servers
             .is_none_or(|servers| are_in_one_cluster(servers, clusters.len(), state));
@@ -120,9 +124,9 @@ fn unclean_election(leader: i32, target: TopicPartition, to: i64, is_proven: boo
 
 /// Whether Metadata responses show that two servers are brokers of one cluster. They have `cluster_count` cluster ids.
 fn are_in_one_cluster(servers: [Endpoint; 2], cluster_count: usize, state: &State) -> bool {
-    if let [Some(one), Some(other)] = servers.map(|server| state.servers.get(server).metadata_cluster) {
+    if let [Some(one), Some(other)] = servers.map(|server| state.endpoints.servers.get(server).metadata_cluster) {
         return one == other;
     }
-    let is_advertised = |server: &Endpoint| state.advertised.find(*server, &state.names).is_some();
+    let is_advertised = |server: &Endpoint| state.endpoints.advertised.find(*server, &state.names).is_some();
     cluster_count <= 1 && servers.iter().all(is_advertised)
 }

@@ -90,11 +90,11 @@ struct UnusedAddress {
 /// Detects a response to a client that keeps asking where the brokers are, and never connects to one. That is how a
 /// client behaves if it cannot resolve their names.
 fn unused_address(context: &Context) -> Option<UnusedAddress> {
-    if !context.errors.is_empty() || context.state.advertised.has_failed_connection {
+    if !context.errors.is_empty() || context.state.endpoints.advertised.has_failed_connection {
         return None;
     }
     // Without TCP headers, the capture would not show an attempt to connect.
-    if context.state.connection(context.connection).gaps.lacks_tcp {
+    if context.state.connection(context.connection).transport.gaps.lacks_tcp {
         return None;
     }
     let client = context.known_client()?;
@@ -110,7 +110,7 @@ fn unused_address(context: &Context) -> Option<UnusedAddress> {
     }
 
     let BrokerAddress { id, host, port } = metadata::first_address(context.kind.id, &context.message)?;
-    let is_unresolvable = context.state.advertised.is_nxdomain(host);
+    let is_unresolvable = context.state.endpoints.advertised.is_nxdomain(host);
     if !is_unresolvable && !is_in_vain(context, client, search) {
         return None;
     }
@@ -170,7 +170,11 @@ fn never_connects(context: &Context, out: &mut Recorder) {
 fn is_in_vain(context: &Context, known: &Client, search: BootstrapAttempts) -> bool {
     let is_in_hurry =
         search.count >= 2 * REPEATED && context.now - search.began <= BOOTSTRAP_INTERVAL * i64::from(search.count);
-    let advertiser = context.state.advertised.find(context.server, &context.state.names);
+    let advertiser = context
+        .state
+        .endpoints
+        .advertised
+        .find(context.server, &context.state.names);
     // Kafka's own client opens a second connection when it knows the broker by its address.
     let is_second = |id: &&_| **id != context.connection && !context.state.connection(**id).is_closed();
     let is_there = advertiser.is_some_and(|it| it.is_certain || known.connections.iter().any(|id| is_second(&id)));
@@ -184,7 +188,7 @@ fn is_at_work(episode: &Episode, state: &State) -> bool {
     };
     state
         .connections_of(client)
-        .any(|connection| connection.activity.is_some())
+        .any(|connection| connection.usage.activity.is_some())
 }
 
 /// A proxy that understands Kafka may stand for all brokers.

@@ -33,7 +33,7 @@ pub(super) fn on_close(context: &EventContext, out: &mut Recorder) {
     let (Some(connection), Some(tcp)) = (context.connection, context.tcp) else {
         return;
     };
-    let (Some(work), Some(opened_at)) = (connection.activity, connection.first_request_at) else {
+    let (Some(work), Some(opened_at)) = (connection.usage.activity, connection.usage.first_request_at) else {
         return;
     };
     let client = context.client;
@@ -63,7 +63,7 @@ fn is_cut_off(context: &EventContext, connection: &Connection) -> bool {
     let Some(request) = context.pending_request() else {
         return context.tcp.is_some_and(|tcp| tcp.has(seen::RST));
     };
-    is_response_under_way(context) || context.at.time - request.sent_at > connection.max_wait_of(request.api.0)
+    is_response_under_way(context) || context.at.time - request.sent_at > connection.fetch.max_wait_of(request.api.0)
 }
 
 /// Whether a client has an ordinary reason to cut off a connection that it opened at `opened_at`. A program that exits
@@ -74,7 +74,8 @@ fn has_reason_to_close(context: &EventContext, opened_at: Timestamp) -> bool {
         .clients
         .get(context.client)
         .and_then(|it| it.membership?.changed_at);
-    let stays = |other: &Connection| !other.is_closed() && other.first_request_at.is_some_and(|at| at < opened_at);
+    let stays =
+        |other: &Connection| !other.is_closed() && other.usage.first_request_at.is_some_and(|at| at < opened_at);
     changed_at.is_some_and(|at| context.at.time - at <= BRIEF) || !state.connections_of(context.client).any(stays)
 }
 
@@ -109,11 +110,11 @@ fn reconnect(context: &EventContext, connection: &Connection, is_by_client: bool
     };
 
     let now = context.at.time;
-    let has_progress = connection.has_worked() || connection.is_one_way;
-    let opened_at = connection.first_request_at.unwrap_or(now);
+    let has_progress = connection.has_worked() || connection.usage.is_one_way;
+    let opened_at = connection.usage.first_request_at.unwrap_or(now);
     let progress_at = if has_progress { Some(now) } else { None };
     let mut repeat = Repeat::new(progress_at).aged(now - opened_at, "it was opened");
-    repeat.api = connection.activity.map(|work| work.api.0);
+    repeat.api = connection.usage.activity.map(|work| work.api.0);
     if is_by_client {
         let size = response_at_close(context, connection);
         repeat.response_size = size.map(|size| size.saturating_sub(SIZE_PREFIX_LENGTH));
@@ -132,9 +133,9 @@ fn reconnect(context: &EventContext, connection: &Connection, is_by_client: bool
 /// The size in bytes of the response that is arriving, or has just arrived, when the client closes a connection.
 fn response_at_close(context: &EventContext, connection: &Connection) -> Option<u32> {
     if !connection.exchanges.is_empty() {
-        return connection.flows[context.side.other() as usize].partial_pdu_limit();
+        return connection.transport.flows[context.side.other() as usize].partial_pdu_limit();
     }
-    let last = connection.last_response?;
+    let last = connection.usage.last_response?;
     let is_recent = context.at.time - last.frame.time < NOTICEABLE_DELAY;
     if is_recent { Some(last.size) } else { None }
 }
@@ -143,13 +144,13 @@ fn response_at_close(context: &EventContext, connection: &Connection) -> Option<
 pub(super) fn on_server_close(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
     let connection = context
         .connection
-        .filter(|connection| connection.first_regular_response.is_some())?;
+        .filter(|connection| connection.usage.first_regular_response.is_some())?;
     if context.pending_request().is_none() && !is_closed_after_records(context) {
         return None;
     }
     // A restart closes all connections at once. Only one that was opened since then makes it happen again.
     let before = out.current(context.endpoint(), &CLOSED_REPEATEDLY);
-    if before.is_some_and(|before| connection.first_request_at <= Some(before.last.at.time)) {
+    if before.is_some_and(|before| connection.usage.first_request_at <= Some(before.last.at.time)) {
         return None;
     }
 
@@ -168,7 +169,7 @@ pub(super) fn at_end(out: &mut Recorder) {
 /// Counts the connections that a producer uses once.
 pub(super) fn on_client_close(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
     let tcp = context.closed_by_client()?;
-    let work = context.connection?.activity?;
+    let work = context.connection?.usage.activity?;
     let is_short = tcp.has(seen::SYN) && context.at.time - work.last_request_at < IDLE_THRESHOLD;
     if !is_short || work.requests != 1 || work.api.0 != PRODUCE_REQUEST.key {
         return None;
@@ -211,7 +212,7 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
         server,
         api = api_name(api)
     );
-    let is_long_poll = (LOSS_TIMEOUT..connection.max_wait_of(api)).contains(&(context.at.time - request.sent_at));
+    let is_long_poll = (LOSS_TIMEOUT..connection.fetch.max_wait_of(api)).contains(&(context.at.time - request.sent_at));
     let remedy = if is_long_poll {
         "They were waiting in a long poll: compare `fetch.max.wait.ms` with the idle timeout of any proxy or load balancer in between"
     } else {
@@ -229,8 +230,8 @@ fn a_connection_lasts(episode: &Episode, state: &State) -> bool {
     let usual = streak.mean_interval();
     let later = state
         .connections_of(client)
-        .filter(|it| it.server() == episode.involved.server && it.first_request_at > Some(streak.last.time));
+        .filter(|it| it.server() == episode.involved.server && it.usage.first_request_at > Some(streak.last.time));
     later
-        .filter_map(|it| Some(it.activity?.last_request_at - it.first_request_at?))
+        .filter_map(|it| Some(it.usage.activity?.last_request_at - it.usage.first_request_at?))
         .any(|lasts| lasts > usual * 2)
 }

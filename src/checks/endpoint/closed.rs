@@ -21,8 +21,10 @@ use crate::net::tcp::seen;
 use crate::schema::messages::PRODUCE_REQUEST;
 use crate::schema::removed_in_kafka_4;
 use crate::state::State;
-use crate::state::connection::server::ServerKind;
-use crate::state::connection::{Connection, SaslTurn, is_workload_api};
+use crate::state::connection::Connection;
+use crate::state::connection::session::SaslTurn;
+use crate::state::connection::usage::is_workload_api;
+use crate::state::endpoint::server::ServerKind;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{EPISODE_GAP, REPEATED, SAME_EVENT};
 use crate::util::pdu::FindingId;
@@ -74,7 +76,7 @@ pub(super) fn on_close(context: &EventContext, known_cause: Option<FindingId>, o
         encrypted::closed_after_response(context).is_some(),
     );
     let mut episode = out.failure(component, failure.in_manner(stage));
-    episode.explained_by(known_cause.or_else(|| context.connection?.fatal_violation));
+    episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
     if known_cause.is_some() {
         return;
     }
@@ -135,7 +137,7 @@ fn cause(context: &EventContext, streak: Occurrences, earlier: Option<&LoggedFin
 /// gets to work, the endpoint has the failure instead.
 fn disconnected(context: &EventContext) -> Option<(i16, Failure)> {
     context.closed_by_server()?;
-    let is_served = context.connection?.first_regular_response.is_some();
+    let is_served = context.connection?.usage.first_regular_response.is_some();
     let api = match request_of_client(context) {
         _ if context.may_lack_answer() => return None,
         Some(request) if is_served || is_workload_api(request.api.0) => request.api.0,
@@ -205,7 +207,7 @@ fn is_closed_unserved(context: &EventContext, engine: &Engine) -> bool {
 pub(super) fn is_unserved(context: &EventContext, engine: &Engine) -> bool {
     let is_served = context
         .connection
-        .is_some_and(|connection| connection.first_regular_response.is_some() || connection.is_one_way);
+        .is_some_and(|connection| connection.usage.first_regular_response.is_some() || connection.usage.is_one_way);
     let has_failed = [&HANDSHAKE_FAILED, &FOREIGN_RESPONSE]
         .iter()
         .any(|symptom| engine.current(context.endpoint(), symptom).is_some());
@@ -228,10 +230,11 @@ fn is_turned_away(context: &EventContext, engine: &Engine) -> bool {
 /// Makes an episode final if all attempts of its client have failed. With acks=0, no attempt is known to succeed.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.revise(&[&DISCONNECTED], |episode, engine| {
-        let is_one_way = episode
-            .component
-            .client()
-            .is_some_and(|client| state.connections_of(client).any(|connection| connection.is_one_way));
+        let is_one_way = episode.component.client().is_some_and(|client| {
+            state
+                .connections_of(client)
+                .any(|connection| connection.usage.is_one_way)
+        });
         let is_transient = episode.is_open() && episode.persistence != Persistence::Final;
         if is_transient && !is_one_way && !engine.has_worked(episode.component) {
             episode.failure.persistence = Persistence::Final;
@@ -376,7 +379,7 @@ fn unfinished_request_size(context: &EventContext) -> Option<u32> {
         .connection
         .filter(|connection| connection.exchanges.has_seen_response())?;
     let client = context.side as usize;
-    let progress = connection.flows[client].partial_pdu_progress(context.tcp?.sent[client]?)?;
+    let progress = connection.transport.flows[client].partial_pdu_progress(context.tcp?.sent[client]?)?;
     Some(progress.size).filter(|size| *size >= HUGE)
 }
 

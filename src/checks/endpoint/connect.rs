@@ -11,9 +11,9 @@ use crate::diagnosis::sentence::{Extent, Sentence, say};
 use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
 use crate::state::State;
-use crate::state::connection::advertised::AdvertisedBroker;
-use crate::state::connection::encrypted::BootstrapContact;
-use crate::state::connection::server::ServerKind;
+use crate::state::client::encrypted::BootstrapContact;
+use crate::state::endpoint::advertised::AdvertisedBroker;
+use crate::state::endpoint::server::ServerKind;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{
     BRIEF, LATE_RESPONSE, NODE_RETRY_INTERVAL, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS,
@@ -81,7 +81,12 @@ fn on_failed_attempt(context: &EventContext, out: &mut Recorder) {
     let previous = out
         .current(endpoint, &CANNOT_CONNECT)
         .map(|episode| episode.last.at.time);
-    if previous.is_some_and(|time| state.servers.works_over_ipv4(context.server, time, &state.names)) {
+    if previous.is_some_and(|time| {
+        state
+            .endpoints
+            .servers
+            .works_over_ipv4(context.server, time, &state.names)
+    }) {
         out.retract(endpoint, &CANNOT_CONNECT);
     }
 
@@ -132,7 +137,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             .occasion
             .involved
             .server
-            .and_then(|server| state.advertised.find(server, &state.names));
+            .and_then(|server| state.endpoints.advertised.find(server, &state.names));
         advertised.is_some_and(|advertised| advertised.is_certain)
     });
 }
@@ -144,7 +149,7 @@ fn is_refused(context: &EventContext) -> bool {
 /// The failure of a connection attempt that fails. Returns `None` if the server is a broker that has shut down in order.
 fn cannot_connect(context: &EventContext) -> Option<Failure> {
     let state = context.state;
-    let advertised = state.advertised.find(context.server, &state.names);
+    let advertised = state.endpoints.advertised.find(context.server, &state.names);
     let broker = advertised.and_then(|advertised| advertised.broker);
     if broker.is_some_and(|id| state.has_announced_shutdown(id)) {
         return None;
@@ -179,6 +184,7 @@ fn cannot_connect(context: &EventContext) -> Option<Failure> {
     // Controllers start in any order, and a quorum goes on working while one of several restarts.
     let now = context.at.time;
     let is_replaced = state
+        .endpoints
         .servers
         .has_other_controller_responded(context.server, now - BRIEF, now);
     Some(failure.normal_for(if known.is_up && !is_replaced { RESTART } else { PATIENCE }))
@@ -188,7 +194,8 @@ fn cannot_connect(context: &EventContext) -> Option<Failure> {
 fn only_over_ipv6(context: &EventContext) -> Option<(Sentence, &'static str)> {
     let server = context.server;
     let names = &context.state.names;
-    let is_only = names.equals(server.host, b"::1") && !context.state.servers.has_failed_over_ipv4(server, names);
+    let is_only =
+        names.equals(server.host, b"::1") && !context.state.endpoints.servers.has_failed_over_ipv4(server, names);
     (is_only && !context.known_server().is_up).then(|| {
         let cause = say!("{server} does not accept connections: the client resolves localhost to this IPv6 address", server);
         (cause, "The broker may listen only on IPv4: use 127.0.0.1 in bootstrap.servers and advertised.listeners. Otherwise it is down")
@@ -199,8 +206,9 @@ fn only_over_ipv6(context: &EventContext) -> Option<(Sentence, &'static str)> {
 fn is_bootstrap_server(context: &EventContext) -> bool {
     let port = context.server.port;
     let state = context.state;
-    let is_usual = state.ports.brokers.contains(&port) || (is_common_broker_port(port) && port < FIRST_EPHEMERAL_PORT);
-    is_usual && state.advertised.is_empty() && !state.clients.has_any_bootstrapped
+    let is_usual =
+        state.capture.ports.brokers.contains(&port) || (is_common_broker_port(port) && port < FIRST_EPHEMERAL_PORT);
+    is_usual && state.endpoints.advertised.is_empty() && !state.clients.has_any_bootstrapped
 }
 
 fn bootstrap(context: &EventContext, streak: Occurrences) -> Option<Finding> {
@@ -233,10 +241,15 @@ const fn how_it_fails(is_refused: bool) -> &'static str {
 /// The broker that advertises the server of an event. A capture may begin after the clients have learned the addresses,
 /// so a server that has served them counts, too.
 fn advertiser(context: &EventContext) -> Option<AdvertisedBroker> {
-    if let Some(found) = context.state.advertised.find(context.server, &context.state.names) {
+    if let Some(found) = context
+        .state
+        .endpoints
+        .advertised
+        .find(context.server, &context.state.names)
+    {
         return Some(found);
     }
-    let may_be_controller = context.tcp?.is_controller_port && context.state.servers.has_controllers();
+    let may_be_controller = context.tcp?.is_controller_port && context.state.endpoints.servers.has_controllers();
     if !context.known_server().is_kafka || !context.state.clients.has_any_bootstrapped || may_be_controller {
         return None;
     }
@@ -306,6 +319,7 @@ fn nobody_listens(context: &EventContext, suspect: Suspect, since: Timestamp) ->
     }
     let remedy = if context
         .state
+        .endpoints
         .servers
         .has_other_controller_responded(server, since, context.at.time)
     {
@@ -354,10 +368,10 @@ pub(crate) fn is_at_pace(streak: &Occurrences) -> bool {
 
 /// Whether a server has refused connections for too long, since there are controllers or since there are none.
 fn is_too_long(context: &EventContext, suspect: Suspect, streak: &Occurrences) -> bool {
-    let servers = &context.state.servers;
+    let servers = &context.state.endpoints.servers;
     let patience = if suspect.was_up {
         RESTART
-    } else if servers.has_controllers() && !context.state.quorums.awaits_voter() {
+    } else if servers.has_controllers() && !context.state.cluster.quorums.awaits_voter() {
         // All controllers are known, and this is not one of them.
         WRONG_ADDRESS
     } else {
@@ -402,10 +416,10 @@ fn unanswered(context: &EventContext, streak: Occurrences) -> Option<Finding> {
 fn encrypted_contact(context: &EventContext) -> Option<BootstrapContact> {
     let state = context.state;
     let server = context.server;
-    let contact = state.encrypted.contact_of(context.client.host, &state.names)?;
+    let contact = state.clients.encrypted.contact_of(context.client.host, &state.names)?;
     let has_same_port = server.port == contact.server.port;
-    let has_broker_port = state.ports.is_server_port(server.port)
-        || state.ports.is_tls_only_port(server.port)
+    let has_broker_port = state.capture.ports.is_server_port(server.port)
+        || state.capture.ports.is_tls_only_port(server.port)
         || resembles_default_port(server.port);
     let may_be_broker = has_same_port || (has_broker_port && !context.tcp?.is_controller_port);
     if context.known_server().is_kafka || !may_be_broker {
@@ -439,7 +453,7 @@ fn advertised_over_tls(context: &EventContext, contact: BootstrapContact, streak
         let remedy = "Check advertised.listeners of all brokers: clients must be able to reach each of them. Otherwise that broker is down";
         return Some(ADVERTISED_ADDRESS.says(cause.likely(), remedy));
     } else if server.port == contact.server.port {
-        let server = state.encrypted.servers.get(&server).copied().unwrap_or(server);
+        let server = state.clients.encrypted.servers.get(&server).copied().unwrap_or(server);
         let cause = say!("{server} {fails} clients", server, fails);
         let remedy = "Check whether that broker is down. If it is running, check the route to this address";
         return Some(BROKER_UNREACHABLE.says(cause, remedy));

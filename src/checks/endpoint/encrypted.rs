@@ -8,7 +8,7 @@ use crate::checks::context::{EventContext, NetworkEvent};
 use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
 use crate::net::tls::TlsEvent;
 use crate::net::tls_session::{MAX_SHORT_RECORD, TlsSession};
-use crate::state::connection::encrypted::first_label;
+use crate::state::client::encrypted::first_label;
 use crate::thresholds::{
     CLOSE_AFTER_REJECTION, FAILED_AUTHENTICATION_DELAY, HANG, LATE_RESPONSE, RECONNECT, SHORTEST_CONNECT_TIMEOUT,
 };
@@ -78,7 +78,7 @@ pub(crate) fn is_closed_at_request(context: &EventContext) -> bool {
 pub(crate) fn unanswered_request(context: &EventContext) -> Option<(Endpoint, TimeDelta)> {
     let is_retransmitted = context
         .connection
-        .is_some_and(|connection| connection.retransmitted_at.is_some());
+        .is_some_and(|connection| connection.transport.retransmitted_at.is_some());
     if context.known_server().is_kafka || is_retransmitted {
         return None;
     }
@@ -110,7 +110,7 @@ fn unanswered_at_work(context: &EventContext) -> Option<Endpoint> {
         return session(context)?.has_short_record.then(|| server_name(context));
     }
     context.after(TcpEvent::Accepted)?;
-    let known = &context.state.encrypted;
+    let known = &context.state.clients.encrypted;
     let given_up_at = *known.abandoned_at.get(&(context.client.host, context.server))?;
     if context.at.time - given_up_at > RECONNECT {
         return None;
@@ -126,6 +126,7 @@ pub(super) fn replaces_lost_connection(context: &EventContext) -> bool {
     }
     let Some((old, since)) = context
         .state
+        .clients
         .encrypted
         .lost_requests
         .get(&(context.client.host, context.server))
@@ -141,6 +142,7 @@ pub(super) fn replaces_lost_connection(context: &EventContext) -> bool {
 pub(super) fn has_lost_request(context: &EventContext) -> bool {
     let lost = context
         .state
+        .clients
         .encrypted
         .lost_requests
         .get(&(context.client.host, context.server));
@@ -157,7 +159,7 @@ pub(crate) fn unresolvable_name(context: &EventContext) -> Option<(Name, Endpoin
     let NetworkEvent::UnknownHost { name, since } = *context.event else {
         return None;
     };
-    let contact = context.state.encrypted.contacts.get(&context.client.host)?;
+    let contact = context.state.clients.encrypted.contacts.get(&context.client.host)?;
     let bytes = context.state.names.bytes(name);
     let label = String::from_utf8_lossy(first_label(&bytes));
     let is_like_broker = label.contains("kafka") || label.contains("broker");

@@ -55,7 +55,13 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
         unanswered::on_response(context, exchange, out);
     }
     path::on_response(endpoint, exchange.length.max(context.length), out);
-    if context.state.connection(context.connection).first_regular_response == Some(context.id) {
+    if context
+        .state
+        .connection(context.connection)
+        .usage
+        .first_regular_response
+        == Some(context.id)
+    {
         on_served(endpoint, out);
         foreign::on_served(endpoint, context.client, out);
         unanswered::on_served(context, out);

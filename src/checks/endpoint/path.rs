@@ -65,7 +65,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let has_exited = |involved: Involved, lost_at| {
         involved
             .server
-            .is_some_and(|server| state.servers.get(server).went_down_after(lost_at))
+            .is_some_and(|server| state.endpoints.servers.get(server).went_down_after(lost_at))
     };
     out.revise(&[&IDLE_CONNECTION_LOST], |episode, _| {
         !has_exited(episode.involved, episode.first.at)
@@ -133,7 +133,7 @@ fn on_incomplete_transfer(context: &EventContext, out: &mut Recorder) -> Option<
 fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder) -> Option<FindingId> {
     let connection = context
         .connection
-        .filter(|connection| !connection.is_one_way && !connection.is_closed())?;
+        .filter(|connection| !connection.usage.is_one_way && !connection.is_closed())?;
     let is_readable = connection.exchanges.has_seen_response();
     if !is_readable && !connection.undecrypted()?.has_short_record {
         return None;
@@ -179,7 +179,7 @@ fn why_request_is_lost(context: &EventContext, request: &Exchange<PendingRequest
     }
     let exchanges = &context.connection?.exchanges;
     let server = context.known_server();
-    let is_reachable = server.accepted_frame > context.state.pdus.frame(request.request)?;
+    let is_reachable = server.accepted_frame > context.state.capture.pdus.frame(request.request)?;
     // On an idle connection, a small request may be lost as well.
     let was_busy = exchanges.has_seen_response() && exchanges.idle_time_before(request) < IDLE_THRESHOLD;
     if was_busy && is_reachable && is_large {
@@ -221,7 +221,7 @@ fn is_closed_during_large_message(context: &EventContext) -> bool {
         return true;
     }
     let server = context.side.other() as usize;
-    let progress = tcp.sent[server].and_then(|sent| connection.flows[server].partial_pdu_progress(sent));
+    let progress = tcp.sent[server].and_then(|sent| connection.transport.flows[server].partial_pdu_progress(sent));
     let is_cut = progress
         .is_some_and(|PduProgress { size, sent }| sent < LARGE_SEGMENT && size.saturating_sub(sent) >= LARGE_SEGMENT);
     let has_waited = context

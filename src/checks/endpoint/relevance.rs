@@ -17,7 +17,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
 use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, may_be_typo_of, resembles_default_port};
 use crate::state::State;
-use crate::state::connection::server::ServerKind;
+use crate::state::endpoint::server::ServerKind;
 use crate::thresholds::{BRIEF, REPEATED, WRONG_ADDRESS};
 use crate::util::name::Endpoint;
 use crate::util::time::TimeDelta;
@@ -57,6 +57,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         Component::Endpoint { client_host, server } if episode.is_open() => {
             // Clients try all addresses of a host name in turn.
             if state
+                .endpoints
                 .servers
                 .works_over_ipv4(server, episode.last.at.time, &state.names)
             {
@@ -99,7 +100,7 @@ fn judge_episode(episode: &mut Failure, server: Endpoint, is_host_served: bool, 
     } else if has_kafka_client && episode.attempts < REPEATED && episode.persistence == Persistence::Transient {
         episode.persistence = Persistence::Final;
         episode.may_be_intended = true;
-    } else if is_node && !state.servers.is_any_served {
+    } else if is_node && !state.endpoints.servers.is_any_served {
         episode.grace = TimeDelta::ZERO;
     }
     has_kafka_client || is_node || is_kafka(server, state) || has_broker_port(server, episode.symptom)
@@ -107,8 +108,12 @@ fn judge_episode(episode: &mut Failure, server: Endpoint, is_host_served: bool, 
 
 /// Whether failed connections look like those of a node that tries to reach a controller.
 fn is_node_at_controller(episode: &Failure, server: Endpoint, state: &State) -> bool {
-    let is_controller_port = state.ports.is_controller_port(server.port) && !state.is_broker_address(server);
-    let Some(kind) = state.servers.kind(Some(server.host), server.port, is_controller_port) else {
+    let is_controller_port = state.capture.ports.is_controller_port(server.port) && !state.is_broker_address(server);
+    let Some(kind) = state
+        .endpoints
+        .servers
+        .kind(Some(server.host), server.port, is_controller_port)
+    else {
         return false;
     };
     let attempts = episode.seen();
@@ -126,15 +131,16 @@ fn is_node_at_controller(episode: &Failure, server: Endpoint, state: &State) -> 
 
 /// Whether a server has responded like Kafka, or a broker advertises its address.
 fn is_known_as_kafka(server: Endpoint, state: &State) -> bool {
-    state.servers.get(server).is_kafka
-        || state.encrypted.servers.get(&server).is_some()
-        || state.advertised.find(server, &state.names).is_some()
+    state.endpoints.servers.get(server).is_kafka
+        || state.clients.encrypted.servers.get(&server).is_some()
+        || state.endpoints.advertised.find(server, &state.names).is_some()
 }
 
 /// Whether a server is known as Kafka, or has a port that the user has configured for Kafka in this capture.
 fn is_kafka(server: Endpoint, state: &State) -> bool {
-    let is_controller = state.ports.is_controller_port(server.port) && state.servers.has_controllers();
-    is_known_as_kafka(server, state) || is_controller || state.ports.brokers.contains(&server.port)
+    let is_controller =
+        state.capture.ports.is_controller_port(server.port) && state.endpoints.servers.has_controllers();
+    is_known_as_kafka(server, state) || is_controller || state.capture.ports.brokers.contains(&server.port)
 }
 
 /// Whether brokers usually have the port of a server. An ephemeral port only counts if something listens on it.

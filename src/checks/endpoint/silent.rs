@@ -31,7 +31,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     }
     out.revise(&[&CLIENT_SILENT], |episode, _| {
         // The capture of a broker lacks the connections on which its clients work with other brokers.
-        let server = episode.involved.server.map(|server| state.servers.get(server));
+        let server = episode
+            .involved
+            .server
+            .map(|server| state.endpoints.servers.get(server));
         episode.failure.is_uncertain = server.is_some_and(|server| server.is_broker);
         episode
             .component
@@ -42,16 +45,16 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// Records a connection that has been idle from its handshake `until` a frame.
 fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Recorder) {
-    let is_idle = connection.first_regular_response.is_none() && connection.exchanges.is_empty();
+    let is_idle = connection.usage.first_regular_response.is_none() && connection.exchanges.is_empty();
     if !is_idle || !connection.is_captured_whole() {
         return;
     }
-    let (Some(last_response), Some(server)) = (connection.last_response, connection.server()) else {
+    let (Some(last_response), Some(server)) = (connection.usage.last_response, connection.server()) else {
         return;
     };
     let client = ClientKey {
         host: connection.endpoints[connection.likely_client() as usize].host,
-        id: connection.client_ids.last().flatten(),
+        id: connection.parties.client_ids.last().flatten(),
     };
     if until.time - last_response.frame.time < PATIENCE || !has_done_nothing(client, state) {
         return;

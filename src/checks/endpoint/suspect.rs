@@ -6,7 +6,7 @@
 use crate::checks::context::EventContext;
 use crate::net::ports::{may_be_typo_of, resembles_default_port};
 use crate::net::tcp::seen;
-use crate::state::connection::server::ServerKind;
+use crate::state::endpoint::server::ServerKind;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::PATIENCE;
 
@@ -28,7 +28,7 @@ impl Suspect {
     pub(crate) fn of(context: &EventContext) -> Option<Suspect> {
         // Without the start of a connection, nobody knows what the server has said on it.
         let tcp = context.tcp.filter(|tcp| tcp.has(seen::SYN | seen::SYN_ACK))?;
-        let servers = &context.state.servers;
+        let servers = &context.state.endpoints.servers;
         let known = context.known_server();
         let is_tls = tcp.is_tls;
         let by_address = servers.kind(Some(context.server.host), context.server.port, tcp.is_controller_port);
@@ -82,9 +82,10 @@ impl Suspect {
     pub(crate) fn is_spared(&self, context: &EventContext, streak: &Occurrences) -> bool {
         self.was_up
             && streak.duration() < PATIENCE
-            && context
-                .state
-                .servers
-                .has_other_controller_responded(context.server, streak.first.time, context.at.time)
+            && context.state.endpoints.servers.has_other_controller_responded(
+                context.server,
+                streak.first.time,
+                context.at.time,
+            )
     }
 }

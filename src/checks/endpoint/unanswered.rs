@@ -23,7 +23,9 @@ use crate::net::framing::Framer;
 use crate::net::tcp::LOSS_TIMEOUT;
 use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST};
 use crate::state::State;
-use crate::state::connection::{Connection, PendingRequest, SaslTurn, is_workload_api};
+use crate::state::connection::session::SaslTurn;
+use crate::state::connection::usage::is_workload_api;
+use crate::state::connection::{Connection, PendingRequest};
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, REPEATED, RESPONSE_TIMEOUT, STALE};
 use crate::util::name::Endpoint;
@@ -118,7 +120,7 @@ pub(super) fn on_client_close(context: &EventContext, known_cause: Option<Findin
         return;
     };
     let mut episode = out.failure(component, failure);
-    episode.explained_by(known_cause.or_else(|| context.connection?.fatal_violation));
+    episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
     if known_cause.is_none() {
         let streak = episode.streak;
         let cause = hangs(context)
@@ -172,14 +174,14 @@ fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
         .pending_request()
         .filter(|request| is_timed(&request.fact.info))?;
     // A broker opens a new connection for the next heartbeat when one has timed out.
-    if connection.first_regular_response.is_none() && !matches!(request.fact.info, RequestInfo::Heartbeat(_)) {
+    if connection.usage.first_regular_response.is_none() && !matches!(request.fact.info, RequestInfo::Heartbeat(_)) {
         return None;
     }
     let (api, _) = request.api;
     let at = PduRef::new(request.request, context.at);
     if let Some(failure) = late_response(request, connection, context.client, context.server, at, context.state) {
         let failure = failure.setback().outcome(NO_RESPONSE_OUTCOME);
-        return Some((api, failure.final_after(HANG + connection.max_wait_of(api))));
+        return Some((api, failure.final_after(HANG + connection.fetch.max_wait_of(api))));
     }
     abandoned_request(context)?;
     let text = say!(
@@ -224,11 +226,11 @@ fn no_first_response(context: &EventContext, engine: &Engine) -> Option<Failure>
 /// The frame of the request on a new connection, if its response is late.
 fn overdue_request(context: &EventContext, engine: &Engine) -> Option<FrameRef> {
     let request = context.pending_request().filter(|request| !request.waits_for_group())?;
-    let allowed = context.connection?.max_wait_of(request.api.0) + LATE_RESPONSE;
+    let allowed = context.connection?.fetch.max_wait_of(request.api.0) + LATE_RESPONSE;
     if !is_unserved(context, engine) || context.at.time - request.sent_at < allowed {
         return None;
     }
-    context.state.pdus.frame_ref(request.request)
+    context.state.capture.pdus.frame_ref(request.request)
 }
 
 fn hangs(context: &EventContext) -> Option<Finding> {
@@ -294,7 +296,7 @@ fn why_abandoned(context: &EventContext, streak: Occurrences) -> Option<Finding>
     let server = context.server;
     let api = api_name(key);
     let seconds = Argument::Measure(waited.as_secs_f64().round() as i64);
-    let wait = connection.max_wait_of(key);
+    let wait = connection.fetch.max_wait_of(key);
     if waited >= wait + LATE_RESPONSE && !call.waits_for_group() {
         let cause = say!(
             "{server} did not respond to a {api} request within {seconds} s, so {client} gave up",
@@ -339,12 +341,12 @@ fn late_response(
         .latency
         .accounted_until
         .map_or(request.sent_at, |previous| previous.max(request.sent_at));
-    let latency = at.time - started_at - connection.max_wait_of(request.api.0);
+    let latency = at.time - started_at - connection.fetch.max_wait_of(request.api.0);
     if latency < LATE_RESPONSE || request.waits_for_group() || !connection.is_complete() {
         return None;
     }
-    let sent = state.pdus.pdu_ref(request.request)?;
-    if state.clock.is_interrupted_since(sent.frame) {
+    let sent = state.capture.pdus.pdu_ref(request.request)?;
+    if state.capture.clock.is_interrupted_since(sent.frame) {
         return None;
     }
     let first = if started_at == request.sent_at { sent } else { at };
@@ -357,7 +359,7 @@ fn late_response(
         often = Extent::HowOften,
         latency = Argument::Time(at.time - request.sent_at)
     );
-    let remedy = if state.servers.get(server).is_controller {
+    let remedy = if state.endpoints.servers.get(server).is_controller {
         "See the log of that controller for slow events and slow writes to its disk"
     } else {
         SEE_BREAKDOWN
@@ -369,9 +371,9 @@ fn late_response(
 /// The request on a connection that is a problem if it waits long enough. Returns `None` if there is none, or if its
 /// response may be missing from the capture.
 pub(crate) fn outstanding_request(connection: &Connection) -> Option<&Exchange<PendingRequest>> {
-    let is_captured_completely = connection.has_server_data
-        && !connection.gaps.may_hide_response()
-        && connection.flows.iter().all(Framer::is_between_messages);
+    let is_captured_completely = connection.transport.has_server_data
+        && !connection.transport.gaps.may_hide_response()
+        && connection.transport.flows.iter().all(Framer::is_between_messages);
     if !is_captured_completely || connection.is_closed() {
         return None;
     }
@@ -386,7 +388,7 @@ pub(crate) fn outstanding_request(connection: &Connection) -> Option<&Exchange<P
 /// Records the oldest request of a connection, if it is overdue.
 fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) -> Option<()> {
     let request = outstanding_request(connection)?;
-    let sent = state.pdus.pdu_ref(request.request)?;
+    let sent = state.capture.pdus.pdu_ref(request.request)?;
     let side = connection.client?;
     let client = connection.client_key(side, request.request);
     let server = connection.endpoints[side.other() as usize];
@@ -396,14 +398,17 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
     }
 
     // Each recording of a consumer ends while a Fetch request waits, and it may have been merged with a longer one.
-    let is_retransmitted = connection.retransmitted_at.is_some_and(|at| at > request.sent_at);
-    let allowed = connection.max_wait_of(api);
+    let is_retransmitted = connection
+        .transport
+        .retransmitted_at
+        .is_some_and(|at| at > request.sent_at);
+    let allowed = connection.fetch.max_wait_of(api);
     let mut until = state.now;
     if allowed > TimeDelta::ZERO && !is_retransmitted {
-        let activities = state.connections_of(client).filter_map(|other| other.activity);
+        let activities = state.connections_of(client).filter_map(|other| other.usage.activity);
         until = until.min(activities.map(|activity| activity.last_request_at).max()?);
     }
-    let overdue = state.clock.observed_time(request.sent_at, until) - allowed;
+    let overdue = state.capture.clock.observed_time(request.sent_at, until) - allowed;
     if overdue < STALE {
         return None;
     }
@@ -431,7 +436,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
         failure = failure.outcome(NO_RESPONSE_OUTCOME);
     }
     let mut episode = out.failure(Component::Client(client, Some(api)), failure);
-    episode.explained_by(connection.fatal_violation);
+    episode.explained_by(connection.validation.fatal_violation);
     episode.inherit(
         Component::Endpoint {
             client_host: client.host,
@@ -450,7 +455,7 @@ fn is_replaced(request: &Exchange<PendingRequest>, client: ClientKey, server: En
         .connections_of(client)
         .filter(|other| other.server() == Some(server));
     others.any(|other| {
-        let is_same_work = other.has_worked() && other.activity.is_some_and(|work| work.api.0 == request.api.0);
-        other.first_regular_response > Some(request.request) && (is_same_work || !is_workload_api(request.api.0))
+        let is_same_work = other.has_worked() && other.usage.activity.is_some_and(|work| work.api.0 == request.api.0);
+        other.usage.first_regular_response > Some(request.request) && (is_same_work || !is_workload_api(request.api.0))
     })
 }

@@ -22,11 +22,11 @@ use crate::net::dns::DnsKind;
 use crate::net::recognize::Side;
 use crate::net::tls::TlsEvent;
 use crate::state::State;
-use crate::state::connection::lookups::LookupSeries;
-use crate::state::connection::survey::{ClientAndServer, FailedHandshakes};
-use crate::state::coverage::Frontend;
+use crate::state::capture::coverage::Frontend;
+use crate::state::endpoint::lookups::LookupSeries;
+use crate::state::endpoint::survey::{ClientAndServer, FailedHandshakes};
+use crate::state::endpoint::unidentified::{TlsHint, UnidentifiedTls, has_assumed_port, may_be_sought, tls_servers};
 use crate::state::occurrences::Occurrences;
-use crate::state::unidentified::{TlsHint, UnidentifiedTls, has_assumed_port, may_be_sought, tls_servers};
 use crate::thresholds::{BRIEF, REPEATED, SHORTEST_CONNECT_TIMEOUT};
 use crate::util::name::{Endpoint, NameKind};
 
@@ -95,7 +95,7 @@ impl Observation<'_> {
 /// Adds the most frequent observations that no other check has reported.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let mut observations = tls_observations(state);
-    if !state.coverage.has_requests {
+    if !state.capture.coverage.has_requests {
         observations.extend(failed_attempts(state));
         observations.extend(failed_lookups(state, out));
     }
@@ -119,7 +119,7 @@ fn tls_observations(state: &State) -> Vec<Observation<'_>> {
         .collect();
     let mut observations = Vec::new();
     let mut failing = HashSet::default();
-    for (ends @ (_, address), failed) in state.survey.handshakes.iter() {
+    for (ends @ (_, address), failed) in state.endpoints.survey.handshakes.iter() {
         if let Some(server) = servers.get(&address) {
             observations.push(Observation::Handshakes(ends, failed, *server));
             failing.insert(address);
@@ -140,12 +140,12 @@ fn is_retried(attempts: &Occurrences) -> bool {
 /// The servers that refuse or ignore connections.
 fn failed_attempts(state: &State) -> Vec<Observation<'_>> {
     let mut observations = Vec::new();
-    for (ends @ (_, server), attempts) in state.survey.refused.iter() {
+    for (ends @ (_, server), attempts) in state.endpoints.survey.refused.iter() {
         if may_be_sought(server, state) {
             observations.push(Observation::Refused(ends, *attempts));
         }
     }
-    for (ends @ (_, server), attempts) in state.survey.ignored.iter() {
+    for (ends @ (_, server), attempts) in state.endpoints.survey.ignored.iter() {
         if may_be_sought(server, state) && is_retried(attempts) {
             observations.push(Observation::Ignored(ends, *attempts));
         }
@@ -155,7 +155,7 @@ fn failed_attempts(state: &State) -> Vec<Observation<'_>> {
 
 /// The queries without a response, and the names that do not resolve with any search domain.
 fn failed_lookups<'a>(state: &'a State, out: &Recorder) -> Vec<Observation<'a>> {
-    let lookups = &state.lookups;
+    let lookups = &state.endpoints.lookups;
     let mut observations = Vec::new();
     for (((host, _), _), queries) in lookups.unanswered.iter() {
         if is_retried(&queries.messages) {
@@ -191,6 +191,7 @@ fn is_covered(observation: &Observation, state: &State, out: &Recorder) -> bool 
     episodes.iter().any(|episode| is_serious(episode))
         || (has_cause && !observation.is_warning(state))
         || state
+            .endpoints
             .servers
             .works_over_ipv4(server, observation.seen().last.time, &state.names)
 }
@@ -246,7 +247,7 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
 /// The advice to name a port.
 fn try_port(server: SocketAddr, state: &State) -> Sentence {
     let port = server.port();
-    match state.coverage.frontend {
+    match state.capture.coverage.frontend {
         Frontend::CommandLine => say!("If this is Kafka, try --port {port}", port),
         Frontend::Gui => say!(
             "If this is Kafka, add TLS port {port} in Edit > Preferences > Protocols > KRaft",
@@ -355,7 +356,8 @@ fn explain_assumed_port(state: &State, out: &mut Recorder) {
         let Component::Endpoint { server, .. } = episode.component else {
             return None;
         };
-        let is_broker = state.ports.brokers.contains(&server.port) || state.encrypted.servers.get(&server).is_some();
+        let is_broker = state.capture.ports.brokers.contains(&server.port)
+            || state.clients.encrypted.servers.get(&server).is_some();
         let is_by_port = !is_broker && is_assumed(server, state);
         if is_by_port && episode.is_open() && is_serious(episode) {
             Some((episode.first, episode.component, server))

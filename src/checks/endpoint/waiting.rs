@@ -25,7 +25,7 @@ pub(crate) fn given_up(context: &EventContext) -> Option<u32> {
     // Old clients do not ask for the versions, so nothing is known of their connections.
     let is_kafka = connection.session.has_sent_api_versions || connection.exchanges.has_seen_response();
     let is_late =
-        context.at.time - call.sent_at >= HANG + connection.max_wait_of(call.api.0) && !call.waits_for_group();
+        context.at.time - call.sent_at >= HANG + connection.fetch.max_wait_of(call.api.0) && !call.waits_for_group();
     if !is_kafka || !is_late || is_response_under_way(context) || context.may_lack_answer() {
         return None;
     }
@@ -37,7 +37,7 @@ pub(crate) fn is_response_under_way(context: &EventContext) -> bool {
     let server = context.side.other() as usize;
     context
         .connection
-        .is_some_and(|connection| !connection.flows[server].is_between_messages())
+        .is_some_and(|connection| !connection.transport.flows[server].is_between_messages())
 }
 
 /// Why a server may have received a request and not answered it.
@@ -55,7 +55,8 @@ pub(crate) fn is_closed_after_records(context: &EventContext) -> bool {
         return false;
     };
     let is_recent_produce = connection
+        .usage
         .activity
         .is_some_and(|work| work.api.0 == PRODUCE_REQUEST.key && context.at.time - work.last_request_at < LOSS_TIMEOUT);
-    connection.is_one_way && is_recent_produce
+    connection.usage.is_one_way && is_recent_produce
 }

@@ -67,7 +67,7 @@ pub(super) fn on_success(
 /// Adds the first idle member of each stable group.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&SOURCE_TOPICS_MISSING], is_settled);
-    for (name, group) in state.groups.iter().filter(|(_, group)| group.rebalance.is_none()) {
+    for (name, group) in state.groups.all.iter().filter(|(_, group)| group.rebalance.is_none()) {
         for member in group.live_members(state.now) {
             if let Some(failure) = idle_member(name, member, state) {
                 let heartbeats = Component::Client(member.client, Some(HEARTBEAT_REQUEST.key));
@@ -99,7 +99,7 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     let may_be_fetching = state.connections_of(member.client).any(|connection| {
         let is_fetch = |request: &Exchange<_>| request.api.0 == FETCH_REQUEST.key;
         let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
-        !connection.is_closed() && (has_open_fetch || connection.gaps.may_hide_response())
+        !connection.is_closed() && (has_open_fetch || connection.transport.gaps.may_hide_response())
     });
     if is_usual || !has_partitions || may_be_fetching {
         return None;
@@ -169,8 +169,9 @@ pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
         let is_idle = context.state.silence_since(work.last_request_at) >= BRIEF && !connection.is_closed();
         work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
     });
-    let never_fetches =
-        || work().all(|(it, work)| work.api.0 != FETCH_REQUEST.key && it.is_complete() && it.gaps.missing() == 0);
+    let never_fetches = || {
+        work().all(|(it, work)| work.api.0 != FETCH_REQUEST.key && it.is_complete() && it.transport.gaps.missing() == 0)
+    };
     if has_stopped && never_fetches() {
         let cause = say!(
             "{client} is likely too old for {server}: it never fetches records",

@@ -84,8 +84,8 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
     }
 
     let connection = context.state.connection(context.connection);
-    let was_settled = MemberId::of(request.member_id).is_some_and(|id| context.state.rebalances.is_settled(id));
-    let has_left = connection.left_group == Some(group);
+    let was_settled = MemberId::of(request.member_id).is_some_and(|id| context.state.groups.rebalances.is_settled(id));
+    let has_left = connection.usage.left_group == Some(group);
     let is_consumer = context.kind.id != JOIN_GROUP_REQUEST.id || request.subscription().is_some();
     // A member is prompted by the response to its last request.
     let member = context.state.member(group, MemberId::of(request.member_id));
@@ -128,6 +128,7 @@ pub(super) fn on_response(
         for (_, member) in context
             .state
             .groups
+            .all
             .get(&group)?
             .unlisted_members(response.listed_members(context.kind))
         {
@@ -209,7 +210,7 @@ fn on_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Re
 fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Recorder) -> Option<FindingId> {
     let client = member.client;
     let connection = context.state.connection(member.connection);
-    if !member.is_session_expired(context.now) || connection.gaps.lacks_tcp {
+    if !member.is_session_expired(context.now) || connection.transport.gaps.lacks_tcp {
         return None;
     }
     // A member that hangs does not close its connection.

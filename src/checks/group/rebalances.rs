@@ -28,7 +28,7 @@ const NO_ASSIGNMENT: &str = "Members have joined, but none gets an assignment: s
 
 /// Checks how long a successful JoinGroup request has waited.
 pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
-    let sent = context.request.and_then(|pdu| context.state.pdus.pdu_ref(pdu));
+    let sent = context.request.and_then(|pdu| context.state.capture.pdus.pdu_ref(pdu));
     let Some(sent) = sent.filter(|sent| context.now - sent.time >= LONG) else {
         return;
     };
@@ -45,7 +45,7 @@ pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
 /// Counts a member that leaves soon after it has joined. A deployment replaces older members.
 pub(super) fn on_leave(context: &Context, name: Name, member: &GroupMember, out: &mut Recorder) {
     let age = context.now - member.began;
-    let Some(group) = context.state.groups.get(&name) else {
+    let Some(group) = context.state.groups.all.get(&name) else {
         return;
     };
     if !member.is_join_captured || age > EPISODE_GAP {
@@ -79,7 +79,7 @@ pub(super) fn on_leave(context: &Context, name: Name, member: &GroupMember, out:
 
 /// Adds the groups that do not come to rest.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for (name, group) in state.groups.iter() {
+    for (name, group) in state.groups.all.iter() {
         let stuck = stuck_rebalance(name, group, state);
         if let Some(mut episode) = stuck.and_then(|failure| out.absence(Component::Group(name), failure)) {
             if let (Some(client), Some(code)) = (episode.involved.client, episode.involved.error) {
@@ -141,7 +141,7 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
 
 /// The failure of a group that rebalances until the end. While it advances, its consumers may just be deployed.
 fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<Failure> {
-    let series = state.rebalances.series(name)?;
+    let series = state.groups.rebalances.series(name)?;
     // First joins do not make a storm, but the sentence counts them, as the tables do.
     let ClientOccurrences { occurrences, client } = series.of_members?;
     if occurrences.count < MANY_REPEATS || !occurrences.is_ongoing(state.now) {

@@ -19,7 +19,7 @@ rules! {
 
 /// Adds the members that have fallen silent.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for (name, group) in state.groups.iter() {
+    for (name, group) in state.groups.all.iter() {
         let members = group.members.all().iter();
         for (id, member) in members.filter(|(_, member)| is_silent(member, state)) {
             if let Some(mut failure) = overdue_step(name, member) {

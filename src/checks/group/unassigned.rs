@@ -30,7 +30,7 @@ const MAX_UNASSIGNED: usize = 10;
 /// Adds the groups that leave records waiting.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let written = WrittenPartitions::new(state);
-    for (name, group) in state.groups.iter() {
+    for (name, group) in state.groups.all.iter() {
         if let Some(failure) = abandoned(name, group, &written, state) {
             out.failure(Component::Group(name), failure);
         }
@@ -68,7 +68,7 @@ fn unassigned(
             .filter(is_left_out)
             .take(MAX_UNASSIGNED)
             .collect();
-        if let (true, Some(size)) = (is_topic_assigned, state.topic_sizes.get(&(cluster, topic))) {
+        if let (true, Some(size)) = (is_topic_assigned, state.partitions.topic_sizes.get(&(cluster, topic))) {
             left_out.extend(size.partitions_from(0, topic).filter(is_left_out).take(MAX_UNASSIGNED));
         }
         for (target, known_since) in left_out {
@@ -84,7 +84,7 @@ fn unassigned(
 fn added_since_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<Vec<(TopicPartition, Failure)>> {
     let member = group.last_active_member()?;
     let cluster = state.cluster_key_of_member(member);
-    let rebalanced = state.rebalances.series(name).map(|series| series.all.last.pdu);
+    let rebalanced = state.groups.rebalances.series(name).map(|series| series.all.last.pdu);
     let assigned = member.assigned.map(|(_, response)| response.pdu);
     let known_since = member.first_request.max(rebalanced.max(assigned).unwrap_or_default());
     let consumed = group.partitions.all();
@@ -94,6 +94,7 @@ fn added_since_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Op
     let mut failures = Vec::new();
     for topic in topics {
         let size = state
+            .partitions
             .topic_sizes
             .get(&(cluster, topic))
             .filter(|size| size.since.pdu > known_since);
@@ -150,7 +151,7 @@ impl WrittenPartitions {
             first: BTreeMap::new(),
             last: HashMap::default(),
         };
-        for ((client, target), produced) in state.produced.iter() {
+        for ((client, target), produced) in state.partitions.produced.iter() {
             let key = (state.cluster_key(client, Some(produced.last.server)), target);
             let first = written.first.entry(key).or_insert(produced.first_response);
             *first = std::cmp::min_by_key(*first, produced.first_response, |response| response.pdu);

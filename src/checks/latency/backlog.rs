@@ -126,6 +126,7 @@ struct Backlog {
 /// The largest backlog that grows of each consumer.
 fn growing(state: &State) -> BTreeMap<ClientKey, Backlog> {
     let mut all: Vec<Backlog> = state
+        .partitions
         .consumed
         .iter()
         .filter_map(|(key, reading)| Backlog::of(key, reading, state))
@@ -142,7 +143,7 @@ impl Backlog {
     ) -> Option<Backlog> {
         let last = reading.last?.response;
         let group = reading.group.or_else(|| state.clients.get(client)?.group());
-        let progress = group.and_then(|group| state.groups.get(&group)?.partitions.all().get(&target));
+        let progress = group.and_then(|group| state.groups.all.get(&group)?.partitions.all().get(&target));
         let own = reading
             .backlog_trend
             .as_deref()
@@ -198,12 +199,14 @@ fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
 /// The partitions that get most records of a topic with several, each with its percentage and the number of all.
 fn hot(state: &State) -> HashMap<TopicPartition, (i64, usize)> {
     let read = state
+        .partitions
         .consumed
         .iter()
         .filter_map(|((_, target), it)| Some((target, it.last?.end_offset.saturating_sub(it.first_end_offset))));
     let mut added: HashMap<TopicPartition, i64> = HashMap::default();
     for (target, records) in read.chain(
         state
+            .partitions
             .produced
             .iter()
             .map(|((_, target), it)| (target, it.last.offset.saturating_sub(it.first_offset))),

@@ -79,7 +79,7 @@ impl BatchChecker {
                     "Kafka stores such a batch as it is, and the Java consumer then skips records whose offset it has already had"
                 ),
             ),
-            BatchOrigin::Producer(_) if pdu.connection.is_one_way => {
+            BatchOrigin::Producer(_) if pdu.connection.usage.is_one_way => {
                 verdict.is_dropped_silently = true;
                 (
                     &PRODUCED,

@@ -12,7 +12,8 @@ use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::net::framing::{MAX_SIZE, PduProgress, SIZE_PREFIX_LENGTH};
 use crate::net::recognize::{HEADER_TO_CLIENT_ID, Side};
 use crate::net::tcp::{LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
-use crate::state::connection::{Connection, LastViolation};
+use crate::state::connection::Connection;
+use crate::state::connection::validation::LastViolation;
 use crate::util::pdu::{Direction, FindingId};
 
 rules! {
@@ -35,11 +36,11 @@ pub(crate) fn on_event(context: &EventContext, out: &mut Recorder) -> Option<Fin
         return Some(out.report(violation));
     }
     out.report(after_violation(context)?);
-    context.connection?.fatal_violation
+    context.connection?.validation.fatal_violation
 }
 
 fn after_violation(context: &EventContext) -> Option<Finding> {
-    let LastViolation::Reported(direction) = context.connection?.last_violation? else {
+    let LastViolation::Reported(direction) = context.connection?.validation.last_violation? else {
         return None;
     };
     let by_server = context.closed_by_server().is_some();
@@ -57,7 +58,7 @@ fn after_violation(context: &EventContext) -> Option<Finding> {
 fn wrong_size(context: &EventContext) -> Option<Finding> {
     let tcp = context.after(TcpEvent::Closed)?;
     let connection = context.connection?;
-    let (direction, mistake, remedy) = match connection.last_violation {
+    let (direction, mistake, remedy) = match connection.validation.last_violation {
         Some(LastViolation::Reported(_)) => return None,
         Some(LastViolation::ImplausibleSize(direction, size)) => {
             let is_rejected = (direction == Direction::Request) == context.closed_by_server().is_some();
@@ -146,13 +147,13 @@ fn unfinished_message(connection: &Connection, sender: Side, tcp: &TcpFrame) -> 
     // A FIN counts as one byte, and proves that the sender had nothing more to send.
     let has_sent_fin = tcp.sender == sender && tcp.has(seen::FIN);
     let fin_length = u32::from(has_sent_fin);
-    let progress = connection.flows[index].partial_pdu_progress(tcp.sent[index]?.checked_sub(fin_length)?)?;
+    let progress = connection.transport.flows[index].partial_pdu_progress(tcp.sent[index]?.checked_sub(fin_length)?)?;
     let missing = progress
         .size
         .checked_sub(progress.sent)
         .filter(|missing| *missing > 0)?;
 
-    let has_arrived = tcp.unacknowledged[index]? <= fin_length && connection.gaps.is_in_step();
+    let has_arrived = tcp.unacknowledged[index]? <= fin_length && connection.transport.gaps.is_in_step();
     let has_paused = connection.latency.wire.pause_of(sender, tcp.frame_ref.time)? >= LOSS_TIMEOUT;
     // A sender that hangs or is killed also stops in the middle of a message, but after a full segment, or after the
     // size prefix if it writes that by itself.

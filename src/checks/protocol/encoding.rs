@@ -30,7 +30,7 @@ pub(crate) fn check_missing_size(pdu: &CheckedPdu, bytes: &[u8]) -> Option<Findi
     const MAX_HEADER: usize = 300;
 
     let connection = pdu.connection;
-    if !connection.gaps.is_in_step() {
+    if !connection.transport.gaps.is_in_step() {
         return None;
     }
     let (rule, cause) = match pdu.direction {
@@ -121,7 +121,7 @@ pub(crate) fn bare_token(pdu: &CheckedPdu) -> Finding {
 /// Checks that a SaslAuthenticate request follows SaslHandshake v1.
 pub(crate) fn check_sasl_authenticate(request: &CheckedPdu) -> Option<Finding> {
     let connection = request.connection;
-    let mistake = if connection.has_had_sasl_tokens {
+    let mistake = if connection.session.has_had_sasl_tokens {
         "after SaslHandshake v0, where the token must be bare"
     } else if connection.session.mechanism.is_none() && connection.is_captured_whole() {
         "without a SaslHandshake before it"

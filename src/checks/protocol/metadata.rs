@@ -89,8 +89,16 @@ fn is_used_later(episode: &Episode, state: &State) -> bool {
     let (Some(client), Some(target)) = (episode.involved.client, episode.involved.target) else {
         return false;
     };
-    let produced_at = state.produced.get(&(client, target)).map(|produced| produced.last.time);
-    let last_fetch = state.consumed.get(&(client, target)).and_then(|consumed| consumed.last);
+    let produced_at = state
+        .partitions
+        .produced
+        .get(&(client, target))
+        .map(|produced| produced.last.time);
+    let last_fetch = state
+        .partitions
+        .consumed
+        .get(&(client, target))
+        .and_then(|consumed| consumed.last);
     let fetched_at = last_fetch.map(|fetch| fetch.response.time);
     produced_at.max(fetched_at) > Some(episode.last.at.time)
 }

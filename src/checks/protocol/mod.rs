@@ -85,7 +85,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 /// Ends the violations that have passed, and lets invalid responses explain the readers that make no progress.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     metadata::at_end(out);
-    let named = |target| state.inferred_topics.latest_name(target, &state.names);
+    let named = |target| state.partitions.inferred_topics.latest_name(target, &state.names);
     let mut invalid: HashMap<TopicPartition, Rc<Episode>> = HashMap::default();
     for episode in out.episodes().filter(|episode| episode.is_open()) {
         let reaction = episode.symptom.violation;

@@ -47,7 +47,7 @@ pub(crate) fn check(response: &CheckedPdu, correlation_id: i32, request: Option<
             client,
             id
         )
-    } else if connection.is_one_way {
+    } else if connection.usage.is_one_way {
         say!(
             "{server} sent {client} a response with correlation id {id}, but no request awaits it: Produce with acks=0 gets none",
             server,

@@ -97,7 +97,7 @@ pub(crate) fn check_fetch_request(
 ) -> Option<Finding> {
     const SESSION_EPOCH: u16 = FETCH_REQUEST.ord("SessionEpoch");
 
-    if request.connection.fetch_config.replica_id.is_some() {
+    if request.connection.fetch.config.replica_id.is_some() {
         return None;
     }
     if view.int(SESSION_EPOCH).is_none_or(|epoch| epoch <= 0) {
@@ -186,10 +186,10 @@ fn check_null_records(response: &CheckedPdu, partition: &PartitionEntry) -> Opti
 fn check_fetch_offset(response: &CheckedPdu, partition: &PartitionEntry) -> Option<Finding> {
     // If responses are out of order, the connection may have the offsets of another request.
     let connection = response.connection;
-    if !connection.exchanges.is_empty() || connection.gaps.has_holes() {
+    if !connection.exchanges.is_empty() || connection.transport.gaps.has_holes() {
         return None;
     }
-    let fetch_offset = *connection.fetch_offsets.get(&partition.key())?;
+    let fetch_offset = *connection.fetch.offsets.get(&partition.key())?;
     let mut end = None;
     for batch in batch_headers(partition.batches()) {
         if batch.next_offset > fetch_offset || batch.is_corrupt() {

@@ -48,7 +48,7 @@ pub(crate) fn check(request: &CheckedPdu, message: u16, view: &StructView) -> Op
 #[cold]
 pub(super) fn invalid(request: &CheckedPdu, value: FoundValue, mistake: Sentence, error: i64) -> Finding {
     let cause = say!("{sent} with {mistake}", sent = request.sent(), mistake);
-    let remedy = if request.connection.is_one_way {
+    let remedy = if request.connection.usage.is_one_way {
         say!("With acks=0, Kafka drops the records and closes the connection")
     } else {
         say!(

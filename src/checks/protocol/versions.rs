@@ -23,7 +23,7 @@ const VERSION_RANGE: ByteRange = ByteRange { at: 6, len: 2 };
 pub(crate) fn check(request: &CheckedPdu) -> Option<Finding> {
     let api @ (key, _) = request.api?;
     let offer = request.connection.session.api_versions.as_ref()?;
-    if !offer.rules_out(api) || request.state.servers.get(request.server).accepts_unlisted {
+    if !offer.rules_out(api) || request.state.endpoints.servers.get(request.server).accepts_unlisted {
         return None;
     }
     // The rule `client_too_old` knows more about these versions.

@@ -26,13 +26,13 @@ impl<'a> QuorumContext<'a> {
         Some(QuorumContext {
             quorum_message,
             cluster,
-            quorum: context.state.quorums.get(cluster),
+            quorum: context.state.cluster.quorums.get(cluster),
         })
     }
 
     /// The state of a node before the message.
     pub(crate) fn node(&self, context: &Context<'a>, node: i32) -> Option<&'a NodeState> {
-        context.state.quorums.node(self.cluster, node)
+        context.state.cluster.quorums.node(self.cluster, node)
     }
 
     /// The request of a response.
@@ -50,13 +50,13 @@ pub(super) fn quorum_of(context: &Context) -> Component {
 /// The cluster of an episode, and the state of its quorum.
 pub(super) fn quorum_state_of<'a>(episode: &Episode, state: &'a State) -> Option<(Name, &'a Quorum)> {
     let cluster = state.quorum_of(episode.involved.cluster?)?;
-    Some((cluster, state.quorums.get(cluster)?))
+    Some((cluster, state.cluster.quorums.get(cluster)?))
 }
 
 /// The state of the node that an episode is about.
 pub(super) fn node_of<'a>(episode: &Episode, state: &'a State) -> Option<&'a NodeState> {
     let (cluster, _) = quorum_state_of(episode, state)?;
-    state.quorums.node(cluster, episode.component.node_id()?)
+    state.cluster.quorums.node(cluster, episode.component.node_id()?)
 }
 
 /// Whether the quorum has had a leader since an episode.
@@ -70,7 +70,7 @@ pub(super) fn has_had_leader(episode: &Episode, state: &State) -> bool {
 pub(super) fn self_addressed_node(context: &Context) -> Option<i32> {
     let node = raft_node_id(&context.state.names.bytes(context.client.id?))?;
     let is_controller = QuorumContext::of(context)?.quorum?.is_controller(node);
-    let servers = &context.state.servers;
+    let servers = &context.state.endpoints.servers;
     let is_alone =
         servers.only_follower_on(context.client.host) == Some(node) && servers.has_followers_on_several_hosts();
     if context.is_local && is_controller && is_alone {

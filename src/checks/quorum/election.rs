@@ -192,7 +192,7 @@ fn candidate_cut_off(context: &Context, out: &mut Recorder) {
     let at = context.pdu_ref();
     let failure = Failure::new(&CANDIDATE_REJECTED, at)
         .saying(text, remedy)
-        .since(context.state.pdus.pdu_ref(since).unwrap_or(at))
+        .since(context.state.capture.pdus.pdu_ref(since).unwrap_or(at))
         .lasting(Persistence::Final);
     let mut episode = out.failure(Component::Node(candidate), failure);
 

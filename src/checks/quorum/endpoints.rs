@@ -97,10 +97,11 @@ fn shared_address(context: &Context, out: &mut Recorder) {
     };
     let known = context
         .state
+        .endpoints
         .servers
         .get(context.server)
         .node
-        .and_then(|number| context.state.quorum_nodes.get(number));
+        .and_then(|number| context.state.cluster.quorum_nodes.get(number));
     let now = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
     let Some((known, now)) = known
         .map(|known| known.node)

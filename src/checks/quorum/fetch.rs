@@ -107,7 +107,7 @@ fn not_registered(context: &Context, node: i32, error: i64, out: &mut Recorder) 
     let Some(reader) = context.state.unidentified_log_reader(node) else {
         return out.recovery(Component::Node(node), &[&NODE_NOT_REGISTERED]);
     };
-    let first_response = context.state.pdus.frame_ref(reader.first);
+    let first_response = context.state.capture.pdus.frame_ref(reader.first);
     if first_response.is_some_and(|since| !context.state.would_show(context.client.into(), since)) {
         return;
     }
@@ -220,7 +220,7 @@ fn node_named_as_leader(context: &Context) -> Option<i32> {
 
     // A voter may have won an election while its request was under way.
     let request = context.request?;
-    let is_late = context.now - context.state.pdus.frame_ref(request)?.time >= SAME_EVENT;
+    let is_late = context.now - context.state.capture.pdus.frame_ref(request)?.time >= SAME_EVENT;
     let candidacy = quorum.node(context, node).and_then(|known| known.candidacy);
     if is_late || candidacy.is_some_and(|(_, vote)| vote > request) {
         return None;

@@ -10,9 +10,9 @@ use crate::diagnosis::sentence::{Argument, say};
 use crate::facts::quorum::QuorumContent;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
 use crate::state::State;
+use crate::state::capture::gaps::Senders;
 use crate::state::cluster::quorum::{NodeState, Quorum, SnapshotFetch};
 use crate::state::cluster::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
-use crate::state::gaps::Senders;
 use crate::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
 use crate::util::name::Endpoint;
 
@@ -298,7 +298,7 @@ fn majority_silent(context: &Context, out: &mut Recorder) {
     let Some((silent, last)) = silent else { return };
     // The voters may have changed in a gap of the capture.
     let listed_in = quorum_case.quorum.and_then(|quorum| quorum.voters().1);
-    let listed_at = listed_in.and_then(|pdu| context.state.pdus.frame_ref(pdu));
+    let listed_at = listed_in.and_then(|pdu| context.state.capture.pdus.frame_ref(pdu));
     if listed_at.is_some_and(|since| context.state.gap_after(Senders::Nodes, since).is_some()) {
         return;
     }
@@ -359,6 +359,7 @@ fn has_majority(episode: &Episode, state: &State) -> bool {
     let leader = quorum.leader();
     let has_fetched = |voter: &&i32| {
         state
+            .cluster
             .quorums
             .node(cluster, **voter)
             .and_then(|node| node.progress)

@@ -40,7 +40,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 
     let mut failure = Failure::new(&QUORUM_WITHOUT_LEADER, at)
         .saying(text, remedy)
-        .since(context.state.pdus.pdu_ref(period.since).unwrap_or(at));
+        .since(context.state.capture.pdus.pdu_ref(period.since).unwrap_or(at));
     failure.involved.cluster = Some(quorum_case.cluster);
     if let Some(lost) = lost {
         out.failure(quorum_of(context), failure.lasting(Persistence::Final))
@@ -142,7 +142,7 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
 /// seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
 fn why_nobody_asks_for_votes(context: &Context) -> Option<(&'static str, &'static str)> {
     // Controllers on different machines are clients of each other.
-    let is_up = |server: Endpoint| context.state.servers.get(server).is_up;
+    let is_up = |server: Endpoint| context.state.endpoints.servers.get(server).is_up;
     let is_of_peers = |client: Endpoint, server: Endpoint| {
         client.host != server.host
             && is_up(server)
@@ -156,7 +156,7 @@ fn why_nobody_asks_for_votes(context: &Context) -> Option<(&'static str, &'stati
         .connections()
         .filter(|it| is_of_peers(it.endpoints[0], it.endpoints[1]) || is_of_peers(it.endpoints[1], it.endpoints[0]));
     let last_at = of_peers
-        .map(|connection| connection.activity.map(|work| work.last_request_at))
+        .map(|connection| connection.usage.activity.map(|work| work.last_request_at))
         .max()?;
     Some(
         if last_at.is_some_and(|last_at| context.now - last_at >= VOTER_SILENCE) {

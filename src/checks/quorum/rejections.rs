@@ -186,6 +186,7 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
     }
     if let Some([one, other]) = context
         .state
+        .endpoints
         .servers
         .get(context.server)
         .voters
@@ -249,7 +250,7 @@ fn out_of_range(context: &Context, answer: FetchOutcome) -> Finding {
 fn is_before_leader(context: &Context) -> bool {
     let quorum = context
         .quorum_message
-        .and_then(|(_, cluster)| context.state.quorums.get(cluster));
+        .and_then(|(_, cluster)| context.state.cluster.quorums.get(cluster));
     quorum.is_none_or(|quorum| quorum.leader().is_none())
 }
 

@@ -16,7 +16,7 @@ use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE as ADDED, REMOVE_RAFT_VOTER_RESPONSE as REMOVED, UPDATE_RAFT_VOTER_RESPONSE as UPDATED,
 };
 use crate::state::State;
-use crate::state::gaps::Senders;
+use crate::state::capture::gaps::Senders;
 use crate::thresholds::STALE;
 use crate::util::name::Endpoint;
 

@@ -9,7 +9,7 @@ use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::schema;
 use crate::schema::error_codes::code;
 use crate::schema::messages::*;
-use crate::state::connection::ClientRole;
+use crate::state::connection::parties::ClientRole;
 use crate::util::name::{Name, NameKind};
 
 rules! {

@@ -134,7 +134,7 @@ pub(super) fn instance_id_twice(context: &Context, error: &ResponseError) -> Opt
     let asked = context.request_info.group_request()?;
     let instance = asked.instance_id?;
     // The other one has just joined.
-    let group = context.state.groups.get(&asked.group);
+    let group = context.state.groups.all.get(&asked.group);
     let other = group.and_then(|group| group.members.static_member(instance, asked.member));
     let other = other.map(|(_, other)| other);
     let both = match (context.client.id, other.and_then(|other| other.client.id)) {

@@ -23,7 +23,8 @@ use crate::schema::messages::{
     SHARE_FETCH_REQUEST,
 };
 use crate::state::State;
-use crate::state::connection::{Connection, is_regular_api};
+use crate::state::connection::Connection;
+use crate::state::connection::usage::is_regular_api;
 use crate::state::partition::topic::UNKNOWN_TOPIC;
 use crate::thresholds::STALE;
 use crate::thresholds::{BRIEF, GIVING_UP, LONG, REPEATED};
@@ -287,7 +288,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             let was_consumed = episode
                 .involved
                 .target
-                .is_some_and(|target| state.consumed_topics.get(&target.topic).is_some());
+                .is_some_and(|target| state.partitions.consumed_topics.get(&target.topic).is_some());
             episode.failure.is_uncertain = code == UNKNOWN_TOPIC
                 && was_consumed
                 && episode.is_open()
@@ -317,6 +318,7 @@ fn has_given_up(client: ClientKey, episode: &Failure, state: &State) -> bool {
     }
     let has_ended = |connection: &Connection| {
         let has_gone_on = connection
+            .usage
             .activity
             .is_some_and(|work| work.last_request_at - last_error_at > BRIEF);
         connection.closed_by() == Some(Direction::Request) && !has_gone_on

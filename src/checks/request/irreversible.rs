@@ -49,7 +49,7 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
 
 /// Returns `None` if no records are missed: a new replica begins at offset 0, and so does a topic that was created anew.
 fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
-    let is_recreated = context.now - context.state.topic_deleted_at <= EPISODE_GAP;
+    let is_recreated = context.now - context.state.partitions.topic_deleted_at <= EPISODE_GAP;
     if context.kind.id != FETCH_RESPONSE.id || is_recreated || is_node(context.client, context.state) {
         return None;
     }
@@ -89,7 +89,11 @@ fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> 
     let producer = context.state.clients.producers.get(&id)?;
     let own = "Give each instance of the application a transactional.id of its own";
     // An application that initializes a new producer after a failure does so before that producer connects.
-    let opened = context.state.connection(context.connection).first_regular_response;
+    let opened = context
+        .state
+        .connection(context.connection)
+        .usage
+        .first_regular_response;
     let is_newer = producer.is_repeated && Some(producer.response) > opened;
     let other = match producer.client {
         other if other == client && is_newer => Some(Argument::Term("another instance")),

@@ -101,14 +101,15 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 /// Whether the server is the leader after all, or is known to the client as another broker.
 fn is_ruled_out(context: &Context, leader: i32) -> bool {
     let state = context.state;
-    let advertised = state.advertised.find(context.server, &state.names);
+    let advertised = state.endpoints.advertised.find(context.server, &state.names);
     let advertiser = advertised.and_then(|advertised| advertised.broker);
-    advertiser.is_some_and(|id| id != leader) || state.servers.only_follower_on(context.server.host) == Some(leader)
+    advertiser.is_some_and(|id| id != leader)
+        || state.endpoints.servers.only_follower_on(context.server.host) == Some(leader)
 }
 
 fn cause(context: &Context, leader: i32) -> Sentence {
     let server = context.server;
-    let follower = context.state.servers.only_follower_on(server.host);
+    let follower = context.state.endpoints.servers.only_follower_on(server.host);
     let cause = say!(
         "The address {server} likely leads to another broker than {leader}: it keeps redirecting to broker {leader}{evidence}",
         server,

@@ -7,7 +7,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
 use crate::schema::messages::*;
-use crate::state::connection::is_fetch_api;
+use crate::state::connection::fetch::is_fetch_api;
 use crate::thresholds::SAME_EVENT;
 use crate::util::time::TimeDelta;
 

@@ -142,6 +142,7 @@ fn needs_log(context: &Context) -> bool {
 fn is_quorum_silent(context: &Context) -> bool {
     context
         .state
+        .cluster
         .last_quorum_response_at
         .is_some_and(|heard_at| context.now - heard_at >= LATE_RESPONSE)
 }
@@ -165,6 +166,7 @@ fn login_refused(context: &Context) -> Finding {
     if needs_log(context)
         && context
             .state
+            .cluster
             .quorums
             .clusters()
             .all(|(_, quorum)| quorum.leader().is_none())

@@ -28,7 +28,7 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
         return None;
     }
     let topic = error.topic?;
-    let (began, first_response) = *context.state.failing_topics.get(&(topic, error.code))?;
+    let (began, first_response) = *context.state.partitions.failing_topics.get(&(topic, error.code))?;
     // Kafka Streams creates these itself, when its source topics exist.
     let is_of_streams = [&b"-repartition"[..], b"-changelog"]
         .iter()
@@ -62,7 +62,12 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
 /// Ends the notes about topics that have existed since, with leaders, whoever has learned it.
 pub(super) fn at_end(out: &mut Recorder) {
     out.resolve(&[&TOPIC_MISSING, &NO_PARTITION_LEADER], |episode, state| {
-        let failing = |error: &i64| state.failing_topics.get(&(episode.involved.target?.topic, *error));
+        let failing = |error: &i64| {
+            state
+                .partitions
+                .failing_topics
+                .get(&(episode.involved.target?.topic, *error))
+        };
         PERSISTENT_ERRORS
             .iter()
             .filter_map(failing)

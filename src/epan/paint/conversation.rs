@@ -47,7 +47,7 @@ impl Painter<'_> {
     /// Marks a PDU that the counts and the diagnosis ignore.
     unsafe fn add_copy_mark(&self) {
         let hf = self.registry.copy;
-        let copies = &self.analysis.state.copies;
+        let copies = &self.analysis.state.connections.copies;
         if self.needs(hf) && self.pdu_id.is_some_and(|id| copies.status(id) == CopyStatus::Copy) {
             // SAFETY: as the caller promises.
             unsafe { set_generated(sys::kraft_add_item(self.root, hf.id(), self.tvb, 0, 0)) };
@@ -131,7 +131,10 @@ impl Painter<'_> {
                 Evidence::PreviousRegistration => self.registry.previous_registration,
                 Evidence::Cause => continue,
             };
-            if let Some(earlier) = finding.evidence().and_then(|id| self.analysis.state.pdus.frame_ref(id)) {
+            if let Some(earlier) = finding
+                .evidence()
+                .and_then(|id| self.analysis.state.capture.pdus.frame_ref(id))
+            {
                 // SAFETY: as the caller promises.
                 unsafe { self.add_link(self.root, link, earlier.frame) };
             }
@@ -145,7 +148,7 @@ impl Painter<'_> {
             return;
         }
         let Some(response) = self.pdu_id else { return };
-        let Some(lag) = self.analysis.state.lags.get(response, at) else {
+        let Some(lag) = self.analysis.state.partitions.lags.get(response, at) else {
             return;
         };
         // SAFETY: as the caller promises.

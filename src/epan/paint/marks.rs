@@ -77,7 +77,12 @@ unsafe fn paint_mark(packet: &sys::kraft_pdu, registry: &Registry, analysis: &An
 /// The severity of the expert item that the first pass has given to a frame for a rule; `None` if it has none.
 fn severity_of_rule(rule: &str, frame: u32, analysis: &Analysis, registry: &Registry) -> Option<c_int> {
     let log = &analysis.engine.log;
-    let in_pdus = analysis.state.pdus.in_frame(frame).flat_map(|pdu| log.items_of(pdu));
+    let in_pdus = analysis
+        .state
+        .capture
+        .pdus
+        .in_frame(frame)
+        .flat_map(|pdu| log.items_of(pdu));
     let item = in_pdus.chain(log.items_in(frame)).find(|item| item.rule.name == rule)?;
     Some(registry.expert(item.rule)?.severity())
 }

@@ -13,7 +13,7 @@ use crate::export::escape::write_json_line;
 use crate::export::value::Value;
 use crate::report::not_read::CountedItems;
 use crate::report::{NotRead, NotReadReason};
-use crate::state::coverage::count_with_example;
+use crate::state::capture::coverage::count_with_example;
 
 /// The maximum number of causes that are listed. Binary data of another format can have a new schema id in each record.
 const MAX_CAUSES: usize = 20;

@@ -18,8 +18,8 @@ use crate::facts::partitions::read_partitions;
 use crate::report::NotRead;
 use crate::schema::messages::PRODUCE_RESPONSE;
 use crate::state::State;
+use crate::state::capture::coverage::count_with_example;
 use crate::state::connection::copies::{CopyStatus, OriginalsOnly};
-use crate::state::coverage::count_with_example;
 use crate::util::pdu::PduId;
 use crate::util::time::{TimeDelta, Timestamp};
 
@@ -66,7 +66,7 @@ impl RecordExport {
             let response = body.filter(|(kind, _)| kind.id == PRODUCE_RESPONSE.id);
             self.on_response(request, response.map(|(_, view)| view), state);
         }
-        if state.copies.status(id) == CopyStatus::Copy {
+        if state.connections.copies.status(id) == CopyStatus::Copy {
             return None;
         }
 
@@ -161,7 +161,7 @@ impl RecordExport {
         while !self.waiting.is_empty() {
             self.give_up_oldest(state);
         }
-        for transfer in self.originals.release_all(&state.copies) {
+        for transfer in self.originals.release_all(&state.connections.copies) {
             self.queue.push(transfer);
         }
     }
@@ -193,12 +193,12 @@ impl RecordExport {
     }
 
     fn release(&mut self, transfer: Transfer, state: &State) {
-        self.originals.push(transfer.pdu, &state.copies, transfer);
+        self.originals.push(transfer.pdu, &state.connections.copies, transfer);
         self.queue_originals(state);
     }
 
     fn queue_originals(&mut self, state: &State) {
-        while let Some(transfer) = self.originals.next_released(&state.copies) {
+        while let Some(transfer) = self.originals.next_released(&state.connections.copies) {
             self.queue.push(transfer);
         }
     }

@@ -142,7 +142,7 @@ impl RecordMessage<'_> {
         let client_id = connection.client_id(self.summary.request.unwrap_or(self.id));
         let client_side = self.summary.client_side(self.pdu.sender);
         let server = connection.endpoints[client_side.other() as usize];
-        let advertised = state.advertised.find(server, &state.names);
+        let advertised = state.endpoints.advertised.find(server, &state.names);
         let mut transfer = Transfer {
             pdu: self.id,
             connection: self.pdu.connection,
@@ -188,7 +188,7 @@ impl RecordMessage<'_> {
             return;
         };
         let id = first.topic.uuid();
-        let resolved = state.inferred_topics.resolve(target).topic;
+        let resolved = state.partitions.inferred_topics.resolve(target).topic;
         let is_id = resolved.kind() == NameKind::Id && id != Some(METADATA_TOPIC_ID);
         let name: Rc<[u8]> = match (first.topic.text(), id) {
             (Some(text), _) => text.into(),
@@ -225,7 +225,10 @@ impl RecordMessage<'_> {
         }
         if self.kind == FETCH_RESPONSE.id {
             return Delivery::Fetched {
-                fetch_offset: state.lags.fetch_offset(self.id, entry.range.at, entry.offset),
+                fetch_offset: state
+                    .partitions
+                    .lags
+                    .fetch_offset(self.id, entry.range.at, entry.offset),
                 aborted: entry.aborted_transactions(),
             };
         }

@@ -8,7 +8,7 @@ use crate::facts::errors::TopicPartition;
 use crate::report::not_read::{CountedItems, describe_oversized_messages};
 use crate::report::{NotRead, NotReadReason};
 use crate::state::State;
-use crate::state::coverage::count_with_example;
+use crate::state::capture::coverage::count_with_example;
 use crate::util::name::Name;
 
 /// The maximum number of topic ids that are listed.
@@ -74,7 +74,7 @@ impl UnreadRecords {
                 topic: placeholder,
                 partition: None,
             };
-            let name = state.inferred_topics.latest_name(target, names).topic;
+            let name = state.partitions.inferred_topics.latest_name(target, names).topic;
             if name == placeholder {
                 ids.push(id);
             } else if filter.has_topic(&names.bytes(name)) {

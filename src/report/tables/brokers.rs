@@ -15,11 +15,11 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION};
-use crate::state::changes::{BrokerChange, Change};
 use crate::state::cluster::broker::BrokerStatus;
 use crate::state::cluster::heartbeat::SessionEnd;
 use crate::state::cluster::process::{BrokerProcess, MAX_PROCESSES, ProcessId, RegistrationStatus};
 use crate::state::cluster::status::ProcessStatus;
+use crate::state::timeline::changes::{BrokerChange, Change};
 use crate::util::name::{Name, RedactableText};
 use crate::util::pdu::{Direction, FrameRef};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -107,7 +107,7 @@ impl BrokerRow {
     }
 
     fn process<'a>(&self, analysis: &'a Analysis) -> Option<&'a BrokerProcess> {
-        analysis.state.processes.get(self.process)
+        analysis.state.cluster.processes.get(self.process)
     }
 
     fn write_address(&self, analysis: &Analysis, out: &mut RedactableText) {
@@ -129,7 +129,7 @@ impl BrokerRow {
             }
             ProcessStatus::SessionEnded(_, SessionEnd::TimedOut(_)) => out.text.push_str("no heartbeats"),
             ProcessStatus::NoController(response) => {
-                let frame = analysis.state.pdus.frame(response).unwrap_or_default();
+                let frame = analysis.state.capture.pdus.frame(response).unwrap_or_default();
                 let _ = write!(out.text, "unknown since frame {frame}");
             }
         }
@@ -221,7 +221,7 @@ impl Table for BrokerTable {
         if let Some(row) = self.row(pdu.process(state)) {
             row.count(pdu);
         }
-        for (_, change) in state.changes.caused_by(pdu.id) {
+        for (_, change) in state.timeline.changes.caused_by(pdu.id) {
             self.count_change(change, pdu.changed_process(change, state), pdu.frame_ref);
         }
     }
@@ -230,6 +230,7 @@ impl Table for BrokerTable {
         let state = &context.analysis.state;
         let rows = self.brokers.iter().filter(|(process, _)| {
             state
+                .cluster
                 .processes
                 .get(*process)
                 .is_none_or(|process| state.is_broker(process))

@@ -24,7 +24,8 @@ use crate::schema;
 use crate::schema::Api;
 use crate::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
 use crate::state::State;
-use crate::state::connection::{Connection, is_regular_api};
+use crate::state::connection::Connection;
+use crate::state::connection::usage::is_regular_api;
 use crate::util::name::{Name, RedactableText};
 use crate::util::pdu::{ConnectionId, Direction, PduId};
 use crate::util::time::TimeDelta;
@@ -67,13 +68,13 @@ impl Identity {
     /// This identity with what a connection adds to it. A connection that was evicted adds nothing.
     fn with(self, connection: &Connection) -> Identity {
         let session = &connection.session;
-        let is_complete = session.has_sent_api_versions && connection.first_regular_response.is_some();
+        let is_complete = session.has_sent_api_versions && connection.usage.first_regular_response.is_some();
         Identity {
             software: session.software.or(self.software),
             mechanism: session.mechanism.or(self.mechanism),
             user: session.user.or(self.user),
-            is_node: self.is_node || connection.requesters.at(PduId(u32::MAX)).is_some(),
-            uses_tls: self.uses_tls || connection.inside_tls,
+            is_node: self.is_node || connection.parties.requesters.at(PduId(u32::MAX)).is_some(),
+            uses_tls: self.uses_tls || connection.tls.is_decrypted,
             is_complete: self.is_complete || is_complete,
         }
     }

@@ -20,7 +20,7 @@ use crate::report::rows::{
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::state::State;
-use crate::state::connection::is_fetch_api;
+use crate::state::connection::fetch::is_fetch_api;
 use crate::state::partition::reader_account::ReaderAccount;
 use crate::util::name::Name;
 use crate::util::pdu::ConnectionId;
@@ -191,11 +191,12 @@ impl ConsumedPartitionRow {
             return None;
         };
         let resumed_group = state
+            .partitions
             .consumed
             .get(&(client, self.target))
             .and_then(|consumed| consumed.group);
         let group = resumed_group.or_else(|| state.clients.get(client)?.group())?;
-        let progress = state.groups.get(&group)?.partitions.all().get(&self.target)?;
+        let progress = state.groups.all.get(&group)?.partitions.all().get(&self.target)?;
         Some(progress.committed?.offset)
     }
 }
@@ -264,7 +265,7 @@ impl ConsumerRow {
 /// The accounts of consumers and share groups by topic. Returns none if any was evicted, because the others may then
 /// lack their beginning.
 fn accounts_by_topic<'a>(context: &TableContext<'a>) -> BTreeMap<(ReaderId, Name), TopicAccounts<'a>> {
-    let all = &context.analysis.state.reader_accounts;
+    let all = &context.analysis.state.partitions.reader_accounts;
     let mut by_topic = BTreeMap::<_, TopicAccounts>::new();
     if all.evictions() > 0 {
         return by_topic;

@@ -175,14 +175,14 @@ impl TopicsByClient {
 /// A partition under the best name that its topic has by now.
 pub(super) fn latest_name(target: TopicPartition, analysis: &Analysis) -> TopicPartition {
     let state = &analysis.state;
-    state.inferred_topics.latest_name(target, &state.names)
+    state.partitions.inferred_topics.latest_name(target, &state.names)
 }
 
 /// Whether a log end that a reader last asked for at `fetched_at` still tells its lag. A reader that has stopped fetching
 /// does not see the records that were produced since. `connection` is that of its last response.
 pub(super) fn is_recent(fetched_at: Timestamp, connection: ConnectionId, analysis: &Analysis) -> bool {
     let state = &analysis.state;
-    state.now - fetched_at <= STALE + state.connection(connection).fetch_config.max_wait
+    state.now - fetched_at <= STALE + state.connection(connection).fetch.config.max_wait
 }
 
 /// The sum of some counts. It is unknown if any of them is, or if there is none.

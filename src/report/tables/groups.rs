@@ -60,7 +60,7 @@ impl Row for GroupRow {
             write_name(row.group(analysis).and_then(|group| group.assignor), analysis, out);
         }),
         total("Generation", |row, analysis| {
-            analysis.state.rebalances.generation(row.group)
+            analysis.state.groups.rebalances.generation(row.group)
         }),
         number("Members", |row, analysis| {
             Some(row.membership(analysis)?.members.try_into().unwrap_or(i32::MAX))
@@ -91,7 +91,7 @@ impl Row for GroupRow {
 
 impl GroupRow {
     fn new(name: Name, rebalances: Option<i64>, analysis: &Analysis) -> GroupRow {
-        let group = analysis.state.groups.get(&name);
+        let group = analysis.state.groups.all.get(&name);
         let partitions = group.map_or(Vec::new(), |group| partitions_of(name, group, analysis));
         let mut lags = Vec::new();
         for row in &partitions {
@@ -121,7 +121,7 @@ impl GroupRow {
     }
 
     fn group<'a>(&self, analysis: &'a Analysis) -> Option<&'a ConsumerGroup> {
-        analysis.state.groups.get(&self.group)
+        analysis.state.groups.all.get(&self.group)
     }
 
     /// The group, unless it only looks empty: the coordinator may hold a JoinGroup request for members that were not
@@ -199,7 +199,7 @@ impl Table for GroupTable {
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let rebalances = &context.analysis.state.rebalances;
+        let rebalances = &context.analysis.state.groups.rebalances;
         let mut counts = HashMap::<Name, i64>::default();
         for rebalance in selected_rebalances(context, &[]).filter(|rebalance| rebalance.generation.is_some()) {
             *counts.entry(rebalance.group).or_default() += 1;

@@ -102,7 +102,7 @@ impl Table for MemberTable {
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let mut rows = Vec::new();
         for (name, ()) in self.groups.iter() {
-            let Some(group) = context.analysis.state.groups.get(&name) else {
+            let Some(group) = context.analysis.state.groups.all.get(&name) else {
                 continue;
             };
             let mut members: Vec<&GroupMember> = group.members.all().values().collect();

@@ -119,7 +119,7 @@ impl OffsetRow {
     /// Takes the log end from a ListOffsets response to anybody, unless the consumer's own fetches are recent. It only
     /// gives the lag if the committed offset is known for the same time.
     fn add_listed_end(&mut self, state: &State) {
-        let Some(listed) = state.log_ends.get(self.target).listed else {
+        let Some(listed) = state.partitions.log_ends.get(self.target).listed else {
             return;
         };
         let time = listed.response.time;
@@ -166,6 +166,7 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
             .and_then(|member| state.cluster_key_of_member(member));
         for topic in subscribed {
             let size = state
+                .partitions
                 .topic_sizes
                 .get(&(cluster, topic))
                 .map_or(0, |size| size.partitions);
@@ -210,7 +211,7 @@ impl Table for OffsetTable {
         let mut rows = Vec::new();
         let mut omitted = 0;
         for (name, ()) in self.groups.iter() {
-            let Some(group) = analysis.state.groups.get(&name) else {
+            let Some(group) = analysis.state.groups.all.get(&name) else {
                 continue;
             };
             // Many groups may subscribe to one large topic, so the surplus is only counted.

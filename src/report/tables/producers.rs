@@ -250,7 +250,7 @@ impl Table for ProducerTable {
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let analysis = context.analysis;
         let mut accounts = HashMap::<_, Vec<_>>::default();
-        for ((client, target), account) in analysis.state.producer_accounts.iter() {
+        for ((client, target), account) in analysis.state.partitions.producer_accounts.iter() {
             let target = latest_name(target, analysis);
             accounts
                 .entry((client, target.topic))

@@ -19,9 +19,9 @@ use crate::schema::messages::{
     FETCH_REQUEST as FETCH, FETCH_SNAPSHOT_REQUEST as SNAPSHOT, VOTE_REQUEST as VOTE,
 };
 use crate::state::State;
-use crate::state::changes::{Change, ChangeId, ElectionRound};
 use crate::state::cluster::quorum::QuorumRole;
 use crate::state::cluster::quorum_node::{QuorumNode, QuorumNodeId};
+use crate::state::timeline::changes::{Change, ChangeId, ElectionRound};
 use crate::util::name::{Endpoint, RedactableText};
 use crate::util::pdu::{Direction, FrameRef};
 use crate::util::time::Timestamp;
@@ -81,7 +81,7 @@ impl Row for NodeRow {
     const TITLE: &'static str = "Quorum nodes";
     const COLUMNS: &'static [Column<NodeRow>] = &[
         number("Node", |row, analysis| {
-            Some(analysis.state.quorum_nodes.get(row.id)?.node)
+            Some(analysis.state.cluster.quorum_nodes.get(row.id)?.node)
         }),
         status(),
         text("Address", |row, analysis, out| {
@@ -108,14 +108,14 @@ impl Row for NodeRow {
     ];
 
     fn owner(&self, analysis: &Analysis) -> Option<RowOwner> {
-        let node = analysis.state.quorum_nodes.get(self.id)?;
+        let node = analysis.state.cluster.quorum_nodes.get(self.id)?;
         Some(RowOwner::Node(analysis.state.known_cluster_id(node.cluster), node.node))
     }
 }
 
 fn write_cluster_of(id: QuorumNodeId, analysis: &Analysis, out: &mut RedactableText) {
     write_cluster(
-        analysis.state.quorum_nodes.get(id).map(|node| node.cluster),
+        analysis.state.cluster.quorum_nodes.get(id).map(|node| node.cluster),
         analysis,
         out,
     );
@@ -163,7 +163,7 @@ impl NodeRow {
 
     /// Writes a display filter for the requests of the node, or for its connections if it sends none.
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(QuorumNode { node, .. }) = analysis.state.quorum_nodes.get(self.id) else {
+        let Some(QuorumNode { node, .. }) = analysis.state.cluster.quorum_nodes.get(self.id) else {
             return;
         };
         let mut fields = Vec::new();
@@ -261,8 +261,9 @@ impl QuorumTable {
     /// Adds the row for a new leader, and makes sure that the leader has a row among the nodes.
     fn add_leader(&mut self, change: ChangeId, leader: LeaderRow, state: &State) {
         self.leaders.get_or_insert_with(change, || leader);
-        let reporter = leader.reporter.and_then(|id| state.quorum_nodes.get(id));
-        let Some(node) = reporter.and_then(|reporter| state.quorum_nodes.find(reporter.cluster, leader.node)) else {
+        let reporter = leader.reporter.and_then(|id| state.cluster.quorum_nodes.get(id));
+        let Some(node) = reporter.and_then(|reporter| state.cluster.quorum_nodes.find(reporter.cluster, leader.node))
+        else {
             return;
         };
         if self.row(Some(node), leader.at).is_some() {
@@ -309,7 +310,7 @@ impl Table for QuorumTable {
             }
         }
 
-        for (id, change) in state.changes.caused_by(pdu.id) {
+        for (id, change) in state.timeline.changes.caused_by(pdu.id) {
             if let Change::LeaderElected { node, epoch, .. } = change {
                 let leader = LeaderRow {
                     node,

@@ -147,10 +147,11 @@ fn name_of(member: MemberLabel) -> Option<Name> {
 
 /// Whether a rebalance has led to the latest epoch of its group, and a member has yet to reach that epoch (KIP-848).
 fn is_awaiting_members(rebalance: &Rebalance, state: &State) -> bool {
-    let Some(group) = state.groups.get(&rebalance.group) else {
+    let Some(group) = state.groups.all.get(&rebalance.group) else {
         return false;
     };
-    if group.protocol == Some(CLASSIC_PROTOCOL) || rebalance.generation != state.rebalances.generation(rebalance.group)
+    if group.protocol == Some(CLASSIC_PROTOCOL)
+        || rebalance.generation != state.groups.rebalances.generation(rebalance.group)
     {
         return false;
     }
@@ -198,7 +199,11 @@ pub(super) fn partitions_cell(partitions: Option<&[TopicPartition]>, context: &T
     let state = &context.analysis.state;
     let mut topics = Vec::new();
     for of_topic in partitions.chunk_by(|one, other| one.topic == other.topic) {
-        let topic = state.inferred_topics.latest_name(of_topic[0], &state.names).topic;
+        let topic = state
+            .partitions
+            .inferred_topics
+            .latest_name(of_topic[0], &state.names)
+            .topic;
         topics.push((topic, of_topic));
     }
     topics.sort_by_cached_key(|(topic, _)| state.names.bytes(*topic));
@@ -246,7 +251,7 @@ pub(super) fn selected_rebalances<'a>(
     under_way: &'a [Rebalance],
 ) -> impl Iterator<Item = &'a Rebalance> {
     let selection = context.selection;
-    let all = context.analysis.state.rebalances.past().chain(under_way);
+    let all = context.analysis.state.groups.rebalances.past().chain(under_way);
     all.filter(|rebalance| {
         selection.contains(rebalance.start.pdu) || rebalance.end.is_some_and(|(end, _)| selection.contains(end))
     })
@@ -269,7 +274,7 @@ impl Table for RebalanceTable {
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let state = &context.analysis.state;
-        let under_way: Vec<Rebalance> = state.rebalances.under_way().collect();
+        let under_way: Vec<Rebalance> = state.groups.rebalances.under_way().collect();
         let mut selected: Vec<&Rebalance> = selected_rebalances(context, &under_way).collect();
         selected.sort_by_key(|rebalance| rebalance.start.pdu);
 
@@ -277,6 +282,6 @@ impl Table for RebalanceTable {
         let rows = selected[excess..]
             .iter()
             .map(|rebalance| RebalanceRow::new(rebalance, state));
-        vec![context.section::<RebalanceRow>(rows, state.rebalances.evicted() + excess as u64)]
+        vec![context.section::<RebalanceRow>(rows, state.groups.rebalances.evicted() + excess as u64)]
     }
 }

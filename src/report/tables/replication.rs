@@ -139,7 +139,7 @@ impl Table for ReplicationTable {
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let analysis = context.analysis;
         let mut rows = BTreeMap::new();
-        for ((reader, target), account) in analysis.state.reader_accounts.iter() {
+        for ((reader, target), account) in analysis.state.partitions.reader_accounts.iter() {
             let ReaderId::Replica(follower) = reader else { continue };
             let Some(position) = ReaderPosition::of((reader, target), account, analysis) else {
                 continue;

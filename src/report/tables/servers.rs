@@ -46,7 +46,7 @@ impl Row for ServerRow {
         }),
         status(),
         text("Role", |row, analysis, out| {
-            if analysis.state.servers.get(row.address).is_controller {
+            if analysis.state.endpoints.servers.get(row.address).is_controller {
                 out.text.push_str("controller");
             } else if row.advertised_by.is_some() {
                 out.text.push_str("broker");
@@ -166,7 +166,7 @@ impl Table for ServerTable {
         for row in self.servers.iter().map(|(_, row)| row).chain(&blamed) {
             let address = row.address;
             listed.insert(address);
-            let advertised = state.advertised.find(address, &state.names);
+            let advertised = state.endpoints.advertised.find(address, &state.names);
             // A host name that may be this address gets no second row.
             listed.extend(advertised.map(|found| found.address));
             rows.push(ServerRow {
@@ -179,6 +179,7 @@ impl Table for ServerTable {
         }
         if !rows.is_empty() {
             let mut advertised: Vec<_> = state
+                .endpoints
                 .advertised
                 .all()
                 .filter(|(address, _)| !listed.contains(address))

@@ -307,7 +307,7 @@ impl TopicTable {
 
     /// Adds the consumers that fetch a topic without getting any record.
     fn add_waiting_consumers(&mut self, context: &TableContext) {
-        for ((client, target), consumed) in context.analysis.state.consumed.iter() {
+        for ((client, target), consumed) in context.analysis.state.partitions.consumed.iter() {
             let is_selected = consumed
                 .last
                 .is_some_and(|last| context.selection.contains(last.response.pdu));

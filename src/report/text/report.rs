@@ -16,7 +16,7 @@ use crate::report::overview::{MAX_OVERVIEW_ROWS, Overview};
 use crate::report::tables::layouts;
 use crate::report::updates::ProblemUpdate;
 use crate::report::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict};
-use crate::state::coverage::Frontend;
+use crate::state::capture::coverage::Frontend;
 
 const INDENT: &str = "  ";
 const SENTENCE_ENDS: [char; 2] = ['.', '?'];

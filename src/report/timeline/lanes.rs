@@ -15,10 +15,10 @@ use crate::report::rows::Rows;
 use crate::report::scope::{Labels, Scope};
 use crate::report::selection::TappedPdu;
 use crate::state::State;
-use crate::state::changes::{BrokerChange, Change};
 use crate::state::cluster::quorum_node::QuorumNodeId;
-use crate::state::connection::Requester;
+use crate::state::connection::parties::Requester;
 use crate::state::group::GroupState;
+use crate::state::timeline::changes::{BrokerChange, Change};
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::Direction;
 use crate::util::series::{StateSummary, TimeGrid, TimeSeries, merge_into};
@@ -79,7 +79,7 @@ impl LaneBuilder {
         // A node that starts up fetches the whole history of each broker from the metadata log. Only the final state
         // counts, so all changes are applied before anything is sampled.
         let mut changed = Vec::new();
-        for (_, change) in state.changes.caused_by(pdu.id) {
+        for (_, change) in state.timeline.changes.caused_by(pdu.id) {
             changed.extend(self.apply_change(change, pdu, state));
         }
         for key in changed {
@@ -122,8 +122,12 @@ impl LaneBuilder {
     fn apply_change(&mut self, change: Change, pdu: &TappedPdu, state: &State) -> Option<TrackKey> {
         let nodes = pdu.nodes(state);
         let key_of_node_id = |id| {
-            let known_node = state.quorum_nodes.get(nodes.client.or(nodes.server)?)?;
-            state.quorum_nodes.find(known_node.cluster, id).map(TrackKey::Node)
+            let known_node = state.cluster.quorum_nodes.get(nodes.client.or(nodes.server)?)?;
+            state
+                .cluster
+                .quorum_nodes
+                .find(known_node.cluster, id)
+                .map(TrackKey::Node)
         };
         let (key, new_state) = match change {
             Change::RegistrationRequested(process) => (TrackKey::Process(process), LaneState::Registering),
@@ -321,7 +325,7 @@ fn merge_samples(merged: &mut IntervalStates, samples: IntervalStates) {
 }
 
 fn group_samples(group: Name, grid: TimeGrid, state: &State) -> IntervalStates {
-    let Some(history) = state.groups.get(&group).and_then(|group| group.history.as_ref()) else {
+    let Some(history) = state.groups.all.get(&group).and_then(|group| group.history.as_ref()) else {
         return Vec::new();
     };
     let convert = |sample: StateSummary<GroupState>| StateSummary {

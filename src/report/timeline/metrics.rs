@@ -112,7 +112,7 @@ pub(super) fn largest_lags(groups: impl Iterator<Item = Name>, grid: TimeGrid, s
 
 /// The lag of a group over time, which ends with the value in the groups table. Returns `None` if it is unknown.
 fn group_lag(name: Name, grid: TimeGrid, state: &State) -> Option<GroupLag> {
-    let group = state.groups.get(&name)?;
+    let group = state.groups.all.get(&name)?;
     let history = group.history.as_ref()?;
     let mut series = history.lags.clone();
     series.add(history.last_consumed_at?, LagValue(group.lag()?));

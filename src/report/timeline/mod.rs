@@ -149,11 +149,11 @@ impl TimelineBuilder {
 
     /// Builds the timeline for the PDUs so far. Of the groups, it has only those in `scope`.
     pub(crate) fn build(&self, diagnosis: &Diagnosis, scope: &Scope, state: &State) -> Timeline {
-        if state.coverage.frames == 0 {
+        if state.capture.coverage.frames == 0 {
             return Timeline::default();
         }
-        let mut start = state.coverage.start.min(state.now);
-        let mut end = state.coverage.start.max(state.now);
+        let mut start = state.capture.coverage.start.min(state.now);
+        let mut end = state.capture.coverage.start.max(state.now);
         if let Some((earliest, latest)) = self.time_range {
             start = start.min(earliest);
             end = end.max(latest);

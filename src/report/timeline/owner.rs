@@ -74,14 +74,15 @@ impl LaneOwner {
     pub(super) fn of(key: TrackKey, state: &State, has_several_clusters: bool) -> Option<LaneOwner> {
         match key {
             TrackKey::Node(id) => {
-                let node = state.quorum_nodes.get(id)?;
-                let role = state.quorums.role(node.cluster, node.node);
+                let node = state.cluster.quorum_nodes.get(id)?;
+                let role = state.cluster.quorums.role(node.cluster, node.node);
                 let is_observer = matches!(role, QuorumRole::Observer | QuorumRole::Replica);
                 let cluster = state.known_cluster_id(node.cluster);
                 if is_observer
                     && state
+                        .cluster
                         .processes
-                        .of_broker(cluster, node.node, state.pdus.next_id())
+                        .of_broker(cluster, node.node, state.capture.pdus.next_id())
                         .is_some()
                 {
                     return None;
@@ -93,7 +94,7 @@ impl LaneOwner {
                 })
             }
             TrackKey::Process(id) => {
-                let process = state.processes.get(id)?;
+                let process = state.cluster.processes.get(id)?;
                 let id = ScopedNodeId::new(process.broker, process.cluster, has_several_clusters);
                 let listener = if process.listener.is_known() {
                     Some(process.listener)
@@ -104,6 +105,7 @@ impl LaneOwner {
             }
             TrackKey::Server(server) => {
                 let advertised = state
+                    .endpoints
                     .advertised
                     .find(server, &state.names)
                     .filter(|advertised| advertised.is_certain);
@@ -132,7 +134,7 @@ impl LaneOwner {
                 let at = listener.map(|listener| say!(" at {listener}", listener));
                 say!("Broker {id}{at}", id = id.describe(), at)
             }
-            LaneOwner::Server(server) if state.advertised.find(server, &state.names).is_some() => {
+            LaneOwner::Server(server) if state.endpoints.advertised.find(server, &state.names).is_some() => {
                 say!("Broker at {server}", server)
             }
             LaneOwner::Server(server) => say!("Server {server}", server),

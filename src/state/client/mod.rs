@@ -1,5 +1,6 @@
 //! The state of the clients of brokers: producers, consumers and admin tools.
 
+pub(crate) mod encrypted;
 pub(super) mod update_client;
 
 use foldhash::HashSet;
@@ -10,6 +11,12 @@ use crate::facts::group::MemberId;
 use crate::facts::group::MemberTimeouts;
 use crate::facts::library::Library;
 use crate::facts::metadata::BrokerList;
+use crate::net::recognize::Side;
+use crate::state::State;
+use crate::state::client::encrypted::EncryptedClients;
+use crate::state::connection::Connection;
+use crate::state::connection::parties::ClientRole;
+use crate::state::connection::usage::Activity;
 use crate::state::occurrences::Occurrences;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
@@ -300,6 +307,8 @@ pub(crate) struct TransactionalProducer {
 pub(crate) struct Clients {
     /// The clients, by host and client id.
     pub(crate) all: BoundedMap<ClientKey, Client, MAX_CLIENTS>,
+    /// The clients whose connections cannot be decrypted.
+    pub(crate) encrypted: EncryptedClients,
     /// The transactional producers, by transactional id.
     pub(crate) producers: BoundedMap<Name, TransactionalProducer, MAX_CLIENTS>,
     /// For each client host and server, the last request that was lost on an idle connection.
@@ -348,6 +357,69 @@ impl Clients {
     /// The number of entries that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.all.evictions() + self.producers.evictions() + self.lost_requests.evictions() + self.users.evictions()
+    }
+}
+
+impl State {
+    /// Adds a connection to the client on `side` that has sent its last request, unless that has been done before.
+    pub(crate) fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
+        let connection = self.connection_mut(id);
+        let key = ClientKey {
+            host: connection.endpoints[side as usize].host,
+            id: connection.parties.client_ids.last().flatten(),
+        };
+        let previous_id = std::mem::replace(&mut connection.parties.recorded_client_id, key.id);
+        if key.id.is_none() || key.id == previous_id {
+            return;
+        }
+
+        let client = self.clients.all.entry(key);
+        if client.connections.len() == MAX_CONNECTIONS {
+            let is_closed = |id: &ConnectionId| self.connections.get(*id).is_closed();
+            let oldest_closed = client.connections.iter().rposition(is_closed);
+            let oldest = client.connections.len() - 1;
+            client.connections.remove(oldest_closed.unwrap_or(oldest));
+        }
+        client.connections.insert(0, id);
+    }
+
+    /// The most recent connections of a client, newest first.
+    pub(crate) fn connections_of(&self, key: ClientKey) -> impl Iterator<Item = &Connection> {
+        let ids: &[ConnectionId] = match self.clients.get(key) {
+            Some(client) => &client.connections,
+            None => &[],
+        };
+        ids.iter()
+            .map(|id| self.connection(*id))
+            .filter(|connection| !connection.is_copy())
+    }
+
+    /// The role of a client, according to its newest connection or else to its client id.
+    pub(crate) fn role_of(&self, key: ClientKey) -> ClientRole {
+        match self.connections_of(key).next() {
+            Some(connection) if connection.parties.client_ids.last().flatten() == key.id => {
+                connection.role(&self.names)
+            }
+            _ => ClientRole::of_client_id(key.id, &self.names),
+        }
+    }
+
+    /// The library of a client. An unknown client counts as the Java client.
+    pub(crate) fn library_of(&self, client: ClientKey) -> Library {
+        self.clients
+            .get(client)
+            .map(|client| client.library)
+            .unwrap_or_default()
+    }
+
+    /// The most recent connections on which a client has sent workload requests, each with those requests.
+    pub(crate) fn activity_of<'a>(&'a self, client: &'a Client) -> impl Iterator<Item = (&'a Connection, Activity)> {
+        client
+            .connections
+            .iter()
+            .map(|id| self.connection(*id))
+            .filter(|connection| !connection.is_copy())
+            .filter_map(|connection| Some((connection, connection.usage.activity?)))
     }
 }
 

@@ -48,12 +48,12 @@ pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
         }
     }
 
-    if facts.kind.id == CREATE_TOPICS_RESPONSE.id && !state.failing_topics.is_empty() {
+    if facts.kind.id == CREATE_TOPICS_RESPONSE.id && !state.partitions.failing_topics.is_empty() {
         for created in facts
             .errors
             .successful_targets(facts.kind, &facts.message, &state.names)
         {
-            state.failing_topics.remove(&(created.topic, UNKNOWN_TOPIC));
+            state.partitions.failing_topics.remove(&(created.topic, UNKNOWN_TOPIC));
         }
     }
 }
@@ -62,6 +62,7 @@ pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
 pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
     for broker in metadata::brokers(&facts.message) {
         state
+            .endpoints
             .advertised
             .record(broker.id, broker.host, broker.port, &state.names);
     }
@@ -109,8 +110,8 @@ fn record_cluster(facts: &Facts, state: &mut State) {
     };
     client.record_cluster_id(cluster, facts.pdu_ref());
     state.clients.has_two_clusters |= client.other_cluster.is_some();
-    state.log_ends.record_cluster(cluster);
-    state.servers.all.entry(facts.server).metadata_cluster = Some(cluster);
+    state.partitions.log_ends.record_cluster(cluster);
+    state.endpoints.servers.all.entry(facts.server).metadata_cluster = Some(cluster);
 }
 
 /// Records the number of partitions of each topic in a Metadata response.
@@ -118,14 +119,18 @@ fn record_topic_sizes(facts: &Facts, state: &mut State) {
     let since = facts.pdu_ref();
     let cluster = state.cluster_key(facts.client, Some(facts.server));
     for (topic, partitions) in metadata::partition_counts(&facts.message, &state.names) {
-        let before = state.topic_sizes.get(&(cluster, topic)).map(|known| known.partitions);
+        let before = state
+            .partitions
+            .topic_sizes
+            .get(&(cluster, topic))
+            .map(|known| known.partitions);
         if before != Some(partitions) {
             let size = TopicSize {
                 partitions,
                 since,
                 before,
             };
-            state.topic_sizes.insert((cluster, topic), size);
+            state.partitions.topic_sizes.insert((cluster, topic), size);
         }
     }
 }
@@ -146,6 +151,7 @@ fn record_isrs(facts: &Facts, state: &mut State) {
             state.clients.has_unlisted_broker |= update.replicas.iter().flatten().any(|id| is_down(*id));
         }
         if let Some(partition) = state
+            .partitions
             .replicas
             .apply(&update, IsrSource::Metadata, facts.pdu_ref(), is_down)
         {
@@ -162,11 +168,12 @@ fn update_failing_topics(facts: &Facts, state: &mut State) {
     for error in facts.errors.with_code(PERSISTENT_ERRORS) {
         let Some(topic) = error.topic else { continue };
         state
+            .partitions
             .failing_topics
             .get_or_insert_with((topic, error.code), || (facts.now, facts.id));
         failing.insert((topic, error.code));
     }
-    if state.failing_topics.is_empty() {
+    if state.partitions.failing_topics.is_empty() {
         return;
     }
 
@@ -177,7 +184,7 @@ fn update_failing_topics(facts: &Facts, state: &mut State) {
         let topic = state.names.intern(NameKind::Topic, name);
         for &code in PERSISTENT_ERRORS {
             if !failing.contains(&(topic, code)) {
-                state.failing_topics.remove(&(topic, code));
+                state.partitions.failing_topics.remove(&(topic, code));
             }
         }
     }
@@ -190,6 +197,7 @@ pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
     };
     if let Some(coordinator) = metadata::coordinator(&facts.message) {
         state
+            .endpoints
             .advertised
             .record(coordinator.id, coordinator.host, coordinator.port, &state.names);
     }
@@ -218,7 +226,7 @@ pub(crate) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
     }
     client.has_producer_id_or_coordinator = true;
 
-    let Some(transactional_id) = state.request_ids.transactional_id(facts.request) else {
+    let Some(transactional_id) = state.connections.request_ids.transactional_id(facts.request) else {
         return;
     };
     client.transaction_end = facts.id;

@@ -1,7 +1,8 @@
-//! State that all brokers of a cluster share.
+//! The state of KRaft clusters: their brokers, their quorum and their metadata log.
 
 pub(crate) mod broker;
 pub(crate) mod heartbeat;
+mod identity;
 pub(crate) mod life_cycle;
 pub(crate) mod log;
 pub(crate) mod process;
@@ -16,14 +17,98 @@ pub(super) mod update_quorum;
 
 use smallvec::SmallVec;
 
+use crate::net::snapshots::SnapshotReassembler;
+use crate::state::cluster::broker::{Broker, LogReader, PlaceholderClusters};
+use crate::state::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
+use crate::state::cluster::life_cycle::{LifeCycle, LifeCycleSteps, LifeCycles};
+use crate::state::cluster::log::MetadataLog;
+use crate::state::cluster::process::BrokerProcesses;
+use crate::state::cluster::quorum::{Leader, Quorums};
+use crate::state::cluster::quorum_node::QuorumNodes;
+use crate::state::{State, Transition};
 use crate::util::bounded::BoundedMap;
-use crate::util::name::Endpoint;
-use crate::util::pdu::PduId;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{PduId, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of log directories that are stored per cluster.
 const MAX_DIRECTORIES: usize = 100_000;
 /// The maximum number of controllers that are stored per cluster.
 const MAX_CONTROLLERS: usize = 16;
+
+/// The maximum number of brokers that are stored. The largest clusters have some hundreds, and each takes much memory.
+const MAX_BROKERS: usize = 5_000;
+
+/// The maximum number of clusters that are stored. If heartbeats do not reveal their cluster, each connection counts as
+/// one.
+const MAX_CLUSTERS: usize = 10_000;
+
+/// Kafka's default of `broker.session.timeout.ms`.
+pub(crate) const DEFAULT_SESSION_TIMEOUT: TimeDelta = TimeDelta::from_secs(9);
+
+/// The state of all clusters in the capture. In the keys, a [`Name`] is a cluster id or its placeholder.
+#[derive(Debug, Default)]
+pub struct ClusterState {
+    /// The `broker.session.timeout.ms` that the user has configured, if any. The capture may show another one.
+    pub assumed_timeout: Option<TimeDelta>,
+    /// The metadata snapshots that are being fetched.
+    pub(crate) snapshots: SnapshotReassembler,
+    /// The broker processes.
+    pub(crate) processes: BrokerProcesses,
+    /// The brokers, by cluster and broker id.
+    pub brokers: BoundedMap<(Name, i32), Broker, MAX_BROKERS>,
+    /// The life cycle of each broker id.
+    pub(crate) life_cycles: LifeCycles,
+    /// The placeholder clusters of brokers whose heartbeats do not reveal their cluster, by broker id.
+    pub(super) placeholders: BoundedMap<i32, PlaceholderClusters, MAX_BROKERS>,
+    /// The nodes that fetch the metadata log, by `node.id`. The value is `None` once a node is known to be a broker or
+    /// a controller.
+    pub(super) log_readers: BoundedMap<i32, Option<LogReader>, MAX_BROKERS>,
+    /// The voters and observers of all quorums.
+    pub(crate) quorum_nodes: QuorumNodes,
+    /// The quorum of each cluster.
+    pub quorums: Quorums,
+    /// The time at which a controller last responded to a quorum request.
+    pub(crate) last_quorum_response_at: Option<Timestamp>,
+    /// For each cluster, the racks and log directories that its brokers have registered.
+    pub(crate) registrations: BoundedMap<Name, Cluster, MAX_CLUSTERS>,
+    /// For each cluster, the controllers that respond to registrations and heartbeats.
+    pub(crate) controllers: BoundedMap<Name, Controllers, MAX_CLUSTERS>,
+    /// For each cluster, the bounds that the capture puts on the session timeout.
+    pub(super) timeouts: BoundedMap<Name, SessionTimeoutBounds, MAX_CLUSTERS>,
+    /// The metadata log of each cluster.
+    pub(super) logs: BoundedMap<Name, MetadataLog, MAX_CLUSTERS>,
+    /// The cluster of the most recent registration that a controller has accepted.
+    pub(super) last_registered: Option<Name>,
+}
+
+impl ClusterState {
+    /// The number of evicted entries about single brokers and quorum nodes.
+    pub(super) fn node_evictions(&self) -> u64 {
+        self.brokers.evictions()
+            + self.life_cycles.evictions()
+            + self.processes.evicted()
+            + self.quorum_nodes.evicted()
+            + self.quorums.evicted()
+            + self.placeholders.evictions()
+            + self.log_readers.evictions()
+    }
+
+    /// The number of evicted entries about whole clusters and their metadata.
+    pub(super) fn cluster_evictions(&self) -> u64 {
+        let mut count = self.registrations.evictions()
+            + self.controllers.evictions()
+            + self.timeouts.evictions()
+            + self.logs.evictions();
+        for cluster in self.logs.values() {
+            count += cluster.brokers.evictions() + cluster.feature_levels.evictions();
+        }
+        for cluster in self.registrations.values() {
+            count += cluster.directories.evictions();
+        }
+        count
+    }
+}
 
 /// Facts from the registrations of all brokers of a cluster.
 #[derive(Clone, Debug, Default)]
@@ -87,5 +172,129 @@ impl Controllers {
 
     fn contains(&self, server: Endpoint) -> bool {
         self.nodes.iter().any(|node| node.address == server)
+    }
+}
+
+/// Brokers and their session timeouts.
+impl State {
+    /// The state of a broker, or `None` if it has neither registered nor sent a heartbeat in `cluster`.
+    pub fn broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
+        self.cluster.brokers.get(&(cluster, id))
+    }
+
+    /// Like [`State::broker`], but if `cluster` is a placeholder, returns the state on the broker's latest connection.
+    pub(crate) fn latest_broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
+        match self.cluster.placeholders.get(&id) {
+            Some(placeholders) if self.is_placeholder(cluster) => self.broker(placeholders.newest, id),
+            _ => self.broker(cluster, id),
+        }
+    }
+
+    /// The key in [`ClusterState::brokers`] of the broker that a record in the metadata log of `cluster` names.
+    ///
+    /// Heartbeats of an unknown cluster are assumed to belong to the only quorum, if there is only one. Returns `None`
+    /// if no matching broker has sent a registration or heartbeat.
+    pub(crate) fn broker_key_for_log(&self, cluster: Name, id: i32) -> Option<(Name, i32)> {
+        if self.broker(cluster, id).is_some() {
+            return Some((cluster, id));
+        }
+        let placeholders = self.cluster.placeholders.get(&id)?;
+        if placeholders.is_only && self.cluster.quorums.only_cluster().is_some() {
+            return Some((placeholders.newest, id));
+        }
+        None
+    }
+
+    /// Updates the life cycle of a broker, and records the steps that `update` returns.
+    fn update_life_cycle(
+        &mut self,
+        cluster: Name,
+        id: i32,
+        at: PduRef,
+        update: impl FnOnce(&mut LifeCycle) -> Option<LifeCycleSteps>,
+    ) {
+        let key = (self.distinct_cluster(cluster), id);
+        let steps = update(self.cluster.life_cycles.get_or_insert_with(key, || LifeCycle::new(at)));
+        if let Some(steps) = steps.filter(|steps| *steps != LifeCycleSteps::default()) {
+            self.transitions.push(Transition::Broker(cluster, id, steps));
+        }
+    }
+
+    /// The best estimate of a cluster's `broker.session.timeout.ms`.
+    pub(crate) fn session_timeout_of(&self, cluster: Name) -> TimeDelta {
+        self.timeout_bounds(cluster).estimate(self.assumed_session_timeout())
+    }
+
+    /// The bounds on a cluster's session timeout. A cluster without bounds of its own uses those of the only cluster
+    /// that has some, if the two may be the same.
+    pub(crate) fn timeout_bounds(&self, cluster: Name) -> SessionTimeoutBounds {
+        if let Some(bounds) = self.cluster.timeouts.get(&cluster) {
+            return *bounds;
+        }
+        match self.cluster.timeouts.single_entry() {
+            Some((only, bounds)) if self.may_be_same_cluster(cluster, only) => *bounds,
+            _ => SessionTimeoutBounds::default(),
+        }
+    }
+
+    /// Why the session of a broker in `cluster` has ended by now. Returns `None` if the capture does not show that.
+    pub(crate) fn session_end(&self, cluster: Name, history: &HeartbeatHistory) -> Option<SessionEnd> {
+        let bounds = self.timeout_bounds(cluster);
+        match history.session_end(self.now, &bounds, self.assumed_session_timeout())? {
+            SessionEnd::TimedOut(timeout) if self.silence_since(history.last.time) < timeout => None,
+            end => Some(end),
+        }
+    }
+
+    /// The session timeout to use unless the capture shows another one: the user's setting, or Kafka's default.
+    pub(crate) fn assumed_session_timeout(&self) -> TimeDelta {
+        self.cluster.assumed_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT)
+    }
+
+    /// Updates the bounds on a cluster's session timeout.
+    fn update_timeout_bounds(&mut self, cluster: Name, update: impl FnOnce(&mut SessionTimeoutBounds)) {
+        let mut bounds = self.timeout_bounds(cluster);
+        update(&mut bounds);
+        *self.cluster.timeouts.entry(cluster) = bounds;
+    }
+
+    /// Whether the node with this `node.id` is known to be a broker or a controller.
+    pub(crate) fn is_identified(&self, node: i32) -> bool {
+        matches!(self.cluster.log_readers.get(&node), Some(None))
+    }
+
+    /// Whether the node with this `node.id` may be a broker. A node whose fetch was rejected is taken for one, unless it
+    /// turns out to be a controller.
+    pub(crate) fn may_be_broker(&self, cluster: Option<Name>, node: i32) -> bool {
+        let id = self
+            .cluster
+            .processes
+            .of_broker(cluster, node, self.capture.pdus.next_id());
+        id.and_then(|id| self.cluster.processes.get(id))
+            .is_some_and(|process| self.is_broker(process))
+    }
+
+    /// A node that fetches the metadata log, or `None` if its messages or the log show what kind of node it is.
+    pub(crate) fn unidentified_log_reader(&self, node: i32) -> Option<LogReader> {
+        let reader = (*self.cluster.log_readers.get(&node)?)?;
+        let is_registered = self.cluster.logs.values().any(|log| log.brokers.get(&node).is_some());
+        if is_registered { None } else { Some(reader) }
+    }
+}
+
+/// The quorum and the metadata log.
+impl State {
+    /// The last known leader of a cluster's quorum, or `None` if there was none or the quorum has no leader now.
+    pub(crate) fn last_leader(&self, cluster: Name) -> Option<Leader> {
+        let quorum = self.cluster.quorums.get(self.quorum_of(cluster)?)?;
+        if quorum.leaderless().is_some() {
+            return None;
+        }
+        quorum.leader()
+    }
+
+    /// The metadata log of a cluster, or `None` if none of it was captured.
+    pub fn log(&self, cluster: Name) -> Option<&MetadataLog> {
+        self.cluster.logs.get(&cluster).filter(|log| log.has_records)
     }
 }

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use smallvec::SmallVec;
 
 use crate::facts::quorum::{Vote, VoterChange};
-use crate::state::changes::{Change, ElectionRound};
+use crate::state::timeline::changes::{Change, ElectionRound};
 use crate::thresholds::{BRIEF, LONG_FETCH_PAUSE, STOP_AFTER_REMOVAL};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};

@@ -8,7 +8,7 @@ use crate::facts::message::Facts;
 use crate::facts::quorum::{LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
 use crate::schema::error_codes;
 use crate::state::State;
-use crate::state::connection::Requester;
+use crate::state::connection::parties::Requester;
 use crate::thresholds::{LONG_FETCH_PAUSE, MAX_ELECTION_TIME, MAX_ELECTION_TIME_WITHOUT_MAJORITY, MAX_FETCH_INTERVAL};
 use crate::util::name::{Name, NameKind};
 use crate::util::pdu::ConnectionId;
@@ -29,6 +29,7 @@ pub(crate) fn cluster_of_message(message: &QuorumMessage, connection: Connection
         return cluster;
     }
     state
+        .cluster
         .quorums
         .only_cluster()
         .unwrap_or_else(|| state.cluster_of_log(connection))
@@ -84,7 +85,7 @@ pub(crate) fn silent_voters<'a>(
         return None;
     }
     let responder = message.leader_id()?;
-    let quorum = state.quorums.get(cluster)?;
+    let quorum = state.cluster.quorums.get(cluster)?;
     let leader = quorum.leader().filter(|leader| leader.node == responder)?;
     let (voters, _) = quorum.voters();
 
@@ -92,6 +93,7 @@ pub(crate) fn silent_voters<'a>(
     let mut last_to_stop: Option<&NodeProgress> = None;
     for &voter in voters.iter().filter(|voter| **voter != leader.node) {
         let Some(progress) = state
+            .cluster
             .quorums
             .node(cluster, voter)
             .and_then(|node| node.progress.as_ref())
@@ -124,7 +126,7 @@ pub(crate) struct LostLeader {
 
 /// Detects a message that shows that the quorum has been without a leader for too long.
 pub(crate) fn lost_leader(facts: &Facts, message: &QuorumMessage, cluster: Name, state: &State) -> Option<LostLeader> {
-    let quorum = state.quorums.get(cluster)?;
+    let quorum = state.cluster.quorums.get(cluster)?;
     let period = quorum.leaderless()?;
     if !shows_no_leader(facts, message, state) {
         return None;
@@ -138,6 +140,7 @@ pub(crate) fn lost_leader(facts: &Facts, message: &QuorumMessage, cluster: Name,
     let mut silent_voters = SmallVec::new();
     for &voter in voters {
         let is_silent = state
+            .cluster
             .quorums
             .node(cluster, voter)
             .is_some_and(|node| node.last_seen_at < period.began);
@@ -178,8 +181,8 @@ pub(crate) fn is_duplicate_node(
     let QuorumContent::FetchRequest { epoch, .. } = message.content else {
         return false;
     };
-    let previous_sender = match state.connection(facts.connection).requesters.last() {
-        Some(Requester::Node(id)) => state.quorum_nodes.get(id),
+    let previous_sender = match state.connection(facts.connection).parties.requesters.last() {
+        Some(Requester::Node(id)) => state.cluster.quorum_nodes.get(id),
         _ => None,
     };
     if previous_sender.is_some_and(|sender| sender.is_duplicate) {
@@ -193,15 +196,15 @@ pub(crate) fn is_duplicate_node(
 
 /// Whether the server of a message has the `node.id` `node`. No controller fetches from itself.
 pub(crate) fn fetches_from_itself(facts: &Facts, cluster: Name, node: i32, state: &State) -> bool {
-    let Some(server) = state.servers.get(facts.server).node else {
+    let Some(server) = state.endpoints.servers.get(facts.server).node else {
         return false;
     };
-    state.quorum_nodes.get(server) == Some(QuorumNode::original(cluster, node))
+    state.cluster.quorum_nodes.get(server) == Some(QuorumNode::original(cluster, node))
 }
 
 /// Whether `node` is the leader of a later epoch than `epoch`. The real leader would know its own epoch.
 fn leads_later_epoch(cluster: Name, node: i32, epoch: i32, state: &State) -> bool {
-    let leader = state.quorums.get(cluster).and_then(|quorum| quorum.leader());
+    let leader = state.cluster.quorums.get(cluster).and_then(|quorum| quorum.leader());
     epoch >= 0 && leader.is_some_and(|leader| leader.node == node && leader.epoch > epoch)
 }
 
@@ -209,13 +212,20 @@ fn leads_later_epoch(cluster: Name, node: i32, epoch: i32, state: &State) -> boo
 /// that one is still fetching on another connection, and has a higher correlation id.
 fn runs_beside_original(facts: &Facts, cluster: Name, node: i32, state: &State) -> bool {
     let Some(fetch) = log_fetch(facts) else { return false };
-    let Some(original) = state.quorum_nodes.last_fetch(QuorumNode::original(cluster, node)) else {
+    let Some(original) = state
+        .cluster
+        .quorum_nodes
+        .last_fetch(QuorumNode::original(cluster, node))
+    else {
         return false;
     };
 
     if original.correlation_id < fetch.correlation_id {
         // The request may continue the count of either process. It belongs to the one whose count is nearer.
-        let duplicate = state.quorum_nodes.last_fetch(QuorumNode::duplicate(cluster, node));
+        let duplicate = state
+            .cluster
+            .quorum_nodes
+            .last_fetch(QuorumNode::duplicate(cluster, node));
         return duplicate.is_some_and(|duplicate| {
             original.correlation_id < duplicate.correlation_id && duplicate.correlation_id < fetch.correlation_id
         });
@@ -226,6 +236,7 @@ fn runs_beside_original(facts: &Facts, cluster: Name, node: i32, state: &State) 
         return false;
     }
     let last_fetch_at = state
+        .capture
         .pdus
         .frame_ref(original.request)
         .map_or(Timestamp::MIN, |frame| frame.time);

@@ -38,7 +38,7 @@ pub(crate) enum ProcessStatus {
 impl State {
     /// The status of a broker process at the end of the capture.
     pub(crate) fn process_status(&self, id: ProcessId) -> ProcessStatus {
-        let Some(process) = self.processes.get(id) else {
+        let Some(process) = self.cluster.processes.get(id) else {
             return ProcessStatus::Known(BrokerStatus::Unknown);
         };
         match process.registration {
@@ -68,7 +68,7 @@ impl State {
 
     /// The status of a process according to the metadata log, if the log has its broker id.
     fn status_from_log(&self, process: &BrokerProcess) -> Option<BrokerStatus> {
-        let cluster = process.cluster.or_else(|| self.quorums.only_cluster())?;
+        let cluster = process.cluster.or_else(|| self.cluster.quorums.only_cluster())?;
         Some(self.log(cluster)?.brokers.get(&process.broker)?.status())
     }
 
@@ -106,9 +106,12 @@ impl State {
             return None;
         }
 
-        let quorum = self.quorum_of(cluster).and_then(|cluster| self.quorums.get(cluster));
+        let quorum = self
+            .quorum_of(cluster)
+            .and_then(|cluster| self.cluster.quorums.get(cluster));
         let has_no_leader = quorum.is_some_and(|quorum| quorum.leaderless().is_some());
         let is_cut_off = self
+            .endpoints
             .servers
             .cut_off_at
             .is_some_and(|cut_off_at| cut_off_at > response_at);
@@ -121,18 +124,19 @@ impl State {
 
     /// Whether a broker with this id has announced its shutdown or was unregistered, and has not come back.
     pub(crate) fn has_announced_shutdown(&self, id: i32) -> bool {
-        let mut in_logs = self.logs.values().filter_map(|log| log.brokers.get(&id));
+        let mut in_logs = self.cluster.logs.values().filter_map(|log| log.brokers.get(&id));
         if in_logs.any(|logged| logged.status().is_stopping()) {
             return true;
         }
-        self.processes.newest().filter(|(_, process)| process.broker == id).any(
+        self.cluster.processes.newest().filter(|(_, process)| process.broker == id).any(
             |(process, _)| matches!(self.process_status(process), ProcessStatus::Known(status) if status.is_stopping()),
         )
     }
 
     /// Whether any broker was last seen fenced, starting or stopping.
     pub(crate) fn has_stopped_broker(&self) -> bool {
-        self.life_cycles
+        self.cluster
+            .life_cycles
             .values()
             .any(|life| life.status != BrokerStatus::Running)
     }
@@ -147,7 +151,7 @@ impl State {
         // capture may have accepted the broker.
         let is_still_trying = self.now - attempt.time <= tried_for * 2;
 
-        if is_stuck && is_still_trying && self.processes.is_registering(cluster, id) {
+        if is_stuck && is_still_trying && self.cluster.processes.is_registering(cluster, id) {
             Some(attempt.first_time)
         } else {
             None
@@ -158,7 +162,7 @@ impl State {
     ///
     /// Returns `None` unless the last heartbeat on that connection had this broker epoch.
     pub(crate) fn status_in_placeholder_cluster(&self, id: i32, epoch: i64) -> Option<BrokerStatus> {
-        let placeholder = self.placeholder_clusters.get(&id)?.newest;
+        let placeholder = self.cluster.placeholders.get(&id)?.newest;
         let broker = self.broker(placeholder, id)?;
         if broker.heartbeat?.history.last.epoch == epoch {
             Some(broker.status)
@@ -179,12 +183,12 @@ impl State {
         if self.broker(unknown, id).is_some() {
             return Some(unknown);
         }
-        Some(self.placeholder_clusters.get(&id)?.newest)
+        Some(self.cluster.placeholders.get(&id)?.newest)
     }
 
     /// The status of a quorum node at the end of the capture.
     pub(crate) fn quorum_node_status(&self, id: QuorumNodeId) -> QuorumNodeStatus {
-        if let Some(progress) = self.quorum_nodes.duplicate_progress(id) {
+        if let Some(progress) = self.cluster.quorum_nodes.duplicate_progress(id) {
             return QuorumNodeStatus {
                 role: QuorumRole::Duplicate,
                 epoch: Some(progress.epoch),
@@ -194,7 +198,7 @@ impl State {
                     .map(|end| end.saturating_sub(progress.offset).max(0)),
             };
         }
-        let Some(node) = self.quorum_nodes.get(id) else {
+        let Some(node) = self.cluster.quorum_nodes.get(id) else {
             return QuorumNodeStatus {
                 role: QuorumRole::Replica,
                 epoch: None,
@@ -203,8 +207,8 @@ impl State {
             };
         };
 
-        let role = self.quorums.role(node.cluster, node.node);
-        let node_state = self.quorums.node(node.cluster, node.node);
+        let role = self.cluster.quorums.role(node.cluster, node.node);
+        let node_state = self.cluster.quorums.node(node.cluster, node.node);
         let lag = match role {
             QuorumRole::Leader | QuorumRole::Resigned => None,
             // A node that has stopped fetching does not see the records that were appended since.
@@ -227,6 +231,7 @@ impl State {
     /// controller.
     pub(crate) fn is_broker(&self, process: &BrokerProcess) -> bool {
         let is_in_quorum = self
+            .cluster
             .quorums
             .clusters()
             .any(|(_, quorum)| quorum.is_controller(process.broker));
@@ -236,11 +241,13 @@ impl State {
     /// The number of controllers: those of each quorum, or else the hosts that have responded as controllers.
     pub(crate) fn count_controllers(&self) -> usize {
         let voters = self
+            .cluster
             .quorums
             .clusters()
             .map(|(_, quorum)| quorum.count_controllers())
             .sum();
         let hosts: HashSet<Name> = self
+            .endpoints
             .servers
             .all
             .iter()
@@ -279,6 +286,7 @@ mod tests {
     /// The status of broker 1 at the end of the capture.
     fn final_status(state: &mut State, cluster: Option<Name>) -> ProcessStatus {
         let process = state
+            .cluster
             .processes
             .record_heartbeat(cluster, 1, 7, PduId(0))
             .expect("the process is not evicted");
@@ -299,7 +307,7 @@ mod tests {
             history.record_heartbeat(heartbeat_at(second), &mut timeout);
             history.record_response(at(second), true);
         }
-        let broker = state.brokers.entry((cluster, 1));
+        let broker = state.cluster.brokers.entry((cluster, 1));
         broker.heartbeat = Some(broker::LastHeartbeat {
             request: PduId(20),
             history,
@@ -333,7 +341,7 @@ mod tests {
         let cluster = state.names.intern(NameKind::Cluster, b"a");
         add_running_broker(&mut state, cluster);
         let final_status = |state: &mut State| final_status(state, Some(cluster));
-        state.servers.cut_off_at = Some(at(21));
+        state.endpoints.servers.cut_off_at = Some(at(21));
         state.now = at(22);
         assert_eq!(
             final_status(&mut state),
@@ -342,7 +350,7 @@ mod tests {
         );
         state.now = at(60);
         assert_eq!(final_status(&mut state), ProcessStatus::NoController(PduId(21)));
-        state.servers.cut_off_at = Some(at(10));
+        state.endpoints.servers.cut_off_at = Some(at(10));
         assert!(
             matches!(final_status(&mut state), ProcessStatus::SessionEnded(..)),
             "that was before its last heartbeat"
@@ -355,7 +363,7 @@ mod tests {
         for _ in 0..2 {
             let connection = state.add_connection(None);
             let cluster = state.cluster_of_heartbeats(connection);
-            state.placeholder_clusters.insert(
+            state.cluster.placeholders.insert(
                 1,
                 broker::PlaceholderClusters {
                     newest: cluster,
@@ -388,6 +396,7 @@ mod tests {
         state.now = at(21);
         let mut heartbeat = |epoch| {
             state
+                .cluster
                 .processes
                 .record_heartbeat(Some(cluster), 1, epoch, PduId(0))
                 .expect("the process is not evicted")
@@ -410,11 +419,15 @@ mod tests {
         add_running_broker(&mut state, cluster);
         let process =
             state
+                .cluster
                 .processes
                 .record_registration(Some(cluster), 1, Some([2; 16]), Endpoint::UNKNOWN, PduId(30));
         let process = process.expect("the process is not evicted");
         assert_eq!(state.process_status(process), ProcessStatus::Registering);
-        state.processes.record_registration_result(process, Err(101), PduId(31));
+        state
+            .cluster
+            .processes
+            .record_registration_result(process, Err(101), PduId(31));
         assert_eq!(state.process_status(process), ProcessStatus::Rejected);
     }
 }

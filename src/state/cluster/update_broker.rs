@@ -13,9 +13,9 @@ use crate::schema;
 use crate::schema::error_codes::code;
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE;
 use crate::state::State;
-use crate::state::changes::{BrokerChange, Change};
-use crate::state::connection::Requester;
+use crate::state::connection::parties::Requester;
 use crate::state::occurrences::Occurrences;
+use crate::state::timeline::changes::{BrokerChange, Change};
 use crate::thresholds::HEARTBEAT_JITTER;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{PduId, PduRef};
@@ -30,7 +30,7 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
     let broker_id = match registration {
         Some(registration) => {
             state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
-            let broker = state.brokers.entry((registration.cluster, registration.broker));
+            let broker = state.cluster.brokers.entry((registration.cluster, registration.broker));
             record_attempt(facts, registration, broker);
             Some(registration.broker)
         }
@@ -43,11 +43,16 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
         .and_then(|cluster| state.known_cluster_id(cluster));
     let listener = registration.map_or(Endpoint::UNKNOWN, |registration| registration.origin.listener);
     let incarnation = registration.map(|registration| registration.incarnation);
-    if let Some(process) = state
-        .processes
-        .record_registration(cluster, broker_id, incarnation, listener, facts.id)
+    if let Some(process) =
+        state
+            .cluster
+            .processes
+            .record_registration(cluster, broker_id, incarnation, listener, facts.id)
     {
-        state.changes.record(facts.id, Change::RegistrationRequested(process));
+        state
+            .timeline
+            .changes
+            .record(facts.id, Change::RegistrationRequested(process));
         set_requester(facts, broker_id, process, state);
     }
 }
@@ -86,9 +91,9 @@ fn record_attempt(facts: &Facts, registration: &Registration, broker: &mut Broke
 /// Records which process sends the requests on the connection, and that its node is a broker.
 fn set_requester(facts: &Facts, broker_id: i32, process: ProcessId, state: &mut State) {
     let connection = state.connection_mut(facts.connection);
-    let has_changed = connection.requesters.set(facts.id, Requester::Broker(process));
+    let has_changed = connection.parties.requesters.set(facts.id, Requester::Broker(process));
     if has_changed && broker_id >= 0 {
-        *state.log_readers.entry(broker_id) = None;
+        *state.cluster.log_readers.entry(broker_id) = None;
     }
 }
 
@@ -96,7 +101,7 @@ fn set_requester(facts: &Facts, broker_id: i32, process: ProcessId, state: &mut 
 pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
     const BROKER_EPOCH: u16 = BROKER_REGISTRATION_RESPONSE.ord("BrokerEpoch");
     let Some(request) = facts.request else { return };
-    if state.pdus.named_broker(request).is_none() {
+    if state.capture.pdus.named_broker(request).is_none() {
         return;
     }
     let epoch = match facts.error_code() {
@@ -111,7 +116,7 @@ pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
     record_controller_response(facts, registration.cluster, state);
     infer_session_timeout(facts, registration, state);
 
-    let broker = state.brokers.entry((registration.cluster, registration.broker));
+    let broker = state.cluster.brokers.entry((registration.cluster, registration.broker));
     broker.registration_error = facts.error_code().filter(|error| *error != NONE);
     if let Some(attempt) = broker
         .last_attempt
@@ -130,31 +135,37 @@ pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
             epoch,
             origin: registration.origin,
         };
-        state.servers.all.entry(facts.server).cluster = Some((registration.cluster, accepted.request));
+        state.endpoints.servers.all.entry(facts.server).cluster = Some((registration.cluster, accepted.request));
         record_acceptance(registration, accepted, facts.pdu_ref(), state);
     }
 }
 
 /// Records the result of a registration in the process that sent `request`.
 fn record_result_in_process(facts: &Facts, request: PduId, epoch: Option<i64>, state: &mut State) {
-    let Some(Requester::Broker(process)) = state.connection(facts.connection).requesters.at(request) else {
+    let Some(Requester::Broker(process)) = state.connection(facts.connection).parties.requesters.at(request) else {
         return;
     };
     if facts.error_code() == Some(NONE) {
         state
+            .cluster
             .processes
             .record_registration_result(process, Ok(epoch.unwrap_or(-1)), facts.id);
-        state.changes.record(facts.id, Change::RegistrationAccepted(process));
+        state
+            .timeline
+            .changes
+            .record(facts.id, Change::RegistrationAccepted(process));
         return;
     }
 
     // A response whose error code was not captured decides nothing.
     let error = facts.error_code().unwrap_or(NONE);
     state
+        .cluster
         .processes
         .record_registration_result(process, Err(error), facts.id);
     if is_final_error(error) {
         state
+            .timeline
             .changes
             .record(facts.id, Change::RegistrationRejected { process, error });
     }
@@ -164,6 +175,7 @@ fn record_result_in_process(facts: &Facts, request: PduId, epoch: Option<i64>, s
 fn record_controller_response(facts: &Facts, cluster: Name, state: &mut State) {
     let is_active = facts.error_code() != Some(NOT_CONTROLLER);
     state
+        .cluster
         .controllers
         .entry(cluster)
         .record_response(facts.server, facts.id, is_active);
@@ -171,7 +183,7 @@ fn record_controller_response(facts: &Facts, cluster: Name, state: &mut State) {
 
 /// Applies an accepted registration to the broker and to its cluster.
 fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration, response: PduRef, state: &mut State) {
-    let broker = state.brokers.entry((registration.cluster, registration.broker));
+    let broker = state.cluster.brokers.entry((registration.cluster, registration.broker));
     // A new process starts fenced. A running process that only updates its registration keeps its status.
     if broker
         .accepted
@@ -190,9 +202,9 @@ fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration
     state.update_life_cycle(registration.cluster, registration.broker, response, |life| {
         life.on_registration(registration.incarnation, response)
     });
-    state.last_registered_cluster = Some(registration.cluster);
+    state.cluster.last_registered = Some(registration.cluster);
 
-    let cluster = state.clusters.entry(registration.cluster);
+    let cluster = state.cluster.registrations.entry(registration.cluster);
     for dropped in previous_directories
         .iter()
         .filter(|id| !registration.directories.contains(id))
@@ -262,17 +274,17 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     }
 
     let mut bounds = state.timeout_bounds(cluster);
-    let broker = state.brokers.entry((cluster, id));
+    let broker = state.cluster.brokers.entry((cluster, id));
     if broker.heartbeat.is_none() {
         if let Some(status) = inherited_status {
             broker.status = status;
         } else if broker.accepted.is_none() {
             let change = BrokerChange::FirstHeartbeat { epoch: request.epoch };
-            state.changes.record(facts.id, Change::Broker(id, change));
+            state.timeline.changes.record(facts.id, Change::Broker(id, change));
         }
     }
 
-    broker.evenly_late_heartbeats = evenly_late_heartbeats(facts, request, broker, &state.pdus).map(Box::new);
+    broker.evenly_late_heartbeats = evenly_late_heartbeats(facts, request, broker, &state.capture.pdus).map(Box::new);
 
     let heartbeat = Heartbeat {
         time: facts.now,
@@ -294,10 +306,11 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     if request.wants_shutdown {
         on_shutdown_request(cluster, id, facts.pdu_ref(), state);
     }
-    *state.timeouts.entry(cluster) = bounds;
+    *state.cluster.timeouts.entry(cluster) = bounds;
 
     let cluster_id = state.known_cluster_id(cluster);
     if let Some(process) = state
+        .cluster
         .processes
         .record_heartbeat(cluster_id, id, request.epoch, facts.id)
     {
@@ -307,12 +320,12 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
 
 /// Applies a heartbeat that requests a controlled shutdown.
 fn on_shutdown_request(cluster: Name, id: i32, at: PduRef, state: &mut State) {
-    let broker = state.brokers.entry((cluster, id));
+    let broker = state.cluster.brokers.entry((cluster, id));
     broker.fenced = None;
     broker.shutting_down.get_or_insert((at.pdu, at.time));
     if broker.status != BrokerStatus::Gone {
         if let Some(change) = broker.set_status(BrokerStatus::ShuttingDown) {
-            state.changes.record(at.pdu, Change::Broker(id, change));
+            state.timeline.changes.record(at.pdu, Change::Broker(id, change));
         }
     }
     // The record that fences the broker may come before the response.
@@ -358,7 +371,7 @@ fn record_placeholder(broker_id: i32, placeholder: Name, state: &mut State) {
         newest: placeholder,
         is_only: true,
     };
-    let placeholders = state.placeholder_clusters.get_or_insert_with(broker_id, || first);
+    let placeholders = state.cluster.placeholders.get_or_insert_with(broker_id, || first);
     if placeholders.newest != placeholder {
         placeholders.newest = placeholder;
         placeholders.is_only = false;
@@ -380,7 +393,7 @@ pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse,
     let is_unfenced = matches!(response.is_fenced, Some((false, _)));
     let should_shut_down = matches!(response.should_shut_down, Some((true, _)));
 
-    let broker = state.brokers.entry((request.cluster, request.broker));
+    let broker = state.cluster.brokers.entry((request.cluster, request.broker));
     if let Some(heartbeat) = &mut broker.heartbeat {
         heartbeat.history.record_response(facts.now, is_unfenced);
     }
@@ -416,7 +429,10 @@ pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse,
         BrokerStatus::CatchingUp
     };
     if let Some(change) = broker.set_status(status) {
-        state.changes.record(facts.id, Change::Broker(request.broker, change));
+        state
+            .timeline
+            .changes
+            .record(facts.id, Change::Broker(request.broker, change));
     }
     if response.is_fenced.is_some() || status.is_stopping() {
         state.update_life_cycle(request.cluster, request.broker, facts.pdu_ref(), |life| {

@@ -10,8 +10,8 @@ use crate::facts::replicas::IsrUpdate;
 use crate::schema::MessageSpec;
 use crate::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
 use crate::state::State;
-use crate::state::changes::{BrokerChange, Change};
 use crate::state::partition::replicas::IsrSource;
+use crate::state::timeline::changes::{BrokerChange, Change};
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
@@ -25,7 +25,7 @@ pub(in crate::state) fn on_message(facts: &Facts, state: &mut State) {
     let Some(partition) = facts.partitions.first() else {
         return;
     };
-    let log = state.logs.entry(cluster);
+    let log = state.cluster.logs.entry(cluster);
     if message.error == 0 && partition.offset >= 0 {
         log.live_from.get_or_insert(partition.offset);
     }
@@ -52,7 +52,11 @@ fn apply_records(facts: &Facts, live_from: i64, state: &mut State) {
         }
 
         update_process(facts, entry, cluster, state);
-        state.logs.entry(cluster).apply(entry, facts.connection, facts.id);
+        state
+            .cluster
+            .logs
+            .entry(cluster)
+            .apply(entry, facts.connection, facts.id);
     }
 }
 
@@ -60,10 +64,10 @@ impl State {
     /// Whether a record of a response was written before the capture began, so that it is no event of the capture. The
     /// controller has its own clock, so the record must also have been committed when the log was first seen.
     pub(crate) fn is_replayed(&self, entry: &LogEntry, response: &Facts) -> bool {
-        let log = self.logs.get(&self.cluster_of_log(response.connection));
+        let log = self.cluster.logs.get(&self.cluster_of_log(response.connection));
         let high_watermark = response.partitions.first().map(|partition| partition.offset);
         let live_from = log.and_then(|log| log.live_from).or(high_watermark);
-        let is_old = Timestamp::from_millis(entry.time_ms) < self.coverage.start;
+        let is_old = Timestamp::from_millis(entry.time_ms) < self.capture.coverage.start;
         is_old && live_from.is_none_or(|live_from| entry.offset < live_from)
     }
 }
@@ -73,10 +77,10 @@ fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut St
     match &entry.record {
         LogRecord::Topic { name, id } => state.names.record_topic_name(*id, *name, facts.id),
         LogRecord::TopicRemoved { id } => {
-            state.replicas.deleted.insert(*id, ());
+            state.partitions.replicas.deleted.insert(*id, ());
         }
         LogRecord::Migration { waits } => {
-            let log = state.logs.entry(cluster);
+            let log = state.cluster.logs.entry(cluster);
             if *waits {
                 log.waits_for_migration.get_or_insert((facts.id, facts.now));
             } else {
@@ -86,7 +90,7 @@ fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut St
         LogRecord::Registered {
             broker, directories, ..
         } => {
-            let owners = &mut state.clusters.entry(cluster).directories;
+            let owners = &mut state.cluster.registrations.entry(cluster).directories;
             for id in directories {
                 owners.get_or_insert_with(u128::from_be_bytes(*id), || (*broker, facts.id));
             }
@@ -125,13 +129,13 @@ fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_fro
             _ => life.on_status(status, at),
         });
         if matches!(status, BrokerStatus::ShuttingDown | BrokerStatus::Running) {
-            state.logs.entry(cluster).has_shutdown = status == BrokerStatus::ShuttingDown;
+            state.cluster.logs.entry(cluster).has_shutdown = status == BrokerStatus::ShuttingDown;
         }
     }
 
     let broker = state
         .broker_key_for_log(cluster, id)
-        .and_then(|key| state.brokers.get_mut(&key));
+        .and_then(|key| state.cluster.brokers.get_mut(&key));
     let has_changed = match broker {
         Some(broker) => broker.set_status_from_log(status, offset),
         None => true,
@@ -140,9 +144,10 @@ fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_fro
         return;
     }
     if has_changed || matches!(change, BrokerChange::RegisteredInLog { .. }) {
-        state.changes.record(facts.id, Change::Broker(id, change));
+        state.timeline.changes.record(facts.id, Change::Broker(id, change));
     } else if matches!(status, BrokerStatus::Fenced | BrokerStatus::Gone) {
         state
+            .timeline
             .changes
             .record(facts.id, Change::Broker(id, BrokerChange::UnchangedInLog));
     }
@@ -160,11 +165,12 @@ fn update_process(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut St
             ..
         } => {
             state
+                .cluster
                 .processes
                 .record_logged_registration(cluster, broker, incarnation, epoch, listener, facts.id);
         }
         LogRecord::Fenced { broker, .. } | LogRecord::ShuttingDown { broker } | LogRecord::Unregistered { broker } => {
-            state.processes.newest_or_add(cluster, broker, facts.id);
+            state.cluster.processes.newest_or_add(cluster, broker, facts.id);
         }
         _ => {}
     }
@@ -188,13 +194,13 @@ fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: Name, state: 
     let (stored_cluster, _) = key;
 
     let mut bounds = state.timeout_bounds(stored_cluster);
-    let Some(broker) = state.brokers.get_mut(&key) else {
+    let Some(broker) = state.cluster.brokers.get_mut(&key) else {
         return;
     };
     let Some(heartbeat) = &mut broker.heartbeat else { return };
     let fenced_at = entry.written_at(heartbeat.history.last.time, facts.now);
     heartbeat.history.record_fencing(entry.offset, fenced_at, &mut bounds);
-    *state.timeouts.entry(stored_cluster) = bounds;
+    *state.cluster.timeouts.entry(stored_cluster) = bounds;
 }
 
 /// Applies the changes of partitions, topics, configs and ACLs in `batches` of the metadata log.
@@ -202,17 +208,17 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
     if batches.is_empty() {
         return;
     }
-    let log = state.logs.entry(cluster);
+    let log = state.cluster.logs.entry(cluster);
     let live_from = log.live_from.unwrap_or(i64::MAX);
     let mut from = log.next_change_offset;
     // Older changes could only show which replicas are out of sync.
-    if !state.replicas.knows_replicas {
+    if !state.partitions.replicas.knows_replicas {
         from = from.max(live_from);
     }
 
     let mut tape = Tape::new();
     for batch in batch_headers(batches).filter(|batch| batch.next_offset > from) {
-        let log = state.logs.entry(cluster);
+        let log = state.cluster.logs.entry(cluster);
         log.next_change_offset = batch.next_offset;
         let is_during_shutdown = log.has_shutdown;
         let is_live = batch.next_offset > live_from;
@@ -243,10 +249,13 @@ fn apply_partition_change(record: &StructView, is_live: bool, is_during_shutdown
         return;
     };
     if !is_live {
-        state.replicas.apply(&update, IsrSource::Log, at, |_| false);
+        state.partitions.replicas.apply(&update, IsrSource::Log, at, |_| false);
         return;
     }
-    let mut change = state.replicas.apply_change(update, IsrSource::Log, at, &state.names);
+    let mut change = state
+        .partitions
+        .replicas
+        .apply_change(update, IsrSource::Log, at, &state.names);
     change.is_during_shutdown = is_during_shutdown;
     state.record_partition_change(change, at);
 }

@@ -14,9 +14,10 @@ use crate::schema::Direction;
 use crate::schema::error_codes::code;
 use crate::schema::messages::FETCH_RESPONSE;
 use crate::state::State;
-use crate::state::changes::Change;
-use crate::state::cluster_changes::Author;
-use crate::state::connection::{Requester, Session};
+use crate::state::connection::parties::Requester;
+use crate::state::connection::session::Session;
+use crate::state::timeline::changes::Change;
+use crate::state::timeline::cluster_changes::Author;
 use crate::util::name::Name;
 
 /// The error codes that prove that a server has accepted the cluster id of a request, because it checks that first.
@@ -71,7 +72,7 @@ impl QuorumUpdater<'_> {
             self.mark_as_controller(sender);
         }
         if let Some((voter, _)) = request.voter {
-            let server = self.state.servers.all.entry(self.facts.server);
+            let server = self.state.endpoints.servers.all.entry(self.facts.server);
             let [lowest, highest] = server.voters.unwrap_or([voter; 2]);
             server.voters = Some([lowest.min(voter), highest.max(voter)]);
             self.mark_as_controller(voter);
@@ -92,11 +93,11 @@ impl QuorumUpdater<'_> {
         ) {
             return;
         }
-        self.state.last_quorum_response_at = Some(facts.now);
+        self.state.cluster.last_quorum_response_at = Some(facts.now);
 
         if let Some(cluster) = request.cluster {
             if CLUSTER_ID_ACCEPTED.contains(&self.message.error) {
-                self.state.servers.all.entry(facts.server).cluster = Some((cluster, facts.id));
+                self.state.endpoints.servers.all.entry(facts.server).cluster = Some((cluster, facts.id));
             }
         }
         if let Some(leader) = self.message.leader_id() {
@@ -108,7 +109,7 @@ impl QuorumUpdater<'_> {
             return;
         }
         // A node that was running before the capture began has registered back then.
-        let node_state = self.state.quorums.node(self.cluster, node);
+        let node_state = self.state.cluster.quorums.node(self.cluster, node);
         let reader = if node_state.is_some_and(|state| state.fetches.started_before_capture()) {
             None
         } else {
@@ -117,28 +118,28 @@ impl QuorumUpdater<'_> {
                 began: facts.now,
             })
         };
-        self.state.log_readers.get_or_insert_with(node, || reader);
+        self.state.cluster.log_readers.get_or_insert_with(node, || reader);
     }
 
     /// Records that a node is a controller, and so is not expected to register as a broker.
     fn mark_as_controller(&mut self, node: i32) {
-        *self.state.log_readers.entry(node) = None;
+        *self.state.cluster.log_readers.entry(node) = None;
     }
 
     /// Applies the message to the quorum, its nodes and the connection.
     fn apply(&mut self) {
         if self.message.cluster.is_some() {
             let placeholder = self.state.unknown_cluster();
-            let is_first_cluster_id = self.state.quorums.assign_cluster_id(placeholder, self.cluster);
+            let is_first_cluster_id = self.state.cluster.quorums.assign_cluster_id(placeholder, self.cluster);
             if is_first_cluster_id {
-                self.state.quorum_nodes.set_cluster(self.cluster);
+                self.state.cluster.quorum_nodes.set_cluster(self.cluster);
             }
         }
 
         if let Some((id, requester)) = self.identify_requester() {
             if matches!(self.message.content, QuorumContent::FetchRequest { .. }) {
                 if let Some(fetch) = log_fetch(self.facts) {
-                    self.state.quorum_nodes.record_fetch(id, fetch);
+                    self.state.cluster.quorum_nodes.record_fetch(id, fetch);
                 }
             }
             // A duplicate is rejected, so its messages say nothing about the quorum.
@@ -165,9 +166,14 @@ impl QuorumUpdater<'_> {
         };
         let Some(node) = named else {
             // A response does not name the requester, but the connection has it from the request.
-            let requester = self.state.connection(facts.connection).requesters.at(facts.request?)?;
+            let requester = self
+                .state
+                .connection(facts.connection)
+                .parties
+                .requesters
+                .at(facts.request?)?;
             let Requester::Node(id) = requester else { return None };
-            return Some((id, self.state.quorum_nodes.get(id)?));
+            return Some((id, self.state.cluster.quorum_nodes.get(id)?));
         };
 
         let is_duplicate = is_duplicate_node(facts, self.message, self.cluster, node, self.state);
@@ -176,9 +182,10 @@ impl QuorumUpdater<'_> {
             node,
             is_duplicate,
         };
-        let id = self.state.quorum_nodes.get_or_insert(requester);
+        let id = self.state.cluster.quorum_nodes.get_or_insert(requester);
         self.state
             .connection_mut(facts.connection)
+            .parties
             .requesters
             .set(facts.id, Requester::Node(id));
         Some((id, requester))
@@ -194,8 +201,13 @@ impl QuorumUpdater<'_> {
         else {
             return;
         };
-        let high_watermark = self.state.quorums.get(self.cluster).and_then(Quorum::high_watermark);
-        self.state.quorum_nodes.record_duplicate_fetch(
+        let high_watermark = self
+            .state
+            .cluster
+            .quorums
+            .get(self.cluster)
+            .and_then(Quorum::high_watermark);
+        self.state.cluster.quorum_nodes.record_duplicate_fetch(
             id,
             DuplicateProgress {
                 epoch,
@@ -205,7 +217,10 @@ impl QuorumUpdater<'_> {
         );
         self.record_change(Change::DuplicateFetchStarted { node });
         if let Some(fetch) = log_fetch(self.facts) {
-            self.state.quorums.record_fetch_connection(self.cluster, node, fetch);
+            self.state
+                .cluster
+                .quorums
+                .record_fetch_connection(self.cluster, node, fetch);
         }
     }
 
@@ -215,7 +230,10 @@ impl QuorumUpdater<'_> {
         // A controller has no broker process.
         if is_rejection && !self.state.is_identified(node) {
             let cluster = self.state.known_cluster_id(self.cluster);
-            self.state.processes.record_rejected_fetch(cluster, node, self.facts.id);
+            self.state
+                .cluster
+                .processes
+                .record_rejected_fetch(cluster, node, self.facts.id);
         }
     }
 
@@ -240,13 +258,14 @@ impl QuorumUpdater<'_> {
         if let Some(node) = self.responder() {
             let id = self
                 .state
+                .cluster
                 .quorum_nodes
                 .get_or_insert(QuorumNode::original(self.cluster, node));
             let connection = self.state.connection_mut(facts.connection);
-            connection.nodes.set(facts.id, id);
+            connection.parties.nodes.set(facts.id, id);
             connection.session.node = Some(node);
             if content.is_log_response() {
-                self.state.servers.all.entry(facts.server).node = Some(id);
+                self.state.endpoints.servers.all.entry(facts.server).node = Some(id);
             }
             if let Some(leader) = self.message.leader {
                 self.node(node).raise_epoch(leader.epoch);
@@ -279,8 +298,9 @@ impl QuorumUpdater<'_> {
             self.quorum().record_no_leader(named.epoch, facts.id, facts.now);
             return;
         };
-        if let Some(change) = self.state.quorums.record_leader(self.cluster, leader) {
+        if let Some(change) = self.state.cluster.quorums.record_leader(self.cluster, leader) {
             self.state
+                .cluster
                 .quorum_nodes
                 .get_or_insert(QuorumNode::original(self.cluster, leader.node));
             self.record_change(change);
@@ -324,10 +344,11 @@ impl QuorumUpdater<'_> {
     }
 
     fn record_resignation(&mut self, resignation: Resignation) {
-        let change = self
-            .state
-            .quorums
-            .record_resignation(self.cluster, resignation, self.facts.id, self.facts.now);
+        let change =
+            self.state
+                .cluster
+                .quorums
+                .record_resignation(self.cluster, resignation, self.facts.id, self.facts.now);
         if let Some(change) = change {
             self.record_change(change);
         }
@@ -337,10 +358,11 @@ impl QuorumUpdater<'_> {
     fn apply_content(&mut self) {
         match self.message.content {
             QuorumContent::VoteRequest(vote) => {
-                let change = self
-                    .state
-                    .quorums
-                    .record_vote_request(self.cluster, vote, self.facts.id, self.facts.now);
+                let change =
+                    self.state
+                        .cluster
+                        .quorums
+                        .record_vote_request(self.cluster, vote, self.facts.id, self.facts.now);
                 self.record_change(change);
             }
             QuorumContent::VoteResponse { granted } => self.on_vote_response(granted),
@@ -393,10 +415,11 @@ impl QuorumUpdater<'_> {
         }
 
         if granted {
-            self.state.quorums.record_vote_granted(self.cluster, vote);
+            self.state.cluster.quorums.record_vote_granted(self.cluster, vote);
         } else if let (0, Some(request)) = (self.message.error, self.facts.request) {
             let follows_other = follows_another_leader(self.message, vote);
             self.state
+                .cluster
                 .quorums
                 .record_vote_rejected(self.cluster, vote, request, self.facts.now, follows_other);
         }
@@ -406,26 +429,30 @@ impl QuorumUpdater<'_> {
         let facts = self.facts;
         self.check_redirect(replica);
 
-        let change = self
-            .state
-            .quorums
-            .record_fetch_request(self.cluster, replica, offset, epoch, facts.id, facts.now);
+        let change =
+            self.state
+                .cluster
+                .quorums
+                .record_fetch_request(self.cluster, replica, offset, epoch, facts.id, facts.now);
         if let Some(change) = change {
             self.record_change(change);
         }
         self.state
             .update_timeout_bounds(self.cluster, |bounds| bounds.record_fetch_offset(offset));
         if let Some(fetch) = log_fetch(facts) {
-            self.state.quorums.record_fetch_connection(self.cluster, replica, fetch);
+            self.state
+                .cluster
+                .quorums
+                .record_fetch_connection(self.cluster, replica, fetch);
         }
     }
 
     /// Checks whether a fetching node has followed its last redirect. A node fetches from the new leader at once, so if
     /// it restarts instead, the redirect was the last thing that its previous process saw.
     fn check_redirect(&mut self, replica: i32) {
-        let server_id = self.state.servers.get(self.facts.server).node;
+        let server_id = self.state.endpoints.servers.get(self.facts.server).node;
         let server = server_id
-            .and_then(|id| self.state.quorum_nodes.get(id))
+            .and_then(|id| self.state.cluster.quorum_nodes.get(id))
             .map(|server| server.node);
         let fetch = log_fetch(self.facts);
 
@@ -458,6 +485,7 @@ impl QuorumUpdater<'_> {
 
         if let Some(replica) = replica {
             self.state
+                .cluster
                 .quorums
                 .record_fetch_response(self.cluster, replica, facts.now);
         }
@@ -639,12 +667,13 @@ impl QuorumUpdater<'_> {
 
     /// The quorum of the message's cluster, which is added if it is new.
     fn quorum(&mut self) -> &mut Quorum {
-        self.state.quorums.get_or_insert(self.cluster)
+        self.state.cluster.quorums.get_or_insert(self.cluster)
     }
 
     /// A node of the message's cluster, which is added if it is new.
     fn node(&mut self, id: i32) -> &mut NodeState {
         self.state
+            .cluster
             .quorums
             .node_mut(self.cluster, id, self.facts.id, self.facts.now)
     }
@@ -652,6 +681,7 @@ impl QuorumUpdater<'_> {
     /// Records that the node `id` has sent this message, and returns the node.
     fn record_sender(&mut self, id: i32) -> &mut NodeState {
         self.state
+            .cluster
             .quorums
             .record_message(self.cluster, id, self.facts.id, self.facts.now)
     }
@@ -664,6 +694,6 @@ impl QuorumUpdater<'_> {
     }
 
     fn record_change(&mut self, change: Change) {
-        self.state.changes.record(self.facts.id, change);
+        self.state.timeline.changes.record(self.facts.id, change);
     }
 }

@@ -7,6 +7,9 @@ use foldhash::{HashMap, HashSet};
 
 use crate::facts::client::ClientKey;
 use crate::net::relay::RelayedRequests;
+use crate::state::State;
+use crate::state::connection::Connection;
+use crate::state::latency::breakdown::{BreakdownKey, ConnectionRole};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, PduId};
@@ -29,6 +32,17 @@ pub(crate) enum CopyStatus {
     Suspected,
     /// Another PDU counts in its place.
     Copy,
+}
+
+/// The ways in which the messages of a connection may be in the capture twice.
+#[derive(Debug, Default)]
+pub(crate) struct CopyRelation {
+    /// Whether another connection has the same packets, and counts in its place.
+    pub(crate) is_duplicate: bool,
+    /// The connection that gets the bytes which this one has had before, if a host has passed any.
+    pub(crate) repeats: Option<ConnectionId>,
+    /// The role of the connection as a leg of a TCP proxy.
+    pub(crate) proxy: ProxyLeg,
 }
 
 /// The role of a connection as a leg of a TCP proxy.
@@ -190,5 +204,106 @@ impl<T> OriginalsOnly<T> {
             }
         }
         all
+    }
+}
+
+impl State {
+    /// Records that an exchange has proven `host` to be a proxy. The PDUs that it was suspected of forwarding are then
+    /// copies.
+    pub(crate) fn confirm_proxy(&mut self, host: Name) {
+        self.connections.copies.proxies.insert(host, ());
+        for suspect in self
+            .connections
+            .copies
+            .decide(CopyStatus::Copy, |suspect| suspect.client.host == host)
+        {
+            self.mark_outbound(suspect.connection);
+            self.retract_client_connection(&suspect);
+        }
+    }
+
+    /// Records that a request on the connection `id`, which comes from `host`, was not proven to be a copy after all.
+    /// Further requests from that host need a new proof. If `is_refuted`, those on this connection always count.
+    pub(crate) fn doubt_proxy(&mut self, host: Name, id: ConnectionId, is_refuted: bool) {
+        self.connections.copies.proxies.remove(&host);
+        if let Some(connection) = self.connections.all.get_mut(id.0) {
+            connection.copy.proxy.is_outbound = false;
+            connection.copy.proxy.is_refuted |= is_refuted;
+            self.clear_suspects(id);
+        }
+    }
+
+    /// Records that a proxy has forwarded a request to the connection `id`, unless that was evicted.
+    pub(crate) fn mark_outbound(&mut self, id: ConnectionId) {
+        if let Some(connection) = self.connections.all.get_mut(id.0) {
+            connection.copy.proxy.is_proven = true;
+            connection.copy.proxy.is_outbound = true;
+            connection.parties.recorded_client_id = None;
+        }
+    }
+
+    /// Records that a proxy has forwarded a request from the connection `id`, unless that was evicted.
+    pub(crate) fn mark_inbound(&mut self, id: ConnectionId) {
+        if let Some(connection) = self.connections.all.get_mut(id.0) {
+            connection.copy.proxy.is_proven = true;
+        }
+    }
+
+    /// Removes the client that a proxy seemed to be while its connection was opened.
+    fn retract_client_connection(&mut self, copy: &SuspectedPdu) {
+        let key = BreakdownKey {
+            client: copy.client,
+            server: copy.server,
+            role: ConnectionRole::Other,
+        };
+        if self
+            .latency
+            .breakdowns
+            .get(&key)
+            .is_some_and(|breakdown| !breakdown.has_worked)
+        {
+            self.latency.breakdowns.remove(&key);
+        }
+
+        let Some(client) = self.clients.all.get_mut(&copy.client) else {
+            return;
+        };
+        client.connections.retain(|id| *id != copy.connection);
+        if client.connections.is_empty() {
+            self.clients.all.remove(&copy.client);
+        }
+    }
+
+    /// Lets the suspected PDUs of a connection count after all.
+    pub(crate) fn clear_suspects(&mut self, id: ConnectionId) {
+        let cleared = self
+            .connections
+            .copies
+            .decide(CopyStatus::Original, |suspect| suspect.connection == id);
+        let connection = self.connection(id);
+        if let (false, Some(side)) = (cleared.is_empty(), connection.client.or(connection.expected_client)) {
+            self.record_client_connection(id, side);
+        }
+    }
+
+    /// The connection for bytes that the connection `id` has had before. It is added when it is first needed.
+    #[cfg(feature = "plugin")]
+    pub(crate) fn connection_for_repeats(&mut self, id: ConnectionId) -> ConnectionId {
+        let original = self.connection(id);
+        let may_be_token = original.session.has_had_sasl_tokens;
+        let repeats = match original.copy.repeats {
+            Some(repeats) => repeats,
+            None => {
+                let mut repeats = Connection::new(original.endpoints, original.is_local);
+                repeats.copy.is_duplicate = true;
+                repeats.client = original.client;
+                repeats.expected_client = original.expected_client;
+                ConnectionId(self.connections.all.push(Box::new(repeats)))
+            }
+        };
+        self.connection_mut(id).copy.repeats = Some(repeats);
+        // A token with a password may be retransmitted at any time, also after later requests.
+        self.connection_mut(repeats).session.sasl_tokens = may_be_token;
+        repeats
     }
 }

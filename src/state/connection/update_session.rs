@@ -1,6 +1,6 @@
 //! Updates the session of a connection from ApiVersions and SASL authentication.
 
-use super::SaslTurn;
+use super::session::SaslTurn;
 use crate::facts::library::Library;
 use crate::facts::message::Facts;
 use crate::facts::sasl::SaslStep;
@@ -45,7 +45,7 @@ pub(crate) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions
         return;
     }
     session.api_versions = Some(api_versions.clone());
-    state.servers.all.entry(facts.server).is_kafka_4 = api_versions.is_kafka_4;
+    state.endpoints.servers.all.entry(facts.server).is_kafka_4 = api_versions.is_kafka_4;
 
     let Some(client) = state.clients.all.get_mut(&facts.client) else {
         return;

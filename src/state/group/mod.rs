@@ -14,6 +14,8 @@ use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::group::{MemberId, MemberTimeouts};
 use crate::facts::partitions::PartitionKey;
+use crate::state::State;
+use crate::state::group::rebalance::Rebalances;
 use crate::state::occurrences::{Occurrences, RepeatedOffset};
 use crate::state::partition::log_end::LogEnd;
 use crate::thresholds::{
@@ -34,8 +36,34 @@ const MAX_PARTITIONS: usize = 100_000;
 /// The number of groups for which a [`GroupHistory`] is kept.
 const MAX_HISTORIES: usize = 1_000;
 
-/// All groups, by name.
-pub(crate) type Groups = BoundedMap<Name, ConsumerGroup, MAX_GROUPS>;
+/// The state of all groups.
+#[derive(Debug, Default)]
+pub(crate) struct Groups {
+    /// The groups, by group id.
+    pub(crate) all: BoundedMap<Name, ConsumerGroup, MAX_GROUPS>,
+    /// The room for the groups and partitions that only monitoring shows.
+    pub(crate) monitored: MonitoredEntries,
+    /// The rebalances of all groups.
+    pub(crate) rebalances: Rebalances,
+}
+
+impl Groups {
+    /// The number of groups, members and partitions that were evicted, or found no room.
+    pub(super) fn evicted(&self) -> u64 {
+        let mut count = self.all.evictions() + self.monitored.rejected;
+        for group in self.all.values() {
+            count += group.members.all().evictions() + group.partitions.all().evictions();
+        }
+        count
+    }
+}
+
+impl State {
+    /// The member of a group that has this id, if there is one.
+    pub(crate) fn member(&self, group: Name, id: Option<MemberId>) -> Option<&GroupMember> {
+        self.groups.all.get(&group)?.members.all().get(&id?)
+    }
+}
 
 /// Counts the groups and partitions that are first seen in a description or an OffsetFetch response. One response to a
 /// monitoring tool may have all those of a cluster.
@@ -910,8 +938,8 @@ pub(crate) fn record_lag(groups: &mut Groups, name: Name, now: Timestamp) {
 
 /// Returns a group after making sure that it has a history, or `None` if it is unknown or there are too many groups.
 fn group_with_history(groups: &mut Groups, name: Name) -> Option<&mut ConsumerGroup> {
-    let may_add_history = groups.len() <= MAX_HISTORIES;
-    let group = groups.get_mut(&name)?;
+    let may_add_history = groups.all.len() <= MAX_HISTORIES;
+    let group = groups.all.get_mut(&name)?;
     if group.history.is_none() {
         if !may_add_history {
             return None;

@@ -13,8 +13,8 @@ use crate::schema::messages::{
     SYNC_GROUP_RESPONSE,
 };
 use crate::state::State;
-use crate::state::changes::{Change, GroupChange};
 use crate::state::client::Membership;
+use crate::state::timeline::changes::{Change, GroupChange};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Name, NameKind};
 
@@ -43,7 +43,7 @@ pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
         MemberAction::Stay => on_member_request(facts, request, &pending, state),
         MemberAction::Leave => on_leave_request(facts, request, pending.group, state),
     }
-    if let Some(group) = state.groups.get_mut(&pending.group) {
+    if let Some(group) = state.groups.all.get_mut(&pending.group) {
         group.protocol = group.protocol.or(protocol_of(facts.kind));
     }
     record_state(&mut state.groups, pending.group, facts.now);
@@ -88,8 +88,8 @@ fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGr
 
 /// Adds the group if it is new. In the classic protocol, a JoinGroup request also starts or continues a rebalance.
 fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
-    state.connection_mut(facts.connection).left_group = None;
-    let group = state.groups.entry(name);
+    state.connection_mut(facts.connection).usage.left_group = None;
+    let group = state.groups.all.entry(name);
     if facts.kind.id != JOIN_GROUP_REQUEST.id {
         return;
     }
@@ -110,7 +110,7 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mu
 
 /// Applies a request that neither joins nor leaves: a heartbeat, a commit or a SyncGroup request.
 fn on_member_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
-    let group = state.groups.entry(pending.group);
+    let group = state.groups.all.entry(pending.group);
     // The member may have joined before the capture began. A consumer without a member id only commits offsets.
     if let Some(id) = pending.member {
         group.members.record(id, new_member(pending, facts));
@@ -147,14 +147,14 @@ fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
 }
 
 fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
-    state.connection_mut(facts.connection).left_group = Some(name);
+    state.connection_mut(facts.connection).usage.left_group = Some(name);
     for leaving in request.leaving_members() {
         let id = MemberId::of(leaving.member_id).or_else(|| static_member_id(&leaving, name, state));
         // An admin client does not leave by removing a member that the capture does not show.
         if id.is_none() && leaving.instance_id.is_some() {
             continue;
         }
-        let member = match (state.groups.get_mut(&name), id) {
+        let member = match (state.groups.all.get_mut(&name), id) {
             (Some(group), Some(id)) => group.members.remove(id),
             _ => None,
         };
@@ -174,6 +174,7 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &m
         }
         if !is_poll_timeout {
             state
+                .timeline
                 .changes
                 .record(facts.id, Change::Group(name, GroupChange::Left(client)));
         }
@@ -183,7 +184,7 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &m
 /// The id of a static member that an admin client removes by its `group.instance.id` alone (KIP-345).
 fn static_member_id(leaving: &LeavingMember, group: Name, state: &State) -> Option<MemberId> {
     let instance = state.names.intern(NameKind::Id, leaving.instance_id?);
-    let (id, _) = state.groups.get(&group)?.members.static_member(instance, None)?;
+    let (id, _) = state.groups.all.get(&group)?.members.static_member(instance, None)?;
     Some(id)
 }
 
@@ -194,7 +195,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
     };
     let (error, _) = response.error;
     if facts.kind.id == JOIN_GROUP_RESPONSE.id {
-        let rejected = &mut state.groups.entry(request.group).rejected_join;
+        let rejected = &mut state.groups.all.entry(request.group).rejected_join;
         if REBALANCE_CODES.contains(&error) {
             rejected.take_if(|(client, _)| *client == facts.client);
         } else {
@@ -213,7 +214,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
             if let Some(id) = request.member.or_else(|| MemberId::of(response.member_id)) {
                 let is_shared = facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id;
                 let at = if is_shared { None } else { Some(facts.pdu_ref()) };
-                let group = state.groups.entry(request.group);
+                let group = state.groups.all.entry(request.group);
                 group.members.record_assignment(id, assigned, at);
             }
         }
@@ -223,7 +224,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
     }
     // A member may still commit after it was told to rejoin.
     if let (Some(id), true) = (request.member, error != 0 || facts.kind.id != OFFSET_COMMIT_RESPONSE.id) {
-        let members = &mut state.groups.entry(request.group).members;
+        let members = &mut state.groups.all.entry(request.group).members;
         members.record_error(id, if error == 0 { None } else { Some(error) });
     }
     record_state(&mut state.groups, request.group, facts.now);
@@ -234,7 +235,7 @@ fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &Grou
     let Some(protocol) = protocol_of(facts.kind) else {
         return;
     };
-    let group = state.groups.entry(request.group);
+    let group = state.groups.all.entry(request.group);
     if protocol != CLASSIC_PROTOCOL {
         group.record_protocol(protocol);
         group.assignor = request.assignors.or(group.assignor);
@@ -253,7 +254,7 @@ fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &Grou
 }
 
 fn on_error(facts: &Facts, request: &PendingGroupRequest, error: i64, state: &mut State) {
-    let group = state.groups.entry(request.group);
+    let group = state.groups.all.entry(request.group);
     if let Some(id) = request.member {
         group.members.set_joining(id, None);
     }
@@ -277,7 +278,7 @@ fn has_left_since(facts: &Facts, request: &PendingGroupRequest, state: &State) -
 
 fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
     let completes_join = request.is_join && response.generation.is_some() && !has_left_since(facts, request, state);
-    let group = state.groups.entry(request.group);
+    let group = state.groups.all.entry(request.group);
 
     group.has_completed_join |= completes_join;
     let joined_id = if completes_join {
@@ -303,7 +304,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
 
     if is_new_member {
         group.last_joined = Some(facts.client);
-        state.changes.record(
+        state.timeline.changes.record(
             facts.id,
             Change::Group(request.group, GroupChange::Joined(facts.client)),
         );
@@ -324,9 +325,10 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
         group.rebalance = None;
     }
 
-    let series = state.rebalances.series(request.group);
+    let series = state.groups.rebalances.series(request.group);
     if series.is_some_and(|series| series.all.last.pdu == facts.id) {
         state
+            .timeline
             .changes
             .record(facts.id, Change::Group(request.group, GroupChange::Rebalanced));
     }
@@ -346,10 +348,10 @@ pub(crate) fn on_descriptions(facts: &Facts, descriptions: Vec<DescribedGroup>, 
             // A group that does not exist is `Dead`.
             _ => continue,
         };
-        if state.groups.get(&described.name).is_none() && !state.monitored.admit() {
+        if state.groups.all.get(&described.name).is_none() && !state.groups.monitored.admit() {
             continue;
         }
-        let group = state.groups.entry(described.name);
+        let group = state.groups.all.entry(described.name);
         group.description = Some(GroupDescription {
             time: facts.now,
             state: group_state,

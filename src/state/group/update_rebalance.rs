@@ -26,6 +26,7 @@ pub(in crate::state) fn on_request(
 ) {
     if let Some(generation) = pending.generation {
         state
+            .groups
             .rebalances
             .record_initial_generation(pending.group, generation.into());
     }
@@ -37,6 +38,7 @@ pub(in crate::state) fn on_request(
         MemberAction::Stay if is_resubscribing(pending, state) => {
             let start = started_by(facts, TriggerKind::Resubscribed);
             state
+                .groups
                 .rebalances
                 .expect(pending.group, start, pending.timeouts.session());
         }
@@ -81,7 +83,9 @@ fn started_by(facts: &Facts, kind: TriggerKind) -> RebalanceStart {
 }
 
 fn on_join_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
-    let stage = pending.member.and_then(|id| state.rebalances.join_stages.remove(&id));
+    let stage = pending
+        .member
+        .and_then(|id| state.groups.rebalances.join_stages.remove(&id));
     let is_known = state.member(pending.group, pending.member).is_some();
     let start = if pending.member.is_none() || stage == Some(JoinStage::GotMemberId) {
         started_by(facts, TriggerKind::Joined)
@@ -96,12 +100,16 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroup
         noticed_at(facts)
     };
     let timeout = pending.timeouts.max_poll_interval() + pending.timeouts.session();
-    state.rebalances.expect(pending.group, start, timeout);
-    state.rebalances.record_joiner(pending.group, pending.member);
+    state.groups.rebalances.expect(pending.group, start, timeout);
+    state.groups.rebalances.record_joiner(pending.group, pending.member);
 
     if let Some(id) = pending.member {
         if request.owns_partitions() {
-            state.rebalances.join_stages.insert(id, JoinStage::KeepsPartitions);
+            state
+                .groups
+                .rebalances
+                .join_stages
+                .insert(id, JoinStage::KeepsPartitions);
         }
     }
 }
@@ -113,9 +121,10 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, pending: &PendingGrou
         return;
     }
     let id = MemberId::of(first.member_id);
-    if !has_other_members(pending.group, id, facts.now, state) && !state.rebalances.has_other_joiner(pending.group, id)
+    if !has_other_members(pending.group, id, facts.now, state)
+        && !state.groups.rebalances.has_other_joiner(pending.group, id)
     {
-        state.rebalances.abandon(pending.group, facts.now);
+        state.groups.rebalances.abandon(pending.group, facts.now);
         return;
     }
 
@@ -136,12 +145,12 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, pending: &PendingGrou
     };
     // The other members notice it at their next heartbeat.
     let timeout = known.map_or(pending.timeouts, |member| member.timeouts).session();
-    state.rebalances.expect(pending.group, start, timeout);
+    state.groups.rebalances.expect(pending.group, start, timeout);
 }
 
 /// Whether the capture shows a live member of a group other than `id`.
 fn has_other_members(group: Name, id: Option<MemberId>, now: Timestamp, state: &State) -> bool {
-    let group = state.groups.get(&group);
+    let group = state.groups.all.get(&group);
     group.is_some_and(|group| group.members.is_any_live_except(id, now))
 }
 
@@ -161,7 +170,10 @@ fn on_proposal(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequ
         assignees.push((id, Assignee { member, partitions }));
     }
     if facts.is_complete && !assignees.is_empty() {
-        state.rebalances.propose(pending.group, generation.into(), assignees);
+        state
+            .groups
+            .rebalances
+            .propose(pending.group, generation.into(), assignees);
     }
 }
 
@@ -173,8 +185,8 @@ pub(in crate::state) fn on_error(
     state: &mut State,
 ) {
     let (error, _) = response.error;
-    if let Some(id) = request.member.filter(|id| state.rebalances.is_settled(*id)) {
-        state.rebalances.join_stages.remove(&id);
+    if let Some(id) = request.member.filter(|id| state.groups.rebalances.is_settled(*id)) {
+        state.groups.rebalances.join_stages.remove(&id);
     }
     // A commit also fails with this error while the members fetch the assignments of a finished rebalance.
     let is_of_membership = [HEARTBEAT_RESPONSE.id, SYNC_GROUP_RESPONSE.id].contains(&facts.kind.id);
@@ -183,24 +195,27 @@ pub(in crate::state) fn on_error(
         return;
     }
 
-    state.rebalances.withdraw(request.group, facts.request);
+    state.groups.rebalances.withdraw(request.group, facts.request);
     if error == MEMBER_ID_REQUIRED {
         if let Some(id) = MemberId::of(response.member_id) {
-            state.rebalances.join_stages.insert(id, JoinStage::GotMemberId);
+            state.groups.rebalances.join_stages.insert(id, JoinStage::GotMemberId);
         }
     }
 }
 
 /// Records that a response tells a member about a rebalance, unless the next generation is already known.
 fn confirm(facts: &Facts, request: &PendingGroupRequest, state: &mut State) {
-    if request.generation.map(i64::from) < state.rebalances.generation(request.group) {
+    if request.generation.map(i64::from) < state.groups.rebalances.generation(request.group) {
         return;
     }
     let timeouts = state
         .member(request.group, request.member)
         .map_or(request.timeouts, |member| member.timeouts);
     let timeout = timeouts.max_poll_interval() + timeouts.session();
-    state.rebalances.confirm(request.group, noticed_at(facts), timeout);
+    state
+        .groups
+        .rebalances
+        .confirm(request.group, noticed_at(facts), timeout);
 }
 
 /// Applies a successful response. `assigned` are the partitions in it, if it has any assignment.
@@ -215,7 +230,10 @@ pub(in crate::state) fn on_success(
         id if id == JOIN_GROUP_RESPONSE.id => on_join_response(facts, request, response, state),
         id if id == SYNC_GROUP_RESPONSE.id => on_sync_response(facts, request, assigned, state),
         // During a rebalance, the heartbeat would have failed.
-        id if id == HEARTBEAT_RESPONSE.id => state.rebalances.abandon(request.group, request.time - REORDERING),
+        id if id == HEARTBEAT_RESPONSE.id => state
+            .groups
+            .rebalances
+            .abandon(request.group, request.time - REORDERING),
         _ if protocol_of(facts.kind).is_some_and(|protocol| protocol != CLASSIC_PROTOCOL) => {
             on_epoch(facts, request, response, assigned, state);
         }
@@ -225,7 +243,7 @@ pub(in crate::state) fn on_success(
 
 /// Whether the `generation` in a response is the result of a rebalance that is not recorded yet.
 fn is_new_generation(generation: i64, facts: &Facts, request: &PendingGroupRequest, state: &State) -> bool {
-    match state.rebalances.generation(request.group) {
+    match state.groups.rebalances.generation(request.group) {
         // A static member that restarts gets the current generation (KIP-345).
         None => request.is_join && (request.instance_id.is_none() || generation == 1),
         // A group that was deleted starts to count again.
@@ -240,6 +258,7 @@ fn is_new_generation(generation: i64, facts: &Facts, request: &PendingGroupReque
 fn add(facts: &Facts, request: &PendingGroupRequest, generation: i64, start: RebalanceStart, state: &mut State) {
     let member = state.member(request.group, request.member).map(|member| member.client);
     state
+        .groups
         .rebalances
         .add(request.group, generation, start, facts.pdu_ref(), member);
 }
@@ -247,16 +266,19 @@ fn add(facts: &Facts, request: &PendingGroupRequest, generation: i64, start: Reb
 fn on_join_response(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
     let Some(generation) = response.generation else { return };
     if is_new_generation(generation, facts, request, state) {
-        let pending = state.rebalances.take_pending(request.group, facts.now);
+        let pending = state.groups.rebalances.take_pending(request.group, facts.now);
         // Nothing is pending if the member has left while it waited for this response.
         let start = pending.unwrap_or_else(|| noticed_at_request(facts, request));
         add(facts, request, generation, start, state);
     } else {
-        state.rebalances.record_initial_generation(request.group, generation);
-        state.rebalances.withdraw(request.group, facts.request);
+        state
+            .groups
+            .rebalances
+            .record_initial_generation(request.group, generation);
+        state.groups.rebalances.withdraw(request.group, facts.request);
     }
 
-    let Some(group) = state.groups.get(&request.group) else {
+    let Some(group) = state.groups.all.get(&request.group) else {
         return;
     };
     let mut unlisted = group.unlisted_members(response.listed_members(facts.kind));
@@ -265,7 +287,7 @@ fn on_join_response(facts: &Facts, request: &PendingGroupRequest, response: &Gro
             member: MemberLabel::Client(silent.client),
             kind: TriggerKind::SessionTimeout,
         };
-        state.rebalances.explain(request.group, generation, trigger);
+        state.groups.rebalances.explain(request.group, generation, trigger);
     }
 }
 
@@ -276,13 +298,13 @@ fn on_sync_response(
     state: &mut State,
 ) {
     let Some(id) = request.member else { return };
-    let has_kept_partitions = state.rebalances.join_stages.remove(&id) == Some(JoinStage::KeepsPartitions);
+    let has_kept_partitions = state.groups.rebalances.join_stages.remove(&id) == Some(JoinStage::KeepsPartitions);
     let member = state.member(request.group, Some(id));
     let previous = member.and_then(|member| member.partitions.as_ref());
     if has_kept_partitions && has_more(previous, assigned) {
-        state.rebalances.join_stages.insert(id, JoinStage::MustRevoke);
+        state.groups.rebalances.join_stages.insert(id, JoinStage::MustRevoke);
     } else if assigned.is_some_and(|new| previous.is_none_or(|old| new.len() >= old.len())) {
-        state.rebalances.join_stages.insert(id, JoinStage::Settled);
+        state.groups.rebalances.join_stages.insert(id, JoinStage::Settled);
     }
     if let Some(generation) = request.generation {
         assign(facts, request.group, generation.into(), id, assigned.cloned(), state);
@@ -310,12 +332,13 @@ fn on_epoch(
     };
     let is_dynamic_join = request.is_join && request.instance_id.is_none();
     if is_new_generation(epoch, facts, request, state) {
-        let pending = state.rebalances.take_pending(request.group, facts.now);
+        let pending = state.groups.rebalances.take_pending(request.group, facts.now);
         let start = if request.is_join { Some(joined) } else { pending };
         add(facts, request, epoch, start.unwrap_or_else(|| noticed_at(facts)), state);
-    } else if is_dynamic_join && state.rebalances.generation(request.group) == Some(epoch) {
+    } else if is_dynamic_join && state.groups.rebalances.generation(request.group) == Some(epoch) {
         // The coordinator has put off the next assignment.
         state
+            .groups
             .rebalances
             .expect(request.group, joined, request.timeouts.session());
         return;
@@ -354,6 +377,7 @@ fn assign(
     let member = MemberLabel::Client(facts.client);
     let assignee = (id, Assignee { member, partitions });
     state
+        .groups
         .rebalances
         .assign(group, generation, assignee, (facts.id, facts.now));
 }

@@ -17,7 +17,9 @@ use crate::net::tcp::WindowScale;
 use crate::net::tcp_timing::TimedSegment;
 use crate::schema::messages::*;
 use crate::state::State;
-use crate::state::connection::{Connection, PendingRequest, is_fetch_api, is_regular_api, is_workload_api};
+use crate::state::connection::fetch::is_fetch_api;
+use crate::state::connection::usage::{is_regular_api, is_workload_api};
+use crate::state::connection::{Connection, PendingRequest};
 use crate::thresholds::{BUSY_PAUSE, NOTICEABLE_DELAY};
 use crate::util::pdu::{ConnectionId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -40,8 +42,8 @@ pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &m
 
     // With acks=0, no response shows that a producer is waiting. If its send buffer is full, it also waits between two
     // requests.
-    let is_sending = connection.flows[sender].is_inside_message()
-        || (connection.is_one_way && connection.latency.wire.is_released_by_ack(segment));
+    let is_sending = connection.transport.flows[sender].is_inside_message()
+        || (connection.usage.is_one_way && connection.latency.wire.is_released_by_ack(segment));
     connection.latency.wire.on_segment(segment, is_sending);
     if latency.is_skipped {
         return;
@@ -59,7 +61,7 @@ pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &m
 
 /// Records a complete request with the API key `api`. Returns whether it shared a segment with the previous request.
 pub(crate) fn on_request(api: i16, times: MessageTimes, connection: &mut Connection) -> bool {
-    let is_node = connection.fetch_config.replica_id.is_some() || connection.requesters.last().is_some();
+    let is_node = connection.fetch.config.replica_id.is_some() || connection.parties.requesters.last().is_some();
     let is_controller = connection.is_from_zookeeper_controller();
     let tracker = &mut connection.latency;
     if is_node || is_controller {
@@ -85,13 +87,13 @@ pub(crate) fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId,
         return;
     }
     let (connection, latency) = state.connection_and_latency_mut(id);
-    let Some(follower) = connection.fetch_config.replica_id else {
+    let Some(follower) = connection.fetch.config.replica_id else {
         return;
     };
     let Some(leader) = connection.server() else { return };
 
     for partition in partitions {
-        let Some(&previous_offset) = connection.fetch_offsets.get(&partition.key()) else {
+        let Some(&previous_offset) = connection.fetch.offsets.get(&partition.key()) else {
             continue;
         };
         if previous_offset < partition.offset {
@@ -112,12 +114,12 @@ pub(crate) fn on_follower_response(partitions: &[PartitionEntry], id: Connection
         return;
     }
     let connection = state.connection_mut(id);
-    if connection.fetch_config.replica_id.is_none() {
+    if connection.fetch.config.replica_id.is_none() {
         return;
     }
     let mut stats = FetchStats::default();
     for partition in partitions {
-        let Some(&fetch_offset) = connection.fetch_offsets.get(&partition.key()) else {
+        let Some(&fetch_offset) = connection.fetch.offsets.get(&partition.key()) else {
             continue;
         };
         let next_offset = batch_headers(partition.batches())
@@ -182,7 +184,7 @@ pub(crate) fn on_exchange_end(
         server: connection.endpoints[client_side.other() as usize],
         role: connection.latency.role,
     };
-    let fetch_config = connection.fetch_config;
+    let fetch_config = connection.fetch.config;
     let tracker = &mut connection.latency;
 
     let times = ExchangeTimes {

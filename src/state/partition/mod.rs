@@ -16,8 +16,16 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::partitions::PartitionKey;
-use crate::state::group::{LagSample, LagTrend};
+use crate::state::State;
+use crate::state::group::{GroupMember, LagSample, LagTrend};
 use crate::state::occurrences::RepeatedOffset;
+use crate::state::partition::appends::Appends;
+use crate::state::partition::lags::FetchLags;
+use crate::state::partition::log_end::LogEnds;
+use crate::state::partition::producer_account::ProducerAccounts;
+use crate::state::partition::reader_account::ReaderAccounts;
+use crate::state::partition::replicas::ReplicaSets;
+use crate::state::partition::topic::{ClusterKey, ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
 use crate::thresholds::{LONG, NOTICEABLE_DELAY, REPEATED};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
@@ -26,6 +34,71 @@ use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
 const MAX_PAIRS: usize = 200_000;
+
+/// The state of all topics and partitions, and of their producers and consumers.
+#[derive(Debug, Default)]
+pub(crate) struct PartitionState {
+    /// The lag of each partition in each Fetch response.
+    pub(crate) lags: FetchLags,
+    /// The number of records and their offsets for each partition in each Produce request.
+    pub(crate) appends: Appends,
+    /// The partitions that each client consumes.
+    pub(crate) consumed: ConsumedPartitions,
+    /// The partitions that each client produces to.
+    pub(crate) produced: ProducedPartitions,
+    /// The delivery counts of consumers, followers and share groups. They are only kept for a report.
+    pub(crate) reader_accounts: ReaderAccounts,
+    /// The delivery counts of producers. They are only kept for a report.
+    pub(crate) producer_accounts: ProducerAccounts,
+    /// The number of those that were evicted with rejected records, which may have been lost. Others only have counts.
+    evicted_rejections: u64,
+    /// The ends of partitions, according to others than their consumers.
+    pub(crate) log_ends: LogEnds,
+    /// The partitions whose log was truncated.
+    pub(crate) truncations: Truncations,
+    /// The replicas and the ISR of each partition.
+    pub(crate) replicas: ReplicaSets,
+    /// The number of partitions of each topic.
+    pub(crate) topic_sizes: TopicSizes,
+    /// The topics that have a persistent error in Metadata responses.
+    pub(crate) failing_topics: FailingTopics,
+    /// The topics that any consumer has fetched.
+    pub(crate) consumed_topics: ConsumedTopics,
+    /// The names of topic ids that follow from commits.
+    pub(crate) inferred_topics: InferredTopics,
+    /// The time of the last message that hinted at a deleted topic. A recreated topic starts again at offset 0.
+    pub(crate) topic_deleted_at: Timestamp,
+}
+
+impl PartitionState {
+    /// The number of evicted entries whose loss may hide a problem.
+    pub(super) fn evicted(&self) -> u64 {
+        self.failing_topics.evictions()
+            + self.consumed.evictions()
+            + self.produced.evictions()
+            + self.evicted_rejections
+            + self.truncations.evictions()
+            + self.replicas.evicted()
+    }
+}
+
+impl State {
+    /// The cluster of a server, or else the one that its client has bootstrapped from.
+    pub(crate) fn cluster_key(&self, client: ClientKey, server: Option<Endpoint>) -> ClusterKey {
+        let of_server = server.and_then(|server| self.endpoints.servers.get(server).metadata_cluster);
+        let cluster = of_server.or_else(|| self.clients.get(client)?.only_cluster());
+        if cluster == self.partitions.log_ends.cluster {
+            None
+        } else {
+            cluster
+        }
+    }
+
+    /// The cluster of a member's coordinator.
+    pub(crate) fn cluster_key_of_member(&self, member: &GroupMember) -> ClusterKey {
+        self.cluster_key(member.client, self.connection(member.connection).server())
+    }
+}
 
 /// The partitions that each client consumes.
 pub(crate) type ConsumedPartitions = BoundedMap<(ClientKey, TopicPartition), ConsumedPartition, MAX_PAIRS>;

@@ -121,7 +121,8 @@ impl ProducerAccount {
         self.sent_again = self.sent_again.map(|count| count + u64::from(earlier.records));
         let has_producer_id = sent.first_batch().and_then(|header| header.producer_id()).is_some();
         let connection = connections.get(earlier.connection);
-        let has_arrived = connection.is_closed() && connection.retransmitted_at.is_none() && connection.is_complete();
+        let has_arrived =
+            connection.is_closed() && connection.transport.retransmitted_at.is_none() && connection.is_complete();
         if earlier.rejection.is_some() || has_producer_id || !(earlier.is_acknowledged || has_arrived) {
             return None;
         }

@@ -33,10 +33,13 @@ pub(crate) fn apply(facts: &Facts, state: &mut State) {
 fn on_sent(partition: &PartitionEntry, request: &Facts, state: &mut State) -> Option<Duplicates> {
     let target = produced_target(partition, request, state)?;
     let key = (request.client, target);
-    if let Some((_, evicted)) = state.producer_accounts.evict_if_full(&key) {
-        state.evicted_rejections += u64::from(evicted.open.iter().any(|batch| batch.rejection.is_some()));
+    if let Some((_, evicted)) = state.partitions.producer_accounts.evict_if_full(&key) {
+        state.partitions.evicted_rejections += u64::from(evicted.open.iter().any(|batch| batch.rejection.is_some()));
     }
-    let account = state.producer_accounts.get_or_insert_with(key, ProducerAccount::new);
+    let account = state
+        .partitions
+        .producer_accounts
+        .get_or_insert_with(key, ProducerAccount::new);
     account.add_batch(target, partition, request, &state.connections)
 }
 
@@ -46,7 +49,7 @@ fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state
         return;
     };
     let is_closed = state.connection(response.connection).is_closed();
-    if let Some(account) = state.producer_accounts.get_mut(&(response.client, target)) {
+    if let Some(account) = state.partitions.producer_accounts.get_mut(&(response.client, target)) {
         account.add_result(request, partition.error.into(), response.pdu_ref(), is_closed);
     }
 }
@@ -54,7 +57,7 @@ fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state
 /// Resolves a partition, and moves its producer's account from the topic id to the name if that has become known.
 fn produced_target(partition: &PartitionEntry, message: &Facts, state: &mut State) -> Option<TopicPartition> {
     let target = partition.target(&state.names)?;
-    let accounts = &mut state.producer_accounts;
+    let accounts = &mut state.partitions.producer_accounts;
     if let Some(former) = target.before_it_was_named(&state.names) {
         if accounts.get(&(message.client, target)).is_none() {
             if let Some(account) = accounts.remove(&(message.client, former)) {
@@ -71,12 +74,12 @@ fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
         return;
     };
     let connection = state.connection(response.connection);
-    let reader = match connection.fetch_config.replica_id {
+    let reader = match connection.fetch.config.replica_id {
         Some(id) => ReaderId::Replica(id),
         None if connection.is_follower(&state.names) => return,
         None => ReaderId::Consumer(response.client),
     };
-    let target = state.inferred_topics.resolve(by_id);
+    let target = state.partitions.inferred_topics.resolve(by_id);
     let key = (reader, target);
     let former = target.before_it_was_named(&state.names).unwrap_or(by_id);
     move_account((reader, former), key, state);
@@ -85,18 +88,19 @@ fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
 
 fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, state: &mut State) {
     let previous_frame = state
+        .partitions
         .reader_accounts
         .get(&key)
         .map(|account| account.last_response.frame_ref());
     let follows_gap = previous_frame.is_some_and(|since| state.gap_after(response.client.into(), since).is_some());
     let mut on_change = |change| state.transitions.push(Transition::Reader(key, change));
     let connection = state.connections.get(response.connection);
-    let config = connection.fetch_config;
-    let requested = connection.fetch_offsets.get(&partition.key()).copied();
+    let config = connection.fetch.config;
+    let requested = connection.fetch.offsets.get(&partition.key()).copied();
     let position = requested.or_else(|| Some(partition.first_batch()?.base_offset));
     let fetched = partition.to_fetched(position.unwrap_or(-1), config.is_read_committed, &state.names);
 
-    let accounts = &mut state.reader_accounts;
+    let accounts = &mut state.partitions.reader_accounts;
     let account = accounts.get_or_insert_with(key, || ReaderAccount::new(response.pdu_ref()));
     let previous_response = std::mem::replace(&mut account.last_response, response.pdu_ref());
     let previous = account.cursor.replace(Cursor {
@@ -130,7 +134,7 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
     let (ReaderId::Consumer(client), target) = key else {
         return;
     };
-    let consumed = state.consumed.get(&(client, target));
+    let consumed = state.partitions.consumed.get(&(client, target));
     // A request that did not wait for the previous response is that of another reader on the same connection.
     let is_pipelined = response.request.is_some_and(|request| request < previous_response.pdu);
     let is_prompt = response.now - previous_response.time <= LATE_RESPONSE;
@@ -164,6 +168,7 @@ fn on_acquired(partition: &PartitionEntry, response: &Facts, state: &mut State) 
         move_account(former_key, key, state);
     }
     let account = state
+        .partitions
         .reader_accounts
         .get_or_insert_with(key, || ReaderAccount::new(response.pdu_ref()));
     account.last_response = response.pdu_ref();
@@ -181,7 +186,7 @@ fn move_account(from: ReaderKey, to: ReaderKey, state: &mut State) {
     if from == to {
         return;
     }
-    let accounts = &mut state.reader_accounts;
+    let accounts = &mut state.partitions.reader_accounts;
     let Some(moved) = accounts.remove(&from) else { return };
     state.transitions.push(Transition::Reader(from, ReaderChange::Renamed));
     match accounts.get_mut(&to) {

@@ -15,11 +15,11 @@ use crate::facts::partitions::PartitionEntry;
 use crate::facts::produce::ProduceInfo;
 use crate::state::State;
 use crate::state::client::FetchHistory;
-use crate::state::cluster_changes::Author;
 use crate::state::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, record_lag};
 use crate::state::latency::patterns::CommitProgress;
 use crate::state::latency::tracker::FetchStats;
 use crate::state::occurrences::RepeatedOffset;
+use crate::state::timeline::cluster_changes::Author;
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
@@ -28,13 +28,13 @@ impl State {
     /// Whether a consumer has gone back to an offset, and has not requested another one since. Its position is then
     /// unknown, because it may drop these records again.
     pub(crate) fn is_refetching(&self, client: ClientKey, target: TopicPartition) -> bool {
-        let Some(consumed) = self.consumed.get(&(client, target)) else {
+        let Some(consumed) = self.partitions.consumed.get(&(client, target)) else {
             return false;
         };
         let (Some(last), Some(rewinds)) = (consumed.last, &consumed.rewinds) else {
             return false;
         };
-        let requested = self.connection(last.connection).fetch_offsets.get(&last.key);
+        let requested = self.connection(last.connection).fetch.offsets.get(&last.key);
         requested.copied().unwrap_or(last.fetch_offset) == rewinds.offset
     }
 }
@@ -75,7 +75,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
     let mut last_group = None;
     for fetched in partitions {
         track_topic_name(facts.client, client_group, fetched, state);
-        let consumed = state.consumed.entry((facts.client, fetched.target));
+        let consumed = state.partitions.consumed.entry((facts.client, fetched.target));
         let previous = consumed.last;
         let resuming = consumed.resuming;
         consumed.record_fetch(fetched, facts.connection, response);
@@ -86,7 +86,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         match previous {
             Some(last) if last.is_truncated_by(fetched) => record_truncation(facts, last, fetched, state),
             Some(_) => {}
-            None => _ = state.consumed_topics.insert(fetched.target.topic, ()),
+            None => _ = state.partitions.consumed_topics.insert(fetched.target.topic, ()),
         }
         if let Some(group) = group {
             record_group_fetch(facts, fetched, group, resuming, state);
@@ -106,7 +106,7 @@ fn pause_before_fetch(facts: &Facts, state: &State) -> TimeDelta {
     let (Some(previous_response_at), Some(fetches)) = (tracker.accounted_until, previous_fetch) else {
         return TimeDelta::ZERO;
     };
-    let has_holes = state.connection(facts.connection).gaps.has_holes();
+    let has_holes = state.connection(facts.connection).transport.gaps.has_holes();
     if has_holes && state.gap_after(facts.client.into(), fetches.last.frame_ref()).is_some() {
         return TimeDelta::ZERO;
     }
@@ -118,7 +118,7 @@ fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition,
     /// The first version of Fetch with topic ids (KIP-516).
     const WITH_TOPIC_IDS: i16 = 13;
 
-    if last.response.time <= state.topic_deleted_at {
+    if last.response.time <= state.partitions.topic_deleted_at {
         return;
     }
     let former = state.connection(last.connection).server().unwrap_or(Endpoint::UNKNOWN);
@@ -131,7 +131,10 @@ fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition,
         servers: if is_one_log { None } else { Some([former, facts.server]) },
         has_two_logs: false,
     };
-    state.truncations.get_or_insert_with(fetched.target, || truncation);
+    state
+        .partitions
+        .truncations
+        .get_or_insert_with(fetched.target, || truncation);
 }
 
 /// Records that the name of a fetched topic is unknown, or applies the name that was inferred.
@@ -139,7 +142,10 @@ fn track_topic_name(client: ClientKey, group: Option<Name>, fetched: &FetchedPar
     if let Some(unnamed) = fetched.unnamed_target {
         rename_partition(client, group, unnamed, fetched.target, state);
     } else if fetched.target.topic.kind() == NameKind::Id {
-        state.inferred_topics.record_unnamed(client, fetched.target.topic);
+        state
+            .partitions
+            .inferred_topics
+            .record_unnamed(client, fetched.target.topic);
     }
 }
 
@@ -151,10 +157,14 @@ fn rename_partition(
     new: TopicPartition,
     state: &mut State,
 ) {
-    let Some(consumed) = state.consumed.remove(&(client, old)) else {
+    let Some(consumed) = state.partitions.consumed.remove(&(client, old)) else {
         return;
     };
-    if let Some(group) = consumed.group.or(group).and_then(|group| state.groups.get_mut(&group)) {
+    if let Some(group) = consumed
+        .group
+        .or(group)
+        .and_then(|group| state.groups.all.get_mut(&group))
+    {
         let trend = group
             .partitions
             .all()
@@ -165,7 +175,7 @@ fn rename_partition(
             .partitions
             .update(new, |progress| progress.fetch_trend = trend.or(progress.fetch_trend));
     }
-    state.consumed.insert((client, new), consumed);
+    state.partitions.consumed.insert((client, new), consumed);
 }
 
 /// Applies one fetched partition to the progress of its group. `resuming` is set for the consumer's first fetch since
@@ -189,7 +199,7 @@ fn record_group_fetch(
         key: fetched.key,
         high_watermark: fetched.high_watermark,
     };
-    let partitions = &mut state.groups.entry(group).partitions;
+    let partitions = &mut state.groups.all.entry(group).partitions;
     partitions.update(fetched.target, |progress| {
         progress.record_fetch_position(LagSample::of(fetched, facts.now));
         if let Some(resuming) = resuming {
@@ -201,7 +211,7 @@ fn record_group_fetch(
 
 /// The earlier starts of a group in a partition, if a start of `client` counts as a restart of those.
 fn earlier_starts(client: ClientKey, group: Name, target: TopicPartition, state: &State) -> Option<RepeatedOffset> {
-    let progress = state.groups.get(&group)?.partitions.all().get(&target)?;
+    let progress = state.groups.all.get(&group)?.partitions.all().get(&target)?;
     let restarts = progress.restarts.as_deref()?;
     // Another instance that is still connected runs in parallel, and has not failed.
     if restarts.client != client
@@ -255,7 +265,7 @@ pub(in crate::state) fn on_offset_fetch_response(facts: &Facts, state: &mut Stat
                     committed,
                     has_sought_end: false,
                 };
-                state.consumed.entry((facts.client, target)).resuming = Some(resuming);
+                state.partitions.consumed.entry((facts.client, target)).resuming = Some(resuming);
             }
         }
     }
@@ -265,13 +275,14 @@ pub(in crate::state) fn on_offset_fetch_response(facts: &Facts, state: &mut Stat
 fn record_fetched_offset(name: Name, target: TopicPartition, offset: i64, response: PduRef, state: &mut State) {
     let is_known = state
         .groups
+        .all
         .get(&name)
         .is_some_and(|group| group.partitions.all().get(&target).is_some());
-    if !is_known && !state.monitored.admit() {
+    if !is_known && !state.groups.monitored.admit() {
         return;
     }
-    let log_end = state.log_ends.watch(target);
-    let group = state.groups.entry(name);
+    let log_end = state.partitions.log_ends.watch(target);
+    let group = state.groups.all.entry(name);
     // Earlier responses may have had the topic id, before a message named it.
     let former = target.before_it_was_named(&state.names);
     let earlier = former.and_then(|former| group.partitions.all().get(&former)?.committed);
@@ -293,7 +304,7 @@ pub(in crate::state) fn on_list_offsets_request(facts: &Facts, state: &mut State
         if is_latest {
             latest.push(target);
         }
-        let Some(consumed) = state.consumed.get_mut(&(facts.client, target)) else {
+        let Some(consumed) = state.partitions.consumed.get_mut(&(facts.client, target)) else {
             continue;
         };
         consumed.rewinds = None;
@@ -320,7 +331,7 @@ pub(in crate::state) fn on_list_offsets_response(facts: &Facts, state: &mut Stat
                 response: facts.pdu_ref(),
                 leader: facts.server,
             };
-            state.log_ends.record_listed(target, sample);
+            state.partitions.log_ends.record_listed(target, sample);
         }
     }
 }
@@ -342,14 +353,14 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
         record_offset_resets(facts, commit.group, accepted.clone(), state);
     }
 
-    let group = state.groups.entry(commit.group);
+    let group = state.groups.all.entry(commit.group);
     group.has_tried_commit = true;
     let mut advanced = SmallVec::<[(TopicPartition, i64); 8]>::new();
     let mut total = CommitProgress::default();
     for (target, offset) in accepted {
         let mut has_backlog = false;
         let mut last_record = None;
-        if let Some(consumed) = state.consumed.get_mut(&(facts.client, target)) {
+        if let Some(consumed) = state.partitions.consumed.get_mut(&(facts.client, target)) {
             consumed.record_commit(offset);
             has_backlog = consumed.has_records_from(offset);
             last_record = consumed.last_record();
@@ -357,7 +368,7 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
 
         total.has_backlog |= has_backlog;
         group.has_exact_commit |= last_record.is_some_and(|last| offset > last);
-        let log_end = state.log_ends.watch(target);
+        let log_end = state.partitions.log_ends.watch(target);
         group.partitions.update(target, |progress| {
             if let Some(previous) = progress.committed {
                 let records = offset.saturating_sub(previous.offset).max(0);
@@ -393,17 +404,21 @@ fn record_offset_resets(
     offsets: impl Iterator<Item = (TopicPartition, i64)>,
     state: &mut State,
 ) {
-    let activity = state.connection(response.connection).activity;
+    let activity = state.connection(response.connection).usage.activity;
     let is_first_request = activity.is_none_or(|activity| activity.requests == 1);
     for (target, offset) in offsets {
-        let progress = state.groups.get(&group).and_then(|it| it.partitions.all().get(&target));
+        let progress = state
+            .groups
+            .all
+            .get(&group)
+            .and_then(|it| it.partitions.all().get(&target));
         let previous = progress.and_then(|progress| progress.committed);
         let own = Some((response.client, response.server));
         let is_advanced = previous.is_some_and(|previous| previous.by == own && previous.offset <= offset);
         let subject = ChangeSubject::CommittedOffset(group, target);
         if is_advanced && !is_first_request {
             // This is a consumer that assigns its own partitions, and fetches from other brokers.
-            state.cluster_changes.withdraw(subject);
+            state.timeline.cluster_changes.withdraw(subject);
         } else {
             let change = subject.becomes(ChangeValue::Number(offset));
             state.record_cluster_change(change, Some(Author::of(response)), response.pdu_ref());
@@ -415,7 +430,7 @@ fn record_offset_resets(
 /// fetch.
 fn is_from_tool(response: &Facts, pending: &PendingCommit, state: &State) -> bool {
     pending.member.as_ref().is_some_and(|request| request.member.is_none())
-        && !state.connection(response.connection).gaps.lacks_start
+        && !state.connection(response.connection).transport.gaps.lacks_start
         && state
             .clients
             .get(response.client)
@@ -428,16 +443,20 @@ fn infer_topic_names(client: ClientKey, advanced: &[(TopicPartition, i64)], stat
     let last_gap = state.last_gap(client.into());
     let connections = &state.connections;
     let may_lack_records = |last: &LastFetch| {
-        connections.get(last.connection).gaps.is_truncated
+        connections.get(last.connection).transport.gaps.is_truncated
             || last_gap.is_some_and(|gap| gap.frame > last.response.frame)
     };
     let has_fetched = |target, offset| {
         state
+            .partitions
             .consumed
             .get(&(client, target))?
             .has_fetched(offset, may_lack_records)
     };
-    state.inferred_topics.on_commit(client, advanced, has_fetched);
+    state
+        .partitions
+        .inferred_topics
+        .on_commit(client, advanced, has_fetched);
 }
 
 /// Applies the offsets in a Produce response.
@@ -468,19 +487,19 @@ pub(crate) fn on_produce_response(
             response,
             leader: server,
         };
-        state.log_ends.record_appended(target, log_end);
-        let produced = state
-            .produced
-            .get_or_insert_with((client, target), || ProducedPartition {
-                first_offset: offset,
-                first_response: response,
-                expired_timestamp,
-                last: append,
-                log_start_offset: None,
-                transaction: None,
-            });
+        state.partitions.log_ends.record_appended(target, log_end);
+        let first_append = || ProducedPartition {
+            first_offset: offset,
+            first_response: response,
+            expired_timestamp,
+            last: append,
+            log_start_offset: None,
+            transaction: None,
+        };
+        let key = (client, target);
+        let produced = state.partitions.produced.get_or_insert_with(key, first_append);
 
-        if produced.last.time > state.topic_deleted_at && produced.is_truncated_by(append) {
+        if produced.last.time > state.partitions.topic_deleted_at && produced.is_truncated_by(append) {
             let truncation = Truncation {
                 client,
                 from: produced.last.offset.saturating_add(1),
@@ -489,11 +508,9 @@ pub(crate) fn on_produce_response(
                 servers: Some([produced.last.server, server]),
                 has_two_logs: false,
             };
-            state.truncations.get_or_insert_with(target, || truncation);
-        } else if !state.truncations.is_empty() {
-            if let Some(truncation) = state.truncations.get_mut(&target) {
-                truncation.record_append(append);
-            }
+            state.partitions.truncations.get_or_insert_with(target, || truncation);
+        } else if let Some(truncation) = state.partitions.truncations.get_mut(&target) {
+            truncation.record_append(append);
         }
         produced.last = append;
         produced.log_start_offset = partition.log_start_after_append();
@@ -509,7 +526,7 @@ pub(crate) fn on_produce_response(
         }
 
         if state.clients.has_two_clusters {
-            let cluster = state.servers.get(server).metadata_cluster;
+            let cluster = state.endpoints.servers.get(server).metadata_cluster;
             if let Some(client) = state.clients.all.get_mut(&client) {
                 client.record_produce(target.topic, cluster);
             }

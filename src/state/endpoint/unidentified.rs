@@ -1,4 +1,4 @@
-//! Which servers of the [survey](super::connection::survey) may be Kafka's, given the rest of the capture.
+//! Which servers of the [survey](super::survey) may be Kafka's, given the rest of the capture.
 
 use std::cmp::Reverse;
 use std::net::SocketAddr;
@@ -8,8 +8,8 @@ use foldhash::HashSet;
 use crate::facts::client::is_node_client_id;
 use crate::net::ports::{ASSUMED_PORTS, is_well_known_port};
 use crate::state::State;
-use crate::state::connection::Requester;
-use crate::state::connection::survey::TlsServer;
+use crate::state::connection::parties::Requester;
+use crate::state::endpoint::survey::TlsServer;
 use crate::util::name::{Endpoint, Name, NameKind};
 
 /// The reason why the TLS of a server may carry Kafka.
@@ -49,25 +49,27 @@ impl UnidentifiedTls<'_> {
 
 /// Whether a server is assumed to be Kafka's only because of its port, in a capture without a readable request.
 pub(crate) fn has_assumed_port(server: SocketAddr, state: &State) -> bool {
-    !state.coverage.has_requests && ASSUMED_PORTS.contains(&server.port()) && !state.survey.is_foreign(server)
+    !state.capture.coverage.has_requests
+        && ASSUMED_PORTS.contains(&server.port())
+        && !state.endpoints.survey.is_foreign(server)
 }
 
 /// Whether a server may be the one that the user looks for, in a capture without a readable request. Kafka may be
 /// behind port 443, too, but hardly if encrypted Kafka was found elsewhere.
 pub(crate) fn may_be_sought(server: SocketAddr, state: &State) -> bool {
-    let is_beside_kafka = is_well_known_port(server.port()) && !state.encrypted.servers.is_empty();
-    !state.coverage.has_requests && !is_beside_kafka && !state.survey.is_foreign(server)
+    let is_beside_kafka = is_well_known_port(server.port()) && !state.clients.encrypted.servers.is_empty();
+    !state.capture.coverage.has_requests && !is_beside_kafka && !state.endpoints.survey.is_foreign(server)
 }
 
 /// The servers whose TLS may carry Kafka, starting with the one that has the most connections.
 pub(crate) fn tls_servers(state: &State) -> Vec<UnidentifiedTls<'_>> {
     let mut servers = Vec::new();
-    if state.survey.tls.is_empty() {
+    if state.endpoints.survey.tls.is_empty() {
         return servers;
     }
     let broker_hosts = broker_hosts(state);
     let has_clients = has_readable_clients(state);
-    for (address, tls) in state.survey.tls.iter() {
+    for (address, tls) in state.endpoints.survey.tls.iter() {
         let Some(hint) = hint_for(address, tls, &broker_hosts, state) else {
             continue;
         };
@@ -91,8 +93,8 @@ pub(crate) fn tls_servers(state: &State) -> Vec<UnidentifiedTls<'_>> {
 fn hint_for(address: SocketAddr, tls: &TlsServer, broker_hosts: &HashSet<Name>, state: &State) -> Option<TlsHint> {
     let host = state.names.known_host(address.ip());
     let port = address.port();
-    let is_known = host.is_some_and(|host| state.servers.get(Endpoint { host, port }).is_kafka);
-    if is_known || tls.connections() == 0 || state.survey.is_foreign(address) {
+    let is_known = host.is_some_and(|host| state.endpoints.servers.get(Endpoint { host, port }).is_kafka);
+    if is_known || tls.connections() == 0 || state.endpoints.survey.is_foreign(address) {
         None
     } else if has_assumed_port(address, state) {
         Some(TlsHint::AssumedPort)
@@ -108,13 +110,26 @@ fn hint_for(address: SocketAddr, tls: &TlsServer, broker_hosts: &HashSet<Name>, 
 /// The hosts that serve clients, are advertised, or send the requests of a broker.
 fn broker_hosts(state: &State) -> HashSet<Name> {
     let mut hosts = HashSet::default();
-    let serving = state.servers.all.iter().filter(|(_, server)| server.is_broker);
+    let serving = state
+        .endpoints
+        .servers
+        .all
+        .iter()
+        .filter(|(_, server)| server.is_broker);
     hosts.extend(serving.map(|(address, _)| address.host));
-    hosts.extend(state.advertised.all().map(|(address, _)| address.host));
-    hosts.extend(state.processes.newest().map(|(_, process)| process.listener.host));
+    hosts.extend(state.endpoints.advertised.all().map(|(address, _)| address.host));
+    hosts.extend(
+        state
+            .cluster
+            .processes
+            .newest()
+            .map(|(_, process)| process.listener.host),
+    );
     for connection in state.connections() {
         let Some(client) = connection.client else { continue };
-        if matches!(connection.requesters.last(), Some(Requester::Broker(_))) || connection.is_follower(&state.names) {
+        if matches!(connection.parties.requesters.last(), Some(Requester::Broker(_)))
+            || connection.is_follower(&state.names)
+        {
             hosts.insert(connection.endpoints[client as usize].host);
         }
     }

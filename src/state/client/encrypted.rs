@@ -158,7 +158,7 @@ pub(crate) fn first_label(name: &[u8]) -> &[u8] {
 }
 
 /// Identifies a host name, whichever search domain follows it.
-pub(super) fn lookup_key(name: &[u8]) -> u64 {
+pub(crate) fn lookup_key(name: &[u8]) -> u64 {
     FixedState::default().hash_one(first_label(name))
 }
 

@@ -5,25 +5,25 @@
 
 use std::net::SocketAddr;
 
-use super::State;
-use super::connection::Connection;
-use super::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
 use crate::net::framing::Framer;
 use crate::net::payload::SentPayload;
 use crate::net::recognize::Side;
 use crate::net::streams::TcpStream;
+use crate::state::State;
+use crate::state::capture::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
+use crate::state::connection::Connection;
 use crate::thresholds::{PATIENCE, TRANSIT};
 use crate::util::name::Endpoint;
 
 impl State {
     /// The account of all bytes, as if the capture ended now.
     pub fn byte_account(&self) -> ByteAccount {
-        let mut account = self.coverage.settled.clone();
-        for (_, stream) in self.streams.iter() {
+        let mut account = self.capture.coverage.settled.clone();
+        for (_, stream) in self.connections.streams.iter() {
             self.add_stream(stream, &mut account);
         }
         for connection in self.connections() {
-            if connection.stream.is_none() && !connection.is_copy() {
+            if connection.transport.stream.is_none() && !connection.is_copy() {
                 self.add_defects(connection, &mut account);
             }
         }
@@ -32,12 +32,12 @@ impl State {
 
     /// Settles and evicts the TCP streams for which `is_live` is false.
     pub(crate) fn evict_streams(&mut self, is_live: impl Fn(u32) -> bool) {
-        let mut settled = std::mem::take(&mut self.coverage.settled);
-        for (_, stream) in self.streams.iter().filter(|(index, _)| !is_live(*index)) {
+        let mut settled = std::mem::take(&mut self.capture.coverage.settled);
+        for (_, stream) in self.connections.streams.iter().filter(|(index, _)| !is_live(*index)) {
             self.add_stream(stream, &mut settled);
         }
-        self.coverage.settled = settled;
-        self.streams.retain(is_live);
+        self.capture.coverage.settled = settled;
+        self.connections.streams.retain(is_live);
     }
 
     /// Adds the bytes of a stream that are not settled yet.
@@ -53,7 +53,7 @@ impl State {
             sender,
             is_from_client: sender == client,
             read: connection
-                .map(|connection| connection.read[sender as usize])
+                .map(|connection| connection.transport.read[sender as usize])
                 .unwrap_or_default(),
             state: self,
         });
@@ -73,7 +73,7 @@ impl State {
             let example = halves[0].example();
             let is_out_of_order = stream.tcp.sent.iter().any(|sent| sent.is_out_of_order);
             let reason = match connection {
-                None if self.ports.builtin.contains(&example.server.port) => UnreadReason::BuiltinDissector,
+                None if self.capture.ports.builtin.contains(&example.server.port) => UnreadReason::BuiltinDissector,
                 None if stream.tcp.is_tls => UnreadReason::Encrypted,
                 Some(_) if is_out_of_order => UnreadReason::OutOfOrder,
                 _ => UnreadReason::Unrecognized,
@@ -85,7 +85,10 @@ impl State {
     /// The client's side of a stream. Returns `None` unless the stream is dissected, or its server is known to be Kafka's.
     fn kafka_client_of(&self, stream: &TcpStream, connection: Option<&Connection>) -> Option<Side> {
         if let Some(connection) = connection {
-            if connection.client.is_some() || connection.tls.has_started() || connection.is_kafka_at(u32::MAX) {
+            if connection.client.is_some()
+                || connection.tls.reader.has_started()
+                || connection.transport.is_kafka_at(u32::MAX)
+            {
                 return Some(connection.likely_client());
             }
         }
@@ -99,7 +102,7 @@ impl State {
     /// Whether a server has responded to a Kafka request, is advertised by a broker, or is Kafka's according to the user.
     fn is_known_server(&self, address: SocketAddr) -> bool {
         let port = address.port();
-        if self.ports.builtin.contains(&port) {
+        if self.capture.ports.builtin.contains(&port) {
             return true;
         }
         let Some(host) = self.names.known_host(address.ip()) else {
@@ -107,11 +110,13 @@ impl State {
         };
         let server = Endpoint { host, port };
         let is_advertised = self
+            .endpoints
             .advertised
             .find(server, &self.names)
             .is_some_and(|broker| broker.is_certain);
         // TLS at an advertised address is reported from the survey.
-        self.servers.get(server).is_kafka || (is_advertised && self.survey.tls.get(&address).is_none())
+        self.endpoints.servers.get(server).is_kafka
+            || (is_advertised && self.endpoints.survey.tls.get(&address).is_none())
     }
 
     /// Whether only the requests of a connection were decrypted, because the key log lacks the secret of the server.
@@ -119,22 +124,30 @@ impl State {
         /// A client waits for its first response. Only a session ticket would follow one or two requests in vain.
         const MIN_REQUESTS: usize = 3;
 
-        if !connection.inside_tls || connection.has_server_data || connection.exchanges.len() < MIN_REQUESTS {
+        if !connection.tls.is_decrypted
+            || connection.transport.has_server_data
+            || connection.exchanges.len() < MIN_REQUESTS
+        {
             return false;
         }
-        let Some(stream) = connection.stream.and_then(|index| self.streams.get(index)) else {
+        let Some(stream) = connection
+            .transport
+            .stream
+            .and_then(|index| self.connections.streams.get(index))
+        else {
             return false;
         };
         let from_server = &stream.tcp.sent[connection.likely_client().other() as usize];
         connection
+            .usage
             .first_request_at
             .is_some_and(|first| from_server.last_at > first)
     }
 
     /// Counts a connection, and each of its defects that may cost any of its bytes. Returns the gravest defect.
     fn add_defects(&self, connection: &Connection, account: &mut ByteAccount) -> Option<UnreadReason> {
-        let gaps = connection.gaps;
-        let has_messages = connection.first_request_at.is_some() || connection.has_server_data;
+        let gaps = connection.transport.gaps;
+        let has_messages = connection.usage.first_request_at.is_some() || connection.transport.has_server_data;
         if has_messages {
             account.connections += 1;
             account.two_way += u64::from(!gaps.is_one_sided());
@@ -154,7 +167,7 @@ impl State {
             api: None,
         };
 
-        let has_fragments = gaps.holes > 0 || !connection.flows.iter().all(Framer::is_between_messages);
+        let has_fragments = gaps.holes > 0 || !connection.transport.flows.iter().all(Framer::is_between_messages);
         let counts = [
             (
                 UnreadReason::Encrypted,
@@ -162,7 +175,7 @@ impl State {
             ),
             (
                 UnreadReason::DecryptionStopped,
-                connection.has_stopped_decrypting().into(),
+                connection.tls.has_stopped_decrypting().into(),
             ),
             (
                 UnreadReason::OneDirection,
@@ -173,7 +186,7 @@ impl State {
             (UnreadReason::NotReassembled, (gaps.lacks_tcp && has_fragments).into()),
             (
                 UnreadReason::Evicted,
-                connection.read.iter().map(|read| read.evicted_messages).sum(),
+                connection.transport.read.iter().map(|read| read.evicted_messages).sum(),
             ),
         ];
         let mut gravest = None;
@@ -217,13 +230,13 @@ impl HalfAccount<'_> {
         account.decoded += take(self.stream.tcp.sent[self.sender as usize].proxy_header.into());
         account.cut_off += take(self.in_transit_at_start().into());
         if let Some(connection) = self.connection {
-            let is_tls = connection.inside_tls || connection.tls.has_started();
+            let is_tls = connection.tls.is_decrypted || connection.tls.reader.has_started();
             let unacknowledged = if is_tls {
                 None
             } else {
                 self.stream.tcp.unacknowledged(self.sender)
             };
-            let partial = connection.flows[self.sender as usize].partial_pdu_limit();
+            let partial = connection.transport.flows[self.sender as usize].partial_pdu_limit();
             let unfinished = take(partial.max(unacknowledged).unwrap_or(0).into());
             self.add_unfinished(unfinished, connection, account);
             if is_tls {
@@ -246,7 +259,7 @@ impl HalfAccount<'_> {
         };
         let limit = if !self.is_from_client {
             tail.max(sent.early_bytes)
-        } else if sent.first_at - self.state.coverage.start <= TRANSIT {
+        } else if sent.first_at - self.state.capture.coverage.start <= TRANSIT {
             tail
         } else {
             // A keep-alive may repeat the last byte (RFC 9293, 3.8.4).
@@ -270,7 +283,11 @@ impl HalfAccount<'_> {
         let is_flowing = end - sent.last_at <= TRANSIT && end - self.read.message_started_at <= PATIENCE;
         let has_swallowed_message = sent.last_whole_at > self.read.message_started_at;
         let is_in_transit = (is_flowing || sent.is_blocked) && !has_swallowed_message;
-        let has_worked = connection.read.iter().any(|read| read.before_first_message.is_some());
+        let has_worked = connection
+            .transport
+            .read
+            .iter()
+            .any(|read| read.before_first_message.is_some());
 
         if is_in_transit && !connection.is_closed() {
             account.cut_off += bytes;

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use super::encrypted::lookup_key;
 use crate::net::dns::{DnsKind, DnsMessage};
+use crate::state::client::encrypted::lookup_key;
 use crate::state::occurrences::Occurrences;
 use crate::util::bounded::BoundedMap;
 use crate::util::pdu::FrameRef;

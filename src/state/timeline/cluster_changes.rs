@@ -8,12 +8,12 @@ use std::mem::{Discriminant, discriminant};
 
 use foldhash::quality::FixedState;
 
-use super::changes::{Change, ClusterChangeId};
-use super::partition::replicas::PartitionChange;
-use super::{State, Transition};
 use crate::facts::admin::{ChangeSubject, ChangeValue, ClusterChange};
 use crate::facts::message::Facts;
 use crate::facts::replicas::NO_LEADER;
+use crate::state::partition::replicas::PartitionChange;
+use crate::state::timeline::changes::{Change, ClusterChangeId};
+use crate::state::{State, Transition};
 use crate::thresholds::{SAME_EVENT, TRANSIT};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::Name;
@@ -204,14 +204,14 @@ impl State {
         let latest = self.latest_value(subject);
         if let Some(same) = latest.filter(|latest| latest.is_shown_by(&change.value, author, at.time)) {
             if let (Some(id), Some(author)) = (same.id, author) {
-                self.cluster_changes.add_author(id, author);
+                self.timeline.cluster_changes.add_author(id, author);
             }
             return;
         }
 
         // The result of an edit is only in the metadata log, so it has nothing to be compared with.
         let is_edit = change.value == ChangeValue::Edited;
-        let id = self.cluster_changes.add(change, author, at.time);
+        let id = self.timeline.cluster_changes.add(change, author, at.time);
         let previous = latest.map(|latest| latest.value);
         let new_value = LatestValue {
             id,
@@ -220,10 +220,10 @@ impl State {
             value,
             previous: if is_edit { None } else { previous },
         };
-        self.cluster_changes.latest.insert(subject, new_value);
+        self.timeline.cluster_changes.latest.insert(subject, new_value);
 
         let Some(id) = id else { return };
-        self.changes.record(at.pdu, Change::Cluster(id));
+        self.timeline.changes.record(at.pdu, Change::Cluster(id));
         if !is_edit && previous != Some(value) && latest.is_some_and(|latest| latest.previous == Some(value)) {
             self.transitions.push(Transition::Reverted(subject));
         }
@@ -235,7 +235,7 @@ impl State {
             ChangeSubject::Topic(topic) => self.names.topic_alias(topic).map(ChangeSubject::Topic),
             _ => None,
         };
-        let latest = &self.cluster_changes.latest;
+        let latest = &self.timeline.cluster_changes.latest;
         latest.get(&subject).or_else(|| latest.get(&by_id?)).copied()
     }
 

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use crate::facts::client::ClientKey;
 use crate::state::State;
-use crate::state::connection::ClientRole;
+use crate::state::connection::parties::ClientRole;
 use crate::state::group::GroupMember;
 use crate::thresholds::{SAME_EVENT, STALE};
 use crate::util::bounded::BoundedMap;
@@ -77,7 +77,7 @@ impl State {
     /// The frame that the capture has reached.
     pub(crate) const fn latest_frame(&self) -> FrameRef {
         FrameRef {
-            frame: self.coverage.frames,
+            frame: self.capture.coverage.frames,
             time: self.now,
         }
     }
@@ -92,21 +92,27 @@ impl State {
         let may_be_node = connection.client.is_none() || connection.role(&self.names) != ClientRole::Application;
 
         if may_be_node {
-            self.gaps.of_nodes = Some(at);
+            self.capture.gaps.of_nodes = Some(at);
         }
-        if let Some((_, evicted)) = self.gaps.by_host.insert(host, at) {
-            self.gaps.evicted = Some(evicted);
+        if let Some((_, evicted)) = self.capture.gaps.by_host.insert(host, at) {
+            self.capture.gaps.evicted = Some(evicted);
         }
     }
 
     /// The frame that ends the last gap in the connections of some senders. An interruption of the whole capture counts, too.
     pub(crate) fn last_gap(&self, senders: Senders) -> Option<FrameRef> {
         let own = match senders {
-            Senders::Host(host) => self.gaps.by_host.get(&host).copied().or(self.gaps.evicted),
-            Senders::Nodes => self.gaps.of_nodes,
+            Senders::Host(host) => self
+                .capture
+                .gaps
+                .by_host
+                .get(&host)
+                .copied()
+                .or(self.capture.gaps.evicted),
+            Senders::Nodes => self.capture.gaps.of_nodes,
         };
         own.into_iter()
-            .chain(self.clock.resumed_at())
+            .chain(self.capture.clock.resumed_at())
             .max_by_key(|gap| gap.frame)
     }
 
@@ -125,7 +131,7 @@ impl State {
     /// Whether the capture may have dropped the end of a connection whose last segment is `last`. Only a later segment
     /// shows a gap, so the other connections have to tell.
     pub(crate) fn may_lack_end_after(&self, last: FrameRef) -> bool {
-        self.gaps.has_drop_between(last.time, last.time + STALE)
+        self.capture.gaps.has_drop_between(last.time, last.time + STALE)
     }
 
     /// Whether the last captured request of a group member is really its last one.

@@ -1,0 +1,61 @@
+//! The Fetch requests on a connection.
+
+use crate::facts::fetch::FetchConfig;
+use crate::facts::partitions::{PartitionEntry, PartitionKey};
+use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
+use crate::util::bounded::BoundedMap;
+use crate::util::time::TimeDelta;
+
+/// The maximum number of partitions whose fetch offset is stored per connection.
+const MAX_PARTITIONS: usize = 100_000;
+
+/// A partition in a Fetch request, and its fetch offset; `None` if the request removes it from the fetch session.
+pub(crate) type FetchOffsetChange = (PartitionKey, Option<i64>);
+
+/// The content of Fetch requests that their responses do not repeat.
+#[derive(Debug, Default)]
+pub(crate) struct FetchState {
+    /// The settings in the client's last Fetch request.
+    pub(crate) config: FetchConfig,
+    /// The fetch offset of each partition in the request that the server is working on. In a fetch session, a client
+    /// omits unchanged offsets (KIP-227).
+    pub(crate) offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
+}
+
+impl FetchState {
+    /// Applies the offsets of a Fetch request.
+    pub(crate) fn apply_offsets(&mut self, changes: impl Iterator<Item = FetchOffsetChange>) {
+        for (partition, offset) in changes {
+            match offset {
+                Some(offset) => *self.offsets.entry(partition) = offset,
+                None => _ = self.offsets.remove(&partition),
+            }
+        }
+    }
+
+    /// The high watermark of a partition in a Fetch response, minus the offset that the client fetched from.
+    ///
+    /// Returns `None` if either of them is unknown.
+    pub(crate) fn lag(&self, partition: &PartitionEntry) -> Option<i64> {
+        let high_watermark = partition.offset;
+        if high_watermark < 0 {
+            return None;
+        }
+        let fetch_offset = self.offsets.get(&partition.key())?;
+        Some(high_watermark.saturating_sub(*fetch_offset))
+    }
+
+    /// The time for which the server may hold a request with this API key as a long poll.
+    pub(crate) fn max_wait_of(&self, key: i16) -> TimeDelta {
+        if is_fetch_api(key) {
+            self.config.max_wait
+        } else {
+            TimeDelta::ZERO
+        }
+    }
+}
+
+/// Whether an API is Fetch or ShareFetch.
+pub(crate) fn is_fetch_api(key: i16) -> bool {
+    key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key
+}

@@ -1,0 +1,112 @@
+//! The client and the nodes at the ends of a connection.
+//!
+//! The parties of a connection may only become known after it has begun. Such values are stored as a history of
+//! changes, each with the PDU that shows it, so that every pass sees the same values for a given PDU.
+
+use smallvec::SmallVec;
+
+use crate::facts::client::{is_node_client_id, is_replica_fetcher};
+use crate::state::cluster::process::ProcessId;
+use crate::state::cluster::quorum_node::QuorumNodeId;
+use crate::util::name::{Name, NameTable};
+use crate::util::pdu::PduId;
+
+/// The senders of the messages on a connection.
+#[derive(Debug, Default)]
+pub(crate) struct Parties {
+    /// The client id over time. A corrupt client id is stored as `None`.
+    pub(crate) client_ids: ValueHistory<Option<Name>>,
+    /// The client id under which the connection was last added to its client.
+    pub(crate) recorded_client_id: Option<Name>,
+    /// The broker or quorum node that sends the requests, over time.
+    pub(crate) requesters: ValueHistory<Requester>,
+    /// The quorum node that sends the responses, over time.
+    pub(crate) nodes: ValueHistory<QuorumNodeId>,
+}
+
+impl Parties {
+    /// Evicts the values that had already been replaced at `oldest`.
+    pub(super) fn evict_before(&mut self, oldest: PduId) {
+        self.client_ids.evict_before(oldest);
+        self.requesters.evict_before(oldest);
+        self.nodes.evict_before(oldest);
+    }
+}
+
+/// The broker or quorum node that sends the requests on a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Requester {
+    /// A broker that registers or sends heartbeats.
+    Broker(ProcessId),
+    /// A node that fetches the metadata log or takes part in elections. For an admin client: the voter that is added or
+    /// removed.
+    Node(QuorumNodeId),
+}
+
+/// The kind of program that sends the requests on a connection. The words and the advice of a report depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClientRole {
+    /// A producer, a consumer or a tool.
+    Application,
+    /// A broker that replicates partitions.
+    Follower,
+    /// A broker or a voter that talks to a controller.
+    Node,
+    /// The controller of a ZooKeeper cluster, which sends its decisions to the brokers.
+    Controller,
+}
+
+impl ClientRole {
+    /// The role that a client id suggests.
+    pub(crate) fn of_client_id(id: Option<Name>, names: &NameTable) -> ClientRole {
+        match id.map(|id| names.bytes(id)) {
+            Some(id) if is_replica_fetcher(&id) => ClientRole::Follower,
+            _ if is_node_client_id(id, names) => ClientRole::Node,
+            _ => ClientRole::Application,
+        }
+    }
+}
+
+/// A value that seldom changes, stored with the PDU at which each change happened.
+#[derive(Clone, Debug)]
+pub(crate) struct ValueHistory<T>(SmallVec<[(PduId, T); 1]>);
+
+impl<T> Default for ValueHistory<T> {
+    fn default() -> ValueHistory<T> {
+        ValueHistory(SmallVec::new())
+    }
+}
+
+impl<T: Copy + PartialEq> ValueHistory<T> {
+    /// Sets the value from `pdu` on, which must be the newest PDU. Returns whether the value has changed.
+    pub(crate) fn set(&mut self, pdu: PduId, value: T) -> bool {
+        if self.last() == Some(value) {
+            return false;
+        }
+        self.0.push((pdu, value));
+        true
+    }
+
+    /// The value that was current at `pdu`, or `None` if none had been set by then.
+    pub(crate) fn at(&self, pdu: PduId) -> Option<T> {
+        let index = self.changes_until(pdu).checked_sub(1)?;
+        let (_, value) = self.0[index];
+        Some(value)
+    }
+
+    /// Evicts the values that had already been replaced at `oldest`.
+    fn evict_before(&mut self, oldest: PduId) {
+        let replaced = self.changes_until(oldest).saturating_sub(1);
+        self.0.drain(..replaced);
+    }
+
+    /// The number of changes up to and including `pdu`.
+    fn changes_until(&self, pdu: PduId) -> usize {
+        self.0.partition_point(|(changed_at, _)| *changed_at <= pdu)
+    }
+
+    /// The newest value, or `None` if none was ever set.
+    pub(crate) fn last(&self) -> Option<T> {
+        self.0.last().map(|(_, value)| *value)
+    }
+}

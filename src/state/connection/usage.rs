@@ -1,0 +1,99 @@
+//! How far the client of a connection has got: to ApiVersions, through authentication and bootstrapping, or to its work.
+
+use crate::net::framing::MAX_API_KEY;
+use crate::schema::messages::*;
+use crate::util::name::Name;
+use crate::util::pdu::{FrameRef, PduId};
+use crate::util::time::Timestamp;
+
+/// The API keys that a client uses before it produces or consumes.
+const BOOTSTRAP_APIS: [i16; 9] = [
+    METADATA_REQUEST.key,
+    FIND_COORDINATOR_REQUEST.key,
+    SASL_HANDSHAKE_REQUEST.key,
+    API_VERSIONS_REQUEST.key,
+    INIT_PRODUCER_ID_REQUEST.key,
+    SASL_AUTHENTICATE_REQUEST.key,
+    DESCRIBE_CLUSTER_REQUEST.key,
+    GET_TELEMETRY_SUBSCRIPTIONS_REQUEST.key,
+    PUSH_TELEMETRY_REQUEST.key,
+];
+
+/// The first and the latest requests and responses on a connection.
+#[derive(Debug, Default)]
+pub(crate) struct ConnectionUsage {
+    /// The time of the first request.
+    pub(crate) first_request_at: Option<Timestamp>,
+    /// The first response that was matched with its request.
+    pub(crate) first_matched_response: Option<PduId>,
+    /// The first response after ApiVersions and SASL authentication.
+    pub(crate) first_regular_response: Option<PduId>,
+    /// The latest response to any request; `None` until there is one.
+    pub(crate) last_response: Option<ReceivedResponse>,
+    /// Whether the server has responded to anything other than ApiVersions.
+    pub(super) is_served: bool,
+    /// The workload requests of the client; `None` while it only bootstraps.
+    pub(crate) activity: Option<Activity>,
+    /// Whether the last request gets no response (Produce with `acks=0`).
+    pub(crate) is_one_way: bool,
+    /// The group that a member has left on this connection, until the next request to join.
+    pub(crate) left_group: Option<Name>,
+}
+
+impl ConnectionUsage {
+    /// Counts a request with this API key and version.
+    pub(crate) fn count_request(&mut self, api: (i16, i16), sent_at: Timestamp) {
+        self.first_request_at.get_or_insert(sent_at);
+        let (key, _) = api;
+        if is_workload_api(key) {
+            let requests = self.activity.map_or(1, |activity| activity.requests.saturating_add(1));
+            self.activity = Some(Activity {
+                requests,
+                api,
+                last_request_at: sent_at,
+            });
+        }
+    }
+
+    /// Counts a response. `key` is the API key of its request, or `None` if the request was not captured.
+    pub(crate) fn count_response(&mut self, response: PduId, key: Option<i16>) {
+        if key != Some(API_VERSIONS_REQUEST.key) {
+            self.is_served = true;
+        }
+        let Some(key) = key else { return };
+        if self.first_regular_response.is_none() && is_regular_api(key) {
+            self.first_regular_response = Some(response);
+        }
+        self.first_matched_response.get_or_insert(response);
+    }
+}
+
+/// The [workload requests](is_workload_api) that a client has sent on a connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Activity {
+    /// The number of requests, up to 255.
+    pub(crate) requests: u8,
+    /// The API key and version of the last request.
+    pub(crate) api: (i16, i16),
+    /// The time of the last request.
+    pub(crate) last_request_at: Timestamp,
+}
+
+/// A response that has arrived on a connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReceivedResponse {
+    /// The frame that completes it.
+    pub(crate) frame: FrameRef,
+    /// The size with the size prefix, in bytes.
+    pub(crate) size: u32,
+}
+
+/// Whether an API is neither ApiVersions nor part of SASL authentication. A server responds to those for anybody.
+pub(crate) fn is_regular_api(key: i16) -> bool {
+    key != API_VERSIONS_REQUEST.key && key != SASL_HANDSHAKE_REQUEST.key && key != SASL_AUTHENTICATE_REQUEST.key
+}
+
+/// Whether an API does more than find the brokers and authenticate. Implausible keys do not count.
+pub(crate) fn is_workload_api(key: i16) -> bool {
+    (0..=MAX_API_KEY).contains(&key) && !BOOTSTRAP_APIS.contains(&key)
+}
