@@ -509,8 +509,10 @@ pub(crate) fn on_produce_response(
                 has_two_logs: false,
             };
             state.partitions.truncations.get_or_insert_with(target, || truncation);
-        } else if let Some(truncation) = state.partitions.truncations.get_mut(&target) {
-            truncation.record_append(append);
+        } else if !state.partitions.truncations.is_empty() {
+            if let Some(truncation) = state.partitions.truncations.get_mut(&target) {
+                truncation.record_append(append);
+            }
         }
         produced.last = append;
         produced.log_start_offset = partition.log_start_after_append();
