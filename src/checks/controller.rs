@@ -92,7 +92,7 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
         .map(|(id, _)| Detail::Voter(context.kind.key, id));
     if code == 0 {
         for detail in voter.into_iter().chain([context.api()]) {
-            out.recovery_of(component.as_node(), detail, |failure| failure.is_in_scope(cluster));
+            out.recovery(component.as_node(), detail, |failure| failure.is_in_scope(cluster));
         }
         return;
     }
@@ -107,7 +107,7 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
         _ => context.api(),
     };
     let cause = own_cause(context).or_else(|| common_cause(context, code, range));
-    out.failure(component.as_node(), failure).maybe_because(cause);
+    out.failure(component.as_node(), failure).because(cause);
 }
 
 fn failure(context: &Context, sender: Component, code: i64) -> Failure {
@@ -136,7 +136,7 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
         None => failure.lasting(Persistence::Final),
         // The reader of the metadata log and the life cycle of a broker have symptoms of their own for these.
         Some(_) if [FETCH_RESPONSE.id, BROKER_REGISTRATION_RESPONSE.id].contains(&context.kind.id) => {
-            failure.only_for_cause()
+            failure.normal_for(TimeDelta::MAX)
         }
         Some(grace) => failure.normal_for(grace),
     }

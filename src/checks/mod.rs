@@ -16,12 +16,12 @@ mod twins;
 pub(crate) mod words;
 
 use crate::checks::context::{Context, EventContext};
-use crate::diagnosis::component::Involved;
+use crate::diagnosis::component::{Component, Involved};
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::finding::{EventLabel, Location, Occasion};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
-use crate::state::State;
+use crate::state::{State, Transition};
 use crate::util::pdu::{ConnectionId, PduId};
 
 /// All symptoms, causes and lints.
@@ -68,6 +68,12 @@ pub(crate) fn on_message(context: &Context, engine: &mut Engine) {
 
 /// Checks the transitions of a message, after it has changed the state.
 pub(crate) fn on_transitions(context: &Context, engine: &mut Engine) {
+    for transition in &context.state.transitions {
+        if let Transition::ReaderRenamed((reader, target)) = *transition {
+            engine.forget_success(Component::Reader(reader, target));
+        }
+    }
+
     let out = &mut Recorder::new(engine, context.state, context.occasion());
     for transition in &context.state.transitions {
         broker::on_transition(transition, context.state, out);
@@ -100,9 +106,7 @@ pub fn on_event(context: &EventContext, connection: Option<ConnectionId>, pdu: O
 
 /// Returns a copy of the episodes as if the capture ended now, with those that only silence or totals show.
 pub(crate) fn at_end(engine: &Engine, state: &State) -> Engine {
-    let mut copy = engine.copy_for_end();
-    check_end(state, &mut Recorder::at_end(&mut copy, state));
-    copy
+    Recorder::at_end(engine, state, check_end)
 }
 
 fn check_end(state: &State, out: &mut Recorder) {
@@ -114,5 +118,4 @@ fn check_end(state: &State, out: &mut Recorder) {
     delivery::at_end(state, out);
     latency::at_end(state, out);
     protocol::at_end(state, out);
-    out.release_unconfirmed();
 }

@@ -6,7 +6,7 @@ use foldhash::HashSet;
 
 use super::component::Component;
 use super::episode::{Detail, Episode, EpisodeWindow, Failure, Persistence};
-use super::finding::Location;
+use super::finding::{Location, LoggedFinding};
 use super::log::ExpertLog;
 use super::rule::Rule;
 use super::store::EpisodeStore;
@@ -88,6 +88,14 @@ impl Engine {
         self.open.of_detail(component, detail)
     }
 
+    /// The causes of the open episodes of one detail of a component.
+    pub(super) fn open_causes(&self, component: Component, detail: Detail) -> impl Iterator<Item = &Rc<LoggedFinding>> {
+        let episodes = self.open.of_detail(component, detail).iter();
+        episodes
+            .flat_map(|episode| &episode.causes)
+            .filter_map(|id| self.log.get(*id))
+    }
+
     /// The causes of the open and past episodes of one detail of a component.
     pub(crate) fn causes_of(&self, component: Component, detail: Detail) -> Vec<FindingId> {
         let episodes = self
@@ -115,6 +123,11 @@ impl Engine {
     /// The components that were seen working.
     pub(crate) fn working(&self) -> impl Iterator<Item = Component> {
         self.working.iter().map(|(component, ())| component)
+    }
+
+    /// Forgets that a component works, because it goes on under another name.
+    pub(crate) fn forget_success(&mut self, component: Component) {
+        Rc::make_mut(&mut self.working).remove(&component);
     }
 
     /// Whether a component was ever seen working. If it may have been evicted, it has the benefit of the doubt.

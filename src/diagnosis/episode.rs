@@ -15,9 +15,10 @@ use super::sentence::Sentence;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::net::clock::CaptureClock;
+use crate::state::State;
 use crate::state::capture::gaps::Senders;
 use crate::state::occurrences::Occurrences;
-use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, REPEATED, SAME_EVENT, STALE, WINDOW};
+use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, PATIENCE, REPEATED, SAME_EVENT, STALE, WINDOW};
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{FindingId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -30,7 +31,8 @@ pub(super) const MAX_CAUSES: usize = 1024;
 pub(crate) enum Persistence {
     /// A failed attempt. Unless it is repeated, it says nothing about later times.
     Transient,
-    /// A state that lasts until the component works again, for as long as the capture would show that.
+    /// A state that lasts until the component works again, for as long as the capture would show that. With
+    /// [`Detail::Server`], it is the state of one connection, which must have no gap since.
     Held,
     /// A failure that no retry cures. It lasts until the component works again.
     Final,
@@ -83,8 +85,8 @@ pub(crate) struct Failure {
     pub(super) max_gap: TimeDelta,
     /// After a longer time without a failure, the next one starts a new [streak](Episode::streak).
     pub(crate) max_pause: TimeDelta,
-    /// Only failures in the same manner add up to a streak.
-    manner: u64,
+    /// A hash of the circumstances. Only failures in the same manner add up to a streak.
+    pub(crate) manner: u64,
     /// The start of the failure.
     pub(crate) first: Location,
     /// The latest evidence of the failure.
@@ -103,10 +105,14 @@ pub(crate) struct Failure {
     pub(crate) is_setback: bool,
     /// Whether the episode is only worth a note once it lies long in the past, like slowness or a retriable error.
     pub(crate) fades: bool,
-    /// Whether one connection shows the failure and would show its end, so that gaps in others do not matter.
-    pub(super) is_of_one_connection: bool,
     /// Set if each attempt is a normal step, so that only a loop of them counts.
     pub(super) repeat: Option<Box<Repeat>>,
+}
+
+impl AsRef<Rule> for Failure {
+    fn as_ref(&self) -> &Rule {
+        self.symptom
+    }
 }
 
 impl Failure {
@@ -133,7 +139,6 @@ impl Failure {
             is_uncertain: false,
             is_setback: false,
             fades: false,
-            is_of_one_connection: false,
             repeat: None,
         }
     }
@@ -150,6 +155,16 @@ impl Failure {
     pub(crate) fn since(mut self, first: impl Into<Location>) -> Failure {
         self.first = first.into();
         self
+    }
+
+    /// Keeps the part of a client's silence that the capture has without gaps, for messages that would keep coming, such as
+    /// commits. Returns `None` if the part after a gap is too short.
+    pub(crate) fn after_last_gap(self, client: ClientKey, state: &State) -> Option<Failure> {
+        match state.gap_after(client.into(), self.first.at) {
+            None => Some(self),
+            Some(gap) if self.last.at.time - gap.time < PATIENCE => None,
+            Some(gap) => Some(self.since(gap)),
+        }
     }
 
     /// Sets the observation, which contains no guess, and where to look. The text may have [extents](super::sentence::Extent).
@@ -173,12 +188,6 @@ impl Failure {
     /// Gives each `key` its own episode.
     pub(crate) fn separate_for(mut self, key: impl Hash) -> Failure {
         self.variant = hash_of(key);
-        self
-    }
-
-    /// Starts a new [streak](Episode::streak) whenever `key` changes.
-    pub(crate) fn in_manner(mut self, key: impl Hash) -> Failure {
-        self.manner = hash_of(key);
         self
     }
 
@@ -209,24 +218,11 @@ impl Failure {
         self
     }
 
-    /// Makes the failure final if it has lasted for this long.
-    pub(crate) fn final_after(self, limit: TimeDelta) -> Failure {
-        if self.last.at.time - self.first.at.time >= limit {
-            self.lasting(Persistence::Final)
-        } else {
-            self
-        }
-    }
-
-    /// Sets the time for which this is a normal step.
+    /// Sets the time for which this is a normal step. With [`TimeDelta::MAX`], the episode never has a status, and its
+    /// cause is a note while it is open.
     pub(crate) const fn normal_for(mut self, grace: TimeDelta) -> Failure {
         self.grace = grace;
         self
-    }
-
-    /// Keeps the episode from ever having a status. While it is open, its cause is a note.
-    pub(crate) const fn only_for_cause(self) -> Failure {
-        self.normal_for(TimeDelta::MAX)
     }
 
     /// Sets whether somebody may want this.
@@ -244,12 +240,6 @@ impl Failure {
     /// Makes the episode serious however short it is.
     pub(crate) const fn setback(mut self) -> Failure {
         self.is_setback = true;
-        self
-    }
-
-    /// Says that the failure shows on one connection, which has no gap since.
-    pub(crate) const fn of_one_connection(mut self) -> Failure {
-        self.is_of_one_connection = true;
         self
     }
 
@@ -400,6 +390,11 @@ impl Episode {
     /// Whether the episode has not ended.
     pub(crate) const fn is_open(&self) -> bool {
         self.past.is_none()
+    }
+
+    /// Takes back the end of a past episode, because its component has not worked since.
+    pub(crate) fn reopen(&mut self) {
+        self.past = None;
     }
 
     /// Whether the episode is that of a symptom which packets show, and has got its finding.

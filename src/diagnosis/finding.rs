@@ -146,7 +146,7 @@ impl Finding {
 }
 
 /// A hash that is the same in each run, so that the order of a report is, too.
-pub(super) fn hash_of(key: impl Hash) -> u64 {
+pub(crate) fn hash_of(key: impl Hash) -> u64 {
     FixedState::default().hash_one(key)
 }
 
@@ -203,6 +203,12 @@ impl Deref for LoggedFinding {
 
     fn deref(&self) -> &Finding {
         &self.finding
+    }
+}
+
+impl AsRef<Rule> for LoggedFinding {
+    fn as_ref(&self) -> &Rule {
+        self.rule
     }
 }
 

@@ -1,4 +1,6 @@
 //! The interface through which checks record failures, their causes, and successes.
+//!
+//! CONTRIBUTING.md has all of it in one table.
 
 use std::ops::Deref;
 use std::rc::Rc;
@@ -12,9 +14,8 @@ use super::finding::{Finding, LoggedFinding, Occasion, add_client, hash_of};
 use super::log::ExpertItem;
 use super::rule::{Rule, RuleRole};
 use crate::state::State;
-use crate::state::capture::gaps::Senders;
 use crate::state::occurrences::Occurrences;
-use crate::thresholds::{BRIEF, PATIENCE};
+use crate::thresholds::BRIEF;
 use crate::util::pdu::{FindingId, PduRef};
 
 /// The number of expert items in a PDU beyond which each rule only gets its first one. All are counted.
@@ -49,10 +50,15 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Creates the recorder for a [copy for the end](Engine::copy_for_end).
-    pub(crate) fn at_end(copy: &'a mut Engine, state: &'a State) -> Recorder<'a> {
+    /// Runs the `checks` for the end of the capture on a [copy](Engine::copy_for_end) of the engine, and returns that.
+    pub(crate) fn at_end(engine: &Engine, state: &State, checks: fn(&State, &mut Recorder)) -> Engine {
+        let mut copy = engine.copy_for_end();
         let occasion = Occasion::in_frame(state.latest_frame(), Component::Quorum(state.unknown_cluster()));
-        Recorder::new(copy, state, occasion)
+        let mut out = Recorder::new(&mut copy, state, occasion);
+        checks(state, &mut out);
+        out.release_unconfirmed();
+        drop(out);
+        copy
     }
 
     /// The message or event that is checked.
@@ -65,11 +71,6 @@ impl<'a> Recorder<'a> {
         if !self.skips_report {
             Rc::make_mut(&mut self.engine.working).entry(component);
         }
-    }
-
-    /// Forgets that a component works, because it goes on under another name.
-    pub(crate) fn forget_success(&mut self, component: Component) {
-        Rc::make_mut(&mut self.engine.working).remove(&component);
     }
 
     /// Records that a component does not work. Returns its episode, to which the caller adds the cause.
@@ -112,37 +113,13 @@ impl<'a> Recorder<'a> {
         Some(self.failure(component, failure))
     }
 
-    /// Like [`absence`](Recorder::absence), for messages that would keep coming, such as commits. The time after a gap still
-    /// counts, if it is long enough.
-    pub(crate) fn silence(&mut self, component: Component, failure: Failure) -> Option<OpenEpisode<'_, 'a>> {
-        let failure = self.after_last_gap(component, failure)?;
-        Some(self.failure(component, failure))
-    }
-
-    /// The part of a [silence](Recorder::silence) that the capture has without gaps. Returns `None` if that is too short.
-    pub(crate) fn after_last_gap(&self, component: Component, failure: Failure) -> Option<Failure> {
-        match self.state.gap_after(failure.senders(component), failure.first.at) {
-            None => Some(failure),
-            Some(gap) if failure.last.at.time - gap.time < PATIENCE => None,
-            Some(gap) => Some(failure.since(gap)),
-        }
-    }
-
-    /// Like [`report`](Recorder::report), for a finding that is inferred from the absence of a message of `senders` since
-    /// the one that it cites. Nothing is recorded if the capture may lack that message.
-    pub(crate) fn report_absence(&mut self, senders: Senders, finding: Finding) {
-        let cited = finding.evidence.and_then(|pdu| self.state.capture.pdus.frame_ref(pdu));
-        if cited.is_none_or(|since| self.state.would_show(senders, since)) {
-            self.report(finding);
-        }
-    }
-
     /// At the end of the capture, limits each held state to its evidence if the capture may lack its end.
-    pub(crate) fn release_unconfirmed(&mut self) {
+    fn release_unconfirmed(&mut self) {
         let is_unconfirmed = |episode: &&Rc<Episode>| {
             if episode.persistence != Persistence::Held {
                 false
-            } else if episode.is_of_one_connection {
+            } else if let Detail::Server(_) = episode.detail {
+                // One connection shows this state and would show its end, so gaps in others do not matter.
                 self.state.capture.clock.is_interrupted_since(episode.last.at.frame)
             } else {
                 let senders = episode.senders(episode.component);
@@ -211,18 +188,14 @@ impl<'a> Recorder<'a> {
         } else {
             occasion.component.as_node()
         };
-        self.failure(component, failure.lasting(persistence)).because(finding)
+        self.failure(component, failure.lasting(persistence))
+            .record_cause(finding)
     }
 
-    /// Records that a component as a whole works again with regard to these symptoms.
+    /// Records that a part of a component works again. This ends those of its episodes for which `is_over` holds, such as
+    /// [`any_of`] some symptoms.
     #[inline]
-    pub(crate) fn recovery(&mut self, component: Component, symptoms: &[&Rule]) {
-        self.recovery_of(component, Detail::Whole, |failure| symptoms.contains(&failure.symptom));
-    }
-
-    /// Records that a part of a component works again, with regard to the episodes for which `is_over` holds.
-    #[inline]
-    pub(crate) fn recovery_of(&mut self, component: Component, detail: Detail, is_over: impl Fn(&Failure) -> bool) {
+    pub(crate) fn recovery(&mut self, component: Component, detail: Detail, is_over: impl Fn(&Failure) -> bool) {
         self.follow_name(component, detail);
         let is_over = |episode: &&Rc<Episode>| episode.persistence != Persistence::Damage && is_over(episode);
         while let Some(episode) = self.open.of_detail(component, detail).iter().find(is_over).cloned() {
@@ -278,16 +251,6 @@ impl<'a> Recorder<'a> {
                 self.engine.end(episode, Some(last), &self.state.capture.clock);
             }
         }
-    }
-
-    /// At the end of the capture, reopens the episodes with this symptom if their component has not worked since.
-    pub(crate) fn reopen(&mut self, symptom: &Rule, goes_on: impl Fn(&Episode) -> bool) {
-        self.revise(&[symptom], |episode, _| {
-            if goes_on(episode) {
-                episode.past = None;
-            }
-            true
-        });
     }
 
     /// Counts a failure that gets no episode because there are too many, like one whose episode is evicted.
@@ -445,8 +408,13 @@ impl Drop for OpenEpisode<'_, '_> {
 }
 
 impl OpenEpisode<'_, '_> {
-    /// Names the cause of the episode. A note also has an episode of its own, so it can outlast this one. A lint is only shown.
-    pub(crate) fn because(&mut self, finding: Finding) -> FindingId {
+    /// Names the cause of the episode, if one was found, and returns its id. A note also has an episode of its own, so it can
+    /// outlast this one. A lint is only shown.
+    pub(crate) fn because(&mut self, finding: impl Into<Option<Finding>>) -> Option<FindingId> {
+        Some(self.record_cause(finding.into()?))
+    }
+
+    fn record_cause(&mut self, finding: Finding) -> FindingId {
         let rule = finding.rule;
         let id = if rule.role == RuleRole::Cause || rule == self.symptom {
             let key = self.key_of(&finding);
@@ -469,11 +437,6 @@ impl OpenEpisode<'_, '_> {
         hash_of((self.out.key_of(cause), self.number))
     }
 
-    /// Names the cause of the episode, if one was found.
-    pub(crate) fn maybe_because(&mut self, finding: Option<Finding>) -> Option<FindingId> {
-        Some(self.because(finding?))
-    }
-
     /// Names causes that are already recorded, because they explain other symptoms, too.
     pub(crate) fn explained_by(&mut self, causes: impl IntoIterator<Item = FindingId>) {
         for cause in causes {
@@ -481,28 +444,17 @@ impl OpenEpisode<'_, '_> {
         }
     }
 
-    /// Shares the causes with these rules that the open episodes of another component have.
-    pub(crate) fn inherit(&mut self, component: Component, detail: Detail, rules: &[&Rule]) {
-        self.inherit_if(component, detail, |cause| rules.contains(&cause.rule));
-    }
-
-    /// Like [`inherit`](OpenEpisode::inherit), for the causes that pass a test.
-    pub(crate) fn inherit_if(
-        &mut self,
-        component: Component,
-        detail: Detail,
-        explains: impl Fn(&LoggedFinding) -> bool,
-    ) {
-        let engine = &self.out.engine;
-        for id in engine
-            .open
-            .of_detail(component, detail)
-            .iter()
-            .flat_map(|episode| &episode.causes)
-        {
-            if engine.log.get(*id).is_some_and(|cause| explains(cause)) {
-                Rc::make_mut(&mut self.episode).add_cause(*id);
+    /// Shares the causes that `explains` selects from the open episodes of another component or detail.
+    pub(crate) fn inherit(&mut self, component: Component, detail: Detail, explains: impl Fn(&LoggedFinding) -> bool) {
+        for cause in self.out.engine.open_causes(component, detail) {
+            if explains(cause) {
+                Rc::make_mut(&mut self.episode).add_cause(cause.id);
             }
         }
     }
+}
+
+/// Selects the failures with one of these symptoms, or the causes with one of these rules.
+pub(crate) fn any_of<T: AsRef<Rule>>(rules: &[&Rule]) -> impl Fn(&T) -> bool {
+    move |recorded| rules.contains(&recorded.as_ref())
 }

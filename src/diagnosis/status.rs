@@ -185,8 +185,9 @@ mod tests {
     use super::*;
     use crate::diagnosis::component::Component;
     use crate::diagnosis::engine::Engine;
+    use crate::diagnosis::episode::Detail;
     use crate::diagnosis::finding::{Location, Occasion};
-    use crate::diagnosis::recorder::Recorder;
+    use crate::diagnosis::recorder::{Recorder, any_of};
     use crate::diagnosis::rule::Rule;
     use crate::state::State;
     use crate::util::pdu::FrameRef;
@@ -214,7 +215,7 @@ mod tests {
                 out.failure(NODE, failure.clone());
             }
             if recovery.is_some() {
-                out.recovery(NODE, &[&SYMPTOM]);
+                out.recovery(NODE, Detail::Whole, any_of(&[&SYMPTOM]));
             }
         }
         let judgment = judge(

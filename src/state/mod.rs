@@ -99,6 +99,8 @@ pub(crate) enum Transition {
     Partition(PartitionChange),
     /// The account of a reader has changed.
     Reader(ReaderKey, ReaderChange),
+    /// An account has moved from this key to a better name of its reader or partition.
+    ReaderRenamed(ReaderKey),
     /// A producer has sent records that may now be in the log twice.
     Duplicates(Duplicates),
     /// A change of the cluster has undone the previous one.

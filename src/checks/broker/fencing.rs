@@ -10,7 +10,7 @@ use crate::checks::quorum::fetch::CONTROLLERS_LOST_LOG;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
 use crate::diagnosis::finding::LoggedFinding;
-use crate::diagnosis::recorder::{OpenEpisode, Recorder};
+use crate::diagnosis::recorder::{OpenEpisode, Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, say};
 use crate::facts::message::MessageContent;
@@ -41,7 +41,11 @@ pub(super) fn on_unfenced(broker: Component, id: i32, unfencing: Unfencing, out:
     if let Some(since) = unfencing.down_since {
         add_causes(&mut out.episode(broker, fenced(id, unfencing.at).since(since)));
     }
-    out.recovery(broker.as_node(), &[&HEARTBEAT_GAP, &STILL_FENCED]);
+    out.recovery(
+        broker.as_node(),
+        Detail::Whole,
+        any_of(&[&HEARTBEAT_GAP, &STILL_FENCED]),
+    );
 }
 
 /// Adds the brokers that are silent or fenced at the end.
@@ -56,7 +60,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
     for (broker, failure) in silent_brokers(state).collect::<BTreeMap<_, _>>() {
         if let Some(mut episode) = out.absence(broker, failure) {
-            episode.inherit(broker.as_node(), Detail::Whole, &[&HEARTBEAT_GAP]);
+            episode.inherit(broker.as_node(), Detail::Whole, any_of(&[&HEARTBEAT_GAP]));
         }
     }
     for ((cluster, id), life) in state.cluster.life_cycles.iter() {
@@ -99,10 +103,10 @@ fn add_causes(episode: &mut OpenEpisode) {
     };
     let was_running = *episode.symptom == BROKER_WAS_FENCED;
     let is_own = |cause: &LoggedFinding| cluster.is_none() || cause.occasion.involved.cluster == cluster;
-    episode.inherit_if(node, Detail::Whole, |cause| {
+    episode.inherit(node, Detail::Whole, |cause| {
         (*cause.rule == STILL_FENCED || (was_running && *cause.rule == HEARTBEAT_GAP)) && is_own(cause)
     });
-    episode.inherit(node, Detail::Api(FETCH_REQUEST.key), &[&CONTROLLERS_LOST_LOG]);
+    episode.inherit(node, Detail::Api(FETCH_REQUEST.key), any_of(&[&CONTROLLERS_LOST_LOG]));
 }
 
 /// Whether the broker has been unfenced since an episode, or leaves.

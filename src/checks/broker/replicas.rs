@@ -50,7 +50,7 @@ pub(super) fn on_change(change: &PartitionChange, state: &State, out: &mut Recor
             out.success(partition);
             // The partition may have gone offline before a message named its topic.
             for topic in state.names.topic_alias(target.topic).into_iter().chain([target.topic]) {
-                out.recovery_of(
+                out.recovery(
                     Component::Partition(TopicPartition { topic, ..target }),
                     incarnation,
                     |_| true,

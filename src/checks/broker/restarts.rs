@@ -3,8 +3,8 @@
 use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
 use crate::bytes::expert::Severity;
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
 use crate::state::State;
@@ -22,7 +22,7 @@ rules! {
 pub(super) fn on_steps(broker: Component, id: i32, steps: &LifeCycleSteps, out: &mut Recorder) {
     let at = out.occasion().location;
     if steps.completed_start.is_some() {
-        out.recovery(broker, &[&BROKER_STOPS_AFTER_START]);
+        out.recovery(broker, Detail::Whole, any_of(&[&BROKER_STOPS_AFTER_START]));
     }
     if let Some(start) = steps.aborted_start {
         // A broker that is told to stop while it starts completes its start first, so once may be intended. It is worth

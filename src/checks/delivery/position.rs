@@ -171,7 +171,7 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
     .likely();
     let remedy = "If each record should be processed once, commit offsets: check `enable.auto.commit`. With Sarama, call MarkMessage";
     let mut episode = out.failure(Component::GroupPartition(group, target), failure);
-    Some(episode.because(NEVER_COMMITS.says(cause, remedy).about(target)))
+    episode.because(NEVER_COMMITS.says(cause, remedy).about(target))
 }
 
 /// Records a consumer that starts at the last record that its group has received. Any consumer may stop before
@@ -199,7 +199,7 @@ fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &m
         .saying(text, remedy)
         .of_client(context.client);
     let mut episode = out.failure(Component::GroupPartition(resuming.group, fetched.target), failure);
-    Some(episode.because(one_short(resuming.group, fetched.target)))
+    episode.because(one_short(resuming.group, fetched.target))
 }
 
 /// The cause is only likely: an application may also hold each record back until the next one arrives.

@@ -6,8 +6,8 @@
 use crate::checks::context::Context;
 use crate::checks::words::{consumer, counted};
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::repeat::Repeat;
 use crate::diagnosis::rule::{Rule, rules};
 use crate::diagnosis::sentence::{Extent, Sentence, measured, say};
@@ -31,11 +31,10 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
     let component = Component::Reader(reader, target);
     let at = context.pdu_ref();
     match change {
-        ReaderChange::Renamed => out.forget_success(component),
         ReaderChange::Acquired => out.success(component),
         ReaderChange::Advanced => {
             out.success(component);
-            out.recovery(component, &[&FETCH_STALLED]);
+            out.recovery(component, Detail::Whole, any_of(&[&FETCH_STALLED]));
         }
         ReaderChange::Stalled { offset, end } => {
             out.failure(component, stalled((reader, target), offset, end, at));

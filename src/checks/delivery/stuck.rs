@@ -76,21 +76,17 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 let defect = inspector.explain(client, target, offset);
                 defect.or_else(|| partition.waits_for_last_record(client, offset))
             };
-            let stopped = partition.commits_stopped().and_then(|(offset, failure)| {
-                let failure = out.after_last_gap(component, failure)?;
-                Some((offset, failure))
-            });
             // These are different evidence of the same fault. The first one that is certain describes it.
             let evidence = [
                 partition.restart_loop(),
                 partition.stuck(),
-                stopped,
+                partition.commits_stopped(),
                 standstills.find(target, progress),
             ];
             let best = evidence.into_iter().flatten().min_by_key(|(_, it)| it.is_uncertain);
             if let Some((offset, failure)) = best {
                 let cause = cause(offset, &failure);
-                out.failure(component, failure).maybe_because(cause);
+                out.failure(component, failure).because(cause);
             }
             if let Some(failure) = partition.went_back() {
                 out.failure(component, failure);
@@ -105,7 +101,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 out.retract(reader, &REDELIVERED);
             }
             out.failure(reader, failure)
-                .maybe_because(inspector.explain(client, target, offset));
+                .because(inspector.explain(client, target, offset));
         }
         if let Some((group, failure)) = not_fetched(client, target, state) {
             out.absence(Component::GroupPartition(group, target), failure);
@@ -194,7 +190,8 @@ impl Progress<'_> {
             .saying(text, STUCK_REMEDY)
             .since(occurrences.first)
             .of_client(client)
-            .lasting(Persistence::Final);
+            .lasting(Persistence::Final)
+            .after_last_gap(client, self.state)?;
         Some((offset, failure.uncertain(is_uncertain)))
     }
 

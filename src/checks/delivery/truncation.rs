@@ -90,7 +90,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             failure = failure.saying(text, remedy).uncertain(true);
         }
         out.failure(Component::Partition(target), failure)
-            .maybe_because(election.map(|election| unclean_election(election.leader, target, truncation.to, true)));
+            .because(election.map(|election| unclean_election(election.leader, target, truncation.to, true)));
     }
 }
 

@@ -4,8 +4,8 @@ use super::encrypted;
 use crate::checks::context::{Context, EventContext, is_node};
 use crate::checks::words::{describe_shared_address, the_client};
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Episode, Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
 use crate::facts::client::ClientKey;
@@ -64,7 +64,7 @@ pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
 
 /// Records that DNS has resolved the name of the recorder's endpoint after all.
 pub(crate) fn on_name_resolved(out: &mut Recorder) {
-    out.recovery(out.occasion().component, &[&UNKNOWN_HOST]);
+    out.recovery(out.occasion().component, Detail::Whole, any_of(&[&UNKNOWN_HOST]));
 }
 
 /// Judges the clients by whether they have found a broker.

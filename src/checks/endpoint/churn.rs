@@ -158,7 +158,10 @@ pub(super) fn on_server_close(context: &EventContext, out: &mut Recorder) -> Opt
     let mut episode = out.failure(context.endpoint(), failure);
     // A server that stops may accept some more connections, and close them.
     let has_lasted = episode.attempts >= REPEATED && episode.seen().duration() >= BRIEF;
-    has_lasted.then(|| episode.because(describe_closes(context, connection)))
+    if !has_lasted {
+        return None;
+    }
+    episode.because(describe_closes(context, connection))
 }
 
 /// Ends the episodes after which a connection has lasted.
@@ -187,7 +190,10 @@ pub(super) fn on_client_close(context: &EventContext, out: &mut Recorder) -> Opt
     let mut episode = out.failure(context.endpoint(), failure);
     // Tools and scripts open a few such connections, too.
     let is_habit = episode.attempts >= MANY_BLIPS && episode.seen().duration() <= BRIEF * i64::from(episode.attempts);
-    is_habit.then(|| episode.because(CONNECTION_PER_MESSAGE.says(cause, remedy)))
+    if !is_habit {
+        return None;
+    }
+    episode.because(CONNECTION_PER_MESSAGE.says(cause, remedy))
 }
 
 /// `producer-` for `producer-12`.

@@ -12,7 +12,7 @@ use crate::checks::words::the_client;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::{Finding, LoggedFinding};
+use crate::diagnosis::finding::{Finding, LoggedFinding, hash_of};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
@@ -62,7 +62,7 @@ pub(super) fn on_close(context: &EventContext, known_cause: Option<FindingId>, o
         .cloned();
     let known_cause = known_cause.or_else(|| cause_across_connections(context, out));
 
-    let (component, failure) = if let Some((api, failure)) = disconnected(context) {
+    let (component, mut failure) = if let Some((api, failure)) = disconnected(context) {
         (Component::Client(context.client, Some(api)), failure)
     } else if let Some(failure) = closed_early(context, out) {
         (context.endpoint(), failure)
@@ -75,7 +75,8 @@ pub(super) fn on_close(context: &EventContext, known_cause: Option<FindingId>, o
         encrypted::is_closed_at_request(context),
         encrypted::closed_after_response(context).is_some(),
     );
-    let mut episode = out.failure(component, failure.in_manner(stage));
+    failure.manner = hash_of(stage);
+    let mut episode = out.failure(component, failure);
     episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
     if known_cause.is_some() {
         return;
@@ -270,7 +271,7 @@ fn incomplete_login(context: &EventContext, out: &mut Recorder) -> Option<Findin
         server = context.server
     );
     let remedy = "See its log: it may lack valid credentials, such as a Kerberos ticket";
-    Some(episode.because(SASL_INCOMPLETE.says(text, remedy)))
+    episode.because(SASL_INCOMPLETE.says(text, remedy))
 }
 
 /// Kafka takes the first bytes of the header for the size of a request.
@@ -406,8 +407,10 @@ fn too_large(context: &EventContext, bytes: u32, out: &mut Recorder) -> Option<F
     );
     let remedy = "Send smaller ones (`max.request.size`), or raise socket.request.max.bytes of the broker";
     // A broker that stops closes many connections, too, but accepts no new ones.
-    (streak.count >= REPEATED && context.known_server().accepted_frame > streak.first.frame)
-        .then(|| episode.because(REQUEST_TOO_LARGE.says(cause.likely(), remedy)))
+    if streak.count < REPEATED || context.known_server().accepted_frame <= streak.first.frame {
+        return None;
+    }
+    episode.because(REQUEST_TOO_LARGE.says(cause.likely(), remedy))
 }
 
 fn no_login(context: &EventContext, was_greeted_before: bool, streak: Occurrences) -> Option<Finding> {

@@ -3,9 +3,9 @@
 use super::suspect::Suspect;
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::diagnosis::episode::Failure;
+use crate::diagnosis::episode::{Detail, Failure};
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, Sentence, say};
 use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
@@ -53,7 +53,7 @@ const SYNS: u32 = 4;
 pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
     let endpoint = context.endpoint();
     match context.event {
-        NetworkEvent::Tcp(TcpEvent::Accepted) => out.recovery(endpoint, &[&CANNOT_CONNECT]),
+        NetworkEvent::Tcp(TcpEvent::Accepted) => out.recovery(endpoint, Detail::Whole, any_of(&[&CANNOT_CONNECT])),
         NetworkEvent::Tcp(TcpEvent::Refused | TcpEvent::SynRetransmitted) => on_failed_attempt(context, out),
         NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => {
             let text = say!(
@@ -104,7 +104,7 @@ fn on_failed_attempt(context: &EventContext, out: &mut Recorder) {
         IntendedServer::Controller if is_refused(context) => refused(context, streak),
         IntendedServer::Controller => unanswered(context, streak),
     };
-    episode.maybe_because(cause.map(|cause| cause.once_per(streak.first.frame)));
+    episode.because(cause.map(|cause| cause.once_per(streak.first.frame)));
 }
 
 /// The kind of server that a client wants to reach. That decides which causes are possible.

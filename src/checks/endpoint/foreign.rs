@@ -51,7 +51,7 @@ pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
 
 /// Ends the episode when the same client is served. Other clients on its host may use another protocol.
 pub(super) fn on_served(endpoint: Component, client: ClientKey, out: &mut Recorder) {
-    out.recovery_of(endpoint, Detail::Whole, |failure| {
+    out.recovery(endpoint, Detail::Whole, |failure| {
         *failure.symptom == FOREIGN_RESPONSE && failure.involved.client == Some(client)
     });
 }

@@ -18,7 +18,8 @@ mod waiting;
 
 use crate::checks::context::{Context, EventContext};
 use crate::diagnosis::component::Component;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::episode::Detail;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::Rule;
 use crate::net::tcp::TcpEvent;
 use crate::net::tls_session::TlsSession;
@@ -77,7 +78,8 @@ pub(crate) fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
     path::on_response(endpoint, 0, out);
     out.recovery(
         endpoint,
-        &[&unanswered::ENCRYPTED_UNANSWERED, &unanswered::BROKER_HANGS],
+        Detail::Whole,
+        any_of(&[&unanswered::ENCRYPTED_UNANSWERED, &unanswered::BROKER_HANGS]),
     );
     let enough = if session.has_client_hello {
         encrypted::LOGIN_REQUESTS + 1
@@ -101,7 +103,7 @@ fn on_served(endpoint: Component, out: &mut Recorder) {
         &unanswered::NO_FIRST_RESPONSE,
         &unanswered::ENCRYPTED_UNANSWERED,
     ];
-    out.recovery(endpoint, &symptoms);
+    out.recovery(endpoint, Detail::Whole, any_of(&symptoms));
 }
 
 /// Checks an event of TCP, TLS or DNS. One event has one cause, so the checks that know more come first, and none guesses

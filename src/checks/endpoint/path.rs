@@ -5,9 +5,9 @@ use super::waiting::{given_up, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::diagnosis::component::{Component, Involved};
-use crate::diagnosis::episode::Persistence;
+use crate::diagnosis::episode::{Detail, Persistence};
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
 use crate::net::correlation::Exchange;
@@ -37,7 +37,7 @@ const KEEP: &str =
 /// Checks whether an event shows that data gets lost on its way. Returns the cause, which also explains a missing response.
 pub(super) fn on_event(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
     if let Some(loss) = idle_loss(context) {
-        return Some(on_idle_loss(context, loss, out));
+        return on_idle_loss(context, loss, out);
     }
     if is_closed_during_large_message(context) {
         return on_incomplete_transfer(context, out);
@@ -54,9 +54,9 @@ pub(super) fn on_event(context: &EventContext, out: &mut Recorder) -> Option<Fin
 
 /// Records a response. `size` is that of the larger message of its exchange in bytes, or 0 if it is unknown.
 pub(super) fn on_response(endpoint: Component, size: u32, out: &mut Recorder) {
-    out.recovery(endpoint, &[&DATA_UNACKNOWLEDGED, &REQUEST_LOST]);
+    out.recovery(endpoint, Detail::Whole, any_of(&[&DATA_UNACKNOWLEDGED, &REQUEST_LOST]));
     if size > 2 * LARGE_SEGMENT {
-        out.recovery(endpoint, &[&MTU_BLACK_HOLE]);
+        out.recovery(endpoint, Detail::Whole, any_of(&[&MTU_BLACK_HOLE]));
     }
 }
 
@@ -75,7 +75,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     });
 }
 
-fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> FindingId {
+fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> Option<FindingId> {
     let endpoint = context.endpoint();
     if out
         .current(endpoint, &IDLE_CONNECTION_LOST)
@@ -126,7 +126,10 @@ fn on_incomplete_transfer(context: &EventContext, out: &mut Recorder) -> Option<
         .outcome(NO_RESPONSE_OUTCOME);
     let mut episode = out.failure(context.endpoint(), failure);
     let is_reachable = episode.attempts > 1 && context.known_server().accepted_frame > episode.first.at.frame;
-    is_reachable.then(|| episode.because(only_small_packets(context)))
+    if !is_reachable {
+        return None;
+    }
+    episode.because(only_small_packets(context))
 }
 
 /// A client does not send the rest of a request as long as its first segment is not acknowledged.
@@ -155,7 +158,7 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
     let mut episode = out.failure(context.endpoint(), failure);
 
     if encrypted::has_lost_request(context) {
-        return Some(episode.because(lost_when_idle(context)));
+        return episode.because(lost_when_idle(context));
     }
     if !is_readable || episode.seen().duration() < HANG {
         return None;
@@ -169,7 +172,7 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
     } else {
         "Check that the host is up, and capture there to see whether the packets arrive"
     };
-    Some(episode.because(REQUEST_LOST.says(cause, remedy)))
+    episode.because(REQUEST_LOST.says(cause, remedy))
 }
 
 /// The cause for a request that TCP keeps retransmitting.

@@ -2,8 +2,9 @@
 
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::Detail;
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
 use crate::net::certificate::Certificate;
@@ -26,7 +27,9 @@ pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
     };
     match event {
         // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
-        TlsEvent::Established if !context.may_lack_answer() => out.recovery(context.endpoint(), &[&HANDSHAKE_FAILED]),
+        TlsEvent::Established if !context.may_lack_answer() => {
+            out.recovery(context.endpoint(), Detail::Whole, any_of(&[&HANDSHAKE_FAILED]));
+        }
         TlsEvent::Failed(handshake) => {
             let text = say!(
                 "The handshake of {host} with {server} failed {often}",

@@ -13,7 +13,7 @@ use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::{Rule, rules};
 use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
 use crate::facts::client::ClientKey;
@@ -78,19 +78,19 @@ pub(super) fn on_response(context: &Context, exchange: &Exchange<PendingRequest>
         context.pdu_ref(),
         state,
     );
-    out.recovery_of(context.requests(), Detail::Server(context.server), |failure| {
+    out.recovery(context.requests(), Detail::Server(context.server), |failure| {
         *failure.symptom != SLOW_RESPONSES || late.is_none()
     });
     if let Some(failure) = late {
         out.failure(context.requests(), failure.fading()).inherit(
             context.endpoint(),
             Detail::Whole,
-            &CAUSES_OF_SILENCE,
+            any_of(&CAUSES_OF_SILENCE),
         );
     }
     // Other threads of a broker that hangs may still respond to Metadata requests, and to other clients.
     if is_workload_api(context.kind.key) {
-        out.recovery_of(context.endpoint(), Detail::Whole, |failure| {
+        out.recovery(context.endpoint(), Detail::Whole, |failure| {
             *failure.symptom == BROKER_HANGS && failure.involved.client == Some(context.client)
         });
     }
@@ -104,9 +104,7 @@ pub(super) fn on_served(context: &Context, out: &mut Recorder) {
         &SASL_AUTHENTICATE_REQUEST,
     ] {
         let client = Component::Client(context.client, Some(request.key));
-        out.recovery_of(client, Detail::Server(context.server), |failure| {
-            *failure.symptom == SLOW_RESPONSES
-        });
+        out.recovery(client, Detail::Server(context.server), any_of(&[&SLOW_RESPONSES]));
     }
 }
 
@@ -127,9 +125,9 @@ pub(super) fn on_client_close(context: &EventContext, known_cause: Option<Findin
             .or_else(|| during_login(context))
             .or_else(|| silent(context, streak))
             .or_else(|| why_abandoned(context, streak));
-        episode.maybe_because(cause);
+        episode.because(cause);
     }
-    episode.inherit(context.endpoint(), Detail::Whole, &CAUSES_OF_SILENCE);
+    episode.inherit(context.endpoint(), Detail::Whole, any_of(&CAUSES_OF_SILENCE));
 }
 
 /// Checks whether an event shows that an encrypted request has had no response.
@@ -181,7 +179,7 @@ fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
     let at = PduRef::new(request.request, context.at);
     if let Some(failure) = late_response(request, connection, context.client, context.server, at, context.state) {
         let failure = failure.setback().outcome(NO_RESPONSE_OUTCOME);
-        return Some((api, failure.final_after(HANG + connection.fetch.max_wait_of(api))));
+        return Some((api, final_after(failure, HANG + connection.fetch.max_wait_of(api))));
     }
     abandoned_request(context)?;
     let text = say!(
@@ -195,6 +193,15 @@ fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
 
     let failure = context.failure(&CLOSED_BEFORE_RESPONSE).saying(text, remedy);
     Some((api, failure.of(Detail::Server(context.server)).normal_for(STALE)))
+}
+
+/// Makes a failure final if the client has waited for `limit` before it gave up.
+fn final_after(failure: Failure, limit: TimeDelta) -> Failure {
+    if failure.last.at.time - failure.first.at.time >= limit {
+        failure.lasting(Persistence::Final)
+    } else {
+        failure
+    }
 }
 
 /// The failure of a new connection that its client gives up.
@@ -216,9 +223,9 @@ fn no_first_response(context: &EventContext, engine: &Engine) -> Option<Failure>
 
     let failure = context.failure(&NO_FIRST_RESPONSE).saying(text, remedy);
     let failure = match sent {
-        Some(sent) => failure.since(sent).final_after(HANG),
+        Some(sent) => final_after(failure.since(sent), HANG),
         // The client may just be impatient, so this only counts for a cause.
-        None => failure.separate_for("early").only_for_cause(),
+        None => failure.separate_for("early").normal_for(TimeDelta::MAX),
     };
     Some(failure.outcome(NO_RESPONSE_OUTCOME))
 }
@@ -430,7 +437,6 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
         .saying(text, remedy)
         .of(Detail::Server(server))
         .lasting(Persistence::Held)
-        .of_one_connection()
         .uncertain(is_doubtful && !is_retransmitted);
     if is_retransmitted {
         failure = failure.outcome(NO_RESPONSE_OUTCOME);
@@ -443,7 +449,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
             server,
         },
         Detail::Whole,
-        &CAUSES_OF_SILENCE,
+        any_of(&CAUSES_OF_SILENCE),
     );
     Some(())
 }

@@ -224,7 +224,7 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
             let remedy = "The last ClientHello got no TLS response. Check that this listener uses TLS";
             let failure = observation.failure(&HANDSHAKE_FAILED, state).saying(text, remedy);
             out.failure(endpoint(ends, state), failure)
-                .maybe_because(rejection(client, &server, failed, state));
+                .because(rejection(client, &server, failed, state));
         }
         Observation::Tls(server) => {
             let text = say!(

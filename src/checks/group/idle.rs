@@ -5,7 +5,7 @@ use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
 use crate::facts::group::{GroupResponse, PendingGroupRequest};
@@ -45,7 +45,7 @@ pub(super) fn on_success(
     let assigned = response.assigned_partitions(context.kind, &context.state.names);
     let new_count = assigned.map(|partitions| partitions.len() as u32);
     if new_count > Some(0) {
-        out.recovery_of(Component::Group(group), Detail::Whole, |failure| {
+        out.recovery(Component::Group(group), Detail::Whole, |failure| {
             *failure.symptom == MEMBER_WITHOUT_PARTITION && failure.involved.client == Some(context.client)
         });
     } else if new_count.or(member.assigned.map(|(count, _)| count)) == Some(0) {
@@ -71,8 +71,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         for member in group.live_members(state.now) {
             if let Some(failure) = idle_member(name, member, state) {
                 let heartbeats = Component::Client(member.client, Some(HEARTBEAT_REQUEST.key));
-                if let Some(mut episode) = out.silence(Component::Group(name), failure) {
-                    episode.inherit(heartbeats, Detail::Whole, &[&NO_COMMON_VERSION]);
+                if let Some(failure) = failure.after_last_gap(member.client, state) {
+                    let mut episode = out.failure(Component::Group(name), failure);
+                    episode.inherit(heartbeats, Detail::Whole, any_of(&[&NO_COMMON_VERSION]));
                 }
                 break;
             }

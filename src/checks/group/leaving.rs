@@ -7,7 +7,7 @@ use crate::checks::words::consumer;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, Sentence, say};
 use crate::facts::client::ClientKey;
@@ -107,7 +107,7 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
             episode.inherit(
                 Component::Client(client, None),
                 Detail::Whole,
-                &[&MAX_POLL_INTERVAL_EXCEEDED, &REJOIN_LOOP],
+                any_of(&[&MAX_POLL_INTERVAL_EXCEEDED, &REJOIN_LOOP]),
             );
         }
     }
@@ -146,12 +146,7 @@ pub(super) fn on_response(
             .state
             .member(group, request.member)
             .map_or(request.timeouts, |member| member.timeouts);
-        return Some(timed_out(
-            group,
-            client,
-            session_expired(group, client, timeouts, range),
-            out,
-        ));
+        return timed_out(group, client, session_expired(group, client, timeouts, range), out);
     }
     // The library has left the group while the application was still busy with its records. An application that leaves
     // commits before.
@@ -165,7 +160,7 @@ pub(super) fn on_response(
         group
     );
     let cause = COMMIT_AFTER_LEAVE.at(range, text.likely(), FEWER);
-    Some(timed_out(group, client, cause, out))
+    timed_out(group, client, cause, out)
 }
 
 /// A timeout is only over if its consumer has been a stable member since.
@@ -179,7 +174,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         ],
         is_settled,
     );
-    out.reopen(&MEMBER_TIMED_OUT, |episode| !is_settled(episode, state));
+    out.revise(&[&MEMBER_TIMED_OUT], |episode, _| {
+        if !is_settled(episode, state) {
+            episode.reopen();
+        }
+        true
+    });
 }
 
 /// Whether the consumer of an episode is in its group for good.
@@ -216,7 +216,7 @@ fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut R
     // A member that hangs does not close its connection.
     if connection.closed_by() != Some(Direction::Request) {
         let cause = session_expired(group, client, member.timeouts, ByteRange::WHOLE_PDU);
-        return Some(timed_out(group, client, cause, out));
+        return timed_out(group, client, cause, out);
     }
 
     // Kafka Streams and static members end like this on purpose, and so does each program that is killed.
@@ -232,7 +232,7 @@ fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut R
     Some(out.report(cause.of(Component::Client(client, None)).once_per(group)))
 }
 
-fn timed_out(group: Name, client: ClientKey, cause: Finding, out: &mut Recorder) -> FindingId {
+fn timed_out(group: Name, client: ClientKey, cause: Finding, out: &mut Recorder) -> Option<FindingId> {
     let text = say!(
         "{who} lost its membership in group {group} {often}",
         who = consumer(client),

@@ -84,7 +84,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         if let Some(mut episode) = stuck.and_then(|failure| out.absence(Component::Group(name), failure)) {
             if let (Some(client), Some(code)) = (episode.involved.client, episode.involved.error) {
                 let joins = Component::Client(client, Some(JOIN_GROUP_REQUEST.key));
-                episode.inherit_if(joins, Detail::Key(name), |cause| {
+                episode.inherit(joins, Detail::Key(name), |cause| {
                     cause.occasion.involved.error == Some(code)
                 });
             }

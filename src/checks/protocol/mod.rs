@@ -78,7 +78,7 @@ pub(crate) fn report(violation: Finding, pdu: &CheckedPdu, at: PduRef, engine: &
 /// A response shows that a server accepts the version of its request.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     if context.direction == Direction::Response {
-        out.recovery_of(context.requests(), Detail::Version(context.version), |_| true);
+        out.recovery(context.requests(), Detail::Version(context.version), |_| true);
     }
 }
 

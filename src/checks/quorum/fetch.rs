@@ -10,7 +10,7 @@ use crate::decode::message::METADATA_TOPIC;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, say, seconds};
 use crate::facts::client::ClientKey;
@@ -59,10 +59,10 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
         if quorum.is_none_or(|quorum| quorum.has_lasting_leader(context.now)) {
             out.success(quorum_of(context));
         }
-        out.recovery(reader, &[&LOG_FETCH_FAILS]);
-        out.recovery(quorum_of(context), &[&QUORUM_WITHOUT_LEADER]);
-        out.recovery(Component::Node(node), &[&CANDIDATE_REJECTED]);
-        out.recovery_of(Component::Node(node), process, |_| true);
+        out.recovery(reader, Detail::Whole, any_of(&[&LOG_FETCH_FAILS]));
+        out.recovery(quorum_of(context), Detail::Whole, any_of(&[&QUORUM_WITHOUT_LEADER]));
+        out.recovery(Component::Node(node), Detail::Whole, any_of(&[&CANDIDATE_REJECTED]));
+        out.recovery(Component::Node(node), process, |_| true);
         return false;
     }
 
@@ -105,7 +105,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
 /// Until a node registers, nothing says whether it is a broker or a controller.
 fn not_registered(context: &Context, node: i32, error: i64, out: &mut Recorder) {
     let Some(reader) = context.state.unidentified_log_reader(node) else {
-        return out.recovery(Component::Node(node), &[&NODE_NOT_REGISTERED]);
+        return out.recovery(Component::Node(node), Detail::Whole, any_of(&[&NODE_NOT_REGISTERED]));
     };
     let first_response = context.state.capture.pdus.frame_ref(reader.first);
     if first_response.is_some_and(|since| !context.state.would_show(context.client.into(), since)) {
@@ -187,7 +187,7 @@ fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     let remedy = "Keep the node's copy, and check when the controllers were formatted";
     let cause = if is_proven { cause } else { cause.likely() };
     let finding = CONTROLLERS_LOST_LOG.at(quorum.quorum_message.range, cause, remedy);
-    Some(episode.because(finding.once()))
+    episode.because(finding.once())
 }
 
 /// Whether the controllers have written the registration of a broker at an offset that the broker's own log already

@@ -15,6 +15,7 @@ use crate::state::cluster::quorum::{NodeState, Quorum, SnapshotFetch};
 use crate::state::cluster::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
 use crate::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
 use crate::util::name::Endpoint;
+use crate::util::pdu::PduId;
 
 rules! {
     symptom DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
@@ -255,13 +256,10 @@ fn fetch_gap(context: &Context, out: &mut Recorder) {
         return;
     };
     let silent = context.state.silence_since(answered);
-    if silent >= LONG_FETCH_PAUSE {
+    if silent >= LONG_FETCH_PAUSE && would_show_next_fetch(context.client.into(), reading.last, context.state) {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
         let remedy = "See its log and its GC log for a pause at that time";
-        out.report_absence(
-            context.client.into(),
-            FETCH_GAP.says(cause, remedy).citing(reading.last),
-        );
+        out.report(FETCH_GAP.says(cause, remedy).citing(reading.last));
     }
 }
 
@@ -310,7 +308,15 @@ fn majority_silent(context: &Context, out: &mut Recorder) {
         .citing(last.last)
         .of(quorum_of(context))
         .once_per(last.last);
-    out.report_absence(Senders::Nodes, finding);
+    if would_show_next_fetch(Senders::Nodes, last.last, context.state) {
+        out.report(finding);
+    }
+}
+
+/// Whether the capture would have any Fetch request of `senders` after the `last` one that it has.
+fn would_show_next_fetch(senders: Senders, last: PduId, state: &State) -> bool {
+    let since = state.capture.pdus.frame_ref(last);
+    since.is_none_or(|since| state.would_show(senders, since))
 }
 
 /// Reported once per snapshot.

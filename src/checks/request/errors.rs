@@ -7,7 +7,7 @@ use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::{Finding, Location};
-use crate::diagnosis::recorder::{OpenEpisode, Recorder};
+use crate::diagnosis::recorder::{OpenEpisode, Recorder, any_of};
 use crate::diagnosis::rule::{PeerReaction, rules};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::{ResponseError, TopicPartition};
@@ -114,13 +114,13 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
         episode.explained_by(violation.into_iter().chain(known_cause));
         if known_cause.is_none() {
             let cause = cause(context, &error, &episode);
-            episode.maybe_because(cause);
+            episode.because(cause);
         }
         if error.code == NOT_LEADER {
             episode.inherit(
                 context.requests(),
                 episode.detail,
-                &[&misdirected::ADDRESS_OF_OTHER_BROKER],
+                any_of(&[&misdirected::ADDRESS_OF_OTHER_BROKER]),
             );
         }
     }
@@ -185,7 +185,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         .fading();
 
     if reaction == ClientReaction::Expected {
-        return failure.only_for_cause();
+        return failure.normal_for(TimeDelta::MAX);
     }
     // Brokers get retriable errors whenever a partition moves. They retry at once, and mostly succeed at another broker.
     if is_node(context.client, context.state) {
@@ -229,16 +229,16 @@ fn on_successes(context: &Context, out: &mut Recorder) {
         MessageContent::Sasl(SaslStep::Response { is_challenge: true, .. })
     );
     if is_success && !is_challenge {
-        out.recovery_of(context.requests(), context.api(), is_over);
+        out.recovery(context.requests(), context.api(), is_over);
         if let Some(key) = context.group_or_transaction() {
-            out.recovery_of(context.requests(), Detail::Key(key), is_over);
+            out.recovery(context.requests(), Detail::Key(key), is_over);
         }
     }
 
     // A tool that cannot describe a group as a classic one goes on to the consumer protocol (KIP-848).
     if is_success && context.kind.key == CONSUMER_GROUP_DESCRIBE_REQUEST.key {
         let classic = DESCRIBE_GROUPS_REQUEST.key;
-        out.recovery_of(
+        out.recovery(
             Component::Client(context.client, Some(classic)),
             Detail::Api(classic),
             |failure| failure.involved.error == Some(const { code("GROUP_ID_NOT_FOUND") }),
@@ -258,7 +258,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
                 .errors
                 .successful_targets(context.kind, &context.message, &context.state.names)
             {
-                out.recovery_of(requests, Detail::Target(target), is_over);
+                out.recovery(requests, Detail::Target(target), is_over);
             }
         }
     }

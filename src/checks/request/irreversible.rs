@@ -44,7 +44,7 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
     let failure = error_failure(&IRREVERSIBLE_ERROR, context, error.code, error.target())
         .lasting(Persistence::Damage)
         .may_be_intended(error.code == OUT_OF_RANGE);
-    out.failure(context.requests(), failure).maybe_because(cause)
+    out.failure(context.requests(), failure).because(cause)
 }
 
 /// Returns `None` if no records are missed: a new replica begins at offset 0, and so does a topic that was created anew.

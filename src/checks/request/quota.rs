@@ -2,8 +2,8 @@
 
 use crate::checks::context::Context;
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Failure;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::episode::{Detail, Failure};
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
 use crate::schema::messages::*;
@@ -26,7 +26,7 @@ const MUTATIONS: [i16; 3] = [
 /// Checks whether a response orders a pause.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     let Some((ms @ 1.., place)) = context.errors.throttle else {
-        return out.recovery(context.requests(), &[&THROTTLED]);
+        return out.recovery(context.requests(), Detail::Whole, any_of(&[&THROTTLED]));
     };
 
     // The request quota applies to these, too. The response only has the longer of the two times (`KafkaApis`).

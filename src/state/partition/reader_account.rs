@@ -39,8 +39,6 @@ pub(crate) type ReaderAccounts = BoundedMap<ReaderKey, ReaderAccount, MAX_ACCOUN
 /// Something that a response has changed in an account. The counts are totals since the account began.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ReaderChange {
-    /// The account has moved from this key to a better name of its reader or partition.
-    Renamed,
     /// A share consumer has acquired records.
     Acquired,
     /// The reader has moved on, or is at the end.

@@ -188,7 +188,7 @@ fn move_account(from: ReaderKey, to: ReaderKey, state: &mut State) {
     }
     let accounts = &mut state.partitions.reader_accounts;
     let Some(moved) = accounts.remove(&from) else { return };
-    state.transitions.push(Transition::Reader(from, ReaderChange::Renamed));
+    state.transitions.push(Transition::ReaderRenamed(from));
     match accounts.get_mut(&to) {
         Some(account) => account.add(&moved),
         None => _ = accounts.insert(to, moved),
