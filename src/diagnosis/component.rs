@@ -16,7 +16,7 @@ pub enum ComponentKind {
     Quorum,
     /// A broker, across all its processes.
     Broker,
-    /// A partition.
+    /// A partition with its leader and its replicas.
     Partition,
     /// The path from a client's host to a server.
     Endpoint,
@@ -37,20 +37,16 @@ pub(crate) enum Component {
     Quorum(Name),
     /// A voter or an observer of a quorum, by its `node.id`.
     Node(i32),
-    /// A broker.
     Broker {
         /// The cluster id. `None` unless the capture has several clusters.
         cluster: Option<Name>,
         /// The broker id.
         id: i32,
     },
-    /// A partition.
     Partition(TopicPartition),
     /// The connections from a host to a server.
     Endpoint {
-        /// The host of the clients.
         client_host: Name,
-        /// The server.
         server: Endpoint,
     },
     /// The members of a group.
@@ -188,7 +184,6 @@ pub(crate) struct Involved {
     pub(crate) client: Option<ClientKey>,
     /// The cluster of a node. The name may be a placeholder.
     pub(crate) cluster: Option<Name>,
-    /// The server.
     pub(crate) server: Option<Endpoint>,
     /// The topic or partition.
     pub(crate) target: Option<TopicPartition>,

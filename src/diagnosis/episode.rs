@@ -67,7 +67,6 @@ pub(crate) enum Detail {
 #[derive(Clone, Debug)]
 #[must_use]
 pub(crate) struct Failure {
-    /// The symptom.
     pub(crate) symptom: &'static Rule,
     /// The part of the component that fails.
     pub(crate) detail: Detail,
@@ -326,7 +325,6 @@ impl Failure {
 /// An open episode, or the sum of those with the same key that have ended.
 #[derive(Clone, Debug)]
 pub(crate) struct Episode {
-    /// The component.
     pub(crate) component: Component,
     /// All failures as one: from the start of the first to the evidence of the last, with all attempts.
     pub(crate) failure: Failure,

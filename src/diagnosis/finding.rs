@@ -56,7 +56,6 @@ pub struct EventLabel {
 #[derive(Clone, Debug)]
 #[must_use]
 pub(crate) struct Finding {
-    /// The rule.
     pub(crate) rule: &'static Rule,
     /// The observation or the cause.
     pub(crate) text: Sentence,

@@ -98,7 +98,6 @@ pub type ComponentCounts = BTreeMap<ComponentKind, BTreeMap<Status, u64>>;
 /// An episode of failed connections.
 #[derive(Debug)]
 pub(crate) struct FailedConnections {
-    /// The server.
     pub(crate) server: Endpoint,
     /// The episode, which has an outcome.
     pub(crate) episode: Rc<Episode>,

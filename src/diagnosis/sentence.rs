@@ -256,7 +256,6 @@ values_from!(
 /// A text with `{name}` at the place of each value.
 #[derive(Debug)]
 pub(crate) struct Template {
-    /// The text.
     pub(crate) text: &'static str,
     /// The names of its values.
     pub(crate) names: &'static [&'static str],

@@ -15,7 +15,6 @@ use crate::util::time::{TimeDelta, Timestamp};
 /// The status of a component with regard to one symptom, and the numbers behind it.
 #[derive(Clone, Debug)]
 pub(super) struct Judgment {
-    /// The status.
     pub(super) status: Status,
     /// The episode that decides the status, or all episodes together.
     pub(super) episode: Rc<Episode>,

@@ -93,7 +93,6 @@ impl<P: CapturePosition> Occurrences<P> {
 /// An offset that several messages in a row have contained.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RepeatedOffset {
-    /// The offset.
     pub(crate) offset: i64,
     /// The messages that contained the offset.
     pub(crate) occurrences: Occurrences<PduRef>,

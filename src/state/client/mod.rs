@@ -116,7 +116,6 @@ impl Client {
 pub(crate) struct OutdatedRequests {
     /// The API keys in ascending order, each with the first such version.
     pub(crate) apis: Vec<(i16, i16)>,
-    /// The requests.
     pub(crate) requests: Occurrences<PduRef>,
 }
 
@@ -294,7 +293,6 @@ impl Membership {
 /// The last producer that has initialized a transactional id.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TransactionalProducer {
-    /// The client.
     pub(crate) client: ClientKey,
     /// The InitProducerId response.
     pub(crate) response: PduId,

@@ -13,9 +13,7 @@ use crate::util::time::{TimeDelta, Timestamp};
 /// A BrokerRegistration request that the controller has accepted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AcceptedRegistration {
-    /// The request.
     pub(crate) request: PduId,
-    /// The response.
     pub(crate) response: PduId,
     /// The incarnation id of the broker.
     pub(crate) incarnation: [u8; 16],
@@ -28,7 +26,6 @@ pub(crate) struct AcceptedRegistration {
 /// A BrokerRegistration request. Consecutive unsuccessful attempts of one incarnation form a series.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RegistrationAttempt {
-    /// The request.
     pub(crate) request: PduId,
     /// The time of the request.
     pub(crate) time: Timestamp,
@@ -53,7 +50,6 @@ pub(crate) struct RegistrationAttempt {
 /// The last heartbeat of a broker, with what is known about earlier ones.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LastHeartbeat {
-    /// The request.
     pub(crate) request: PduId,
     /// The intervals of the heartbeats.
     pub(crate) history: HeartbeatHistory,

@@ -68,7 +68,7 @@ pub enum QuorumRole {
     Follower,
     /// A node that requests votes.
     Candidate,
-    /// The leader.
+    /// The voter that has won the election of the current epoch.
     Leader,
     /// The former leader, after it has resigned.
     Resigned,
@@ -126,13 +126,10 @@ impl NodeProgress {
 /// counter for all its connections.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogFetch {
-    /// The connection.
     pub(crate) connection: ConnectionId,
     /// The server of the connection.
     pub(crate) server: Endpoint,
-    /// The correlation id.
     pub(crate) correlation_id: i32,
-    /// The request.
     pub(crate) request: PduId,
 }
 
@@ -797,7 +794,6 @@ impl Quorums {
         Change::VoteRequested(ElectionRound::from(vote))
     }
 
-    /// Records a granted vote.
     pub(crate) fn record_vote_granted(&mut self, cluster: Name, vote: Vote) {
         let Some(candidate) = self.nodes.get_mut(&(cluster, vote.candidate)) else {
             return;

@@ -68,9 +68,7 @@ impl ProxyLeg {
 /// A PDU with the status [`CopyStatus::Suspected`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SuspectedPdu {
-    /// The id of the PDU.
     pub(crate) id: PduId,
-    /// The connection of the PDU.
     pub(crate) connection: ConnectionId,
     /// The client of that connection, which may be a proxy.
     pub(crate) client: ClientKey,

@@ -90,7 +90,6 @@ impl MonitoredEntries {
 /// A member of a consumer group.
 #[derive(Clone, Debug)]
 pub(crate) struct GroupMember {
-    /// The client.
     pub(crate) client: ClientKey,
     /// The `group.instance.id` of a static member (KIP-345).
     pub(crate) instance_id: Option<Name>,
@@ -104,7 +103,6 @@ pub(crate) struct GroupMember {
     pub(crate) is_join_captured: bool,
     /// The code of an error that the member has got since its last successful heartbeat or join.
     pub(crate) last_error: Option<i64>,
-    /// The member's last request.
     pub(crate) last_request: PduRef,
     /// The time of the member's JoinGroup request, while it waits for the response.
     joining_since: Option<Timestamp>,
@@ -268,7 +266,6 @@ impl GroupMembers {
 /// The position and lag of a consumer in a partition at one time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LagSample {
-    /// The time of the sample.
     pub(crate) time: Timestamp,
     /// The next offset to consume.
     pub(crate) offset: i64,
@@ -365,7 +362,6 @@ impl LagTrend {
 /// The last offset that a group has committed in a partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CommittedOffset {
-    /// The offset.
     pub(crate) offset: i64,
     /// The committing client and its coordinator; `None` if the commit was not captured or is transactional.
     pub(crate) by: Option<(ClientKey, Endpoint)>,
@@ -684,7 +680,6 @@ impl GroupPartitions {
         result
     }
 
-    /// Removes a partition.
     pub(crate) fn remove(&mut self, target: TopicPartition) {
         if let Some(removed) = self.by_partition.remove(&target) {
             self.replace_lag(removed.lag(), None);
@@ -742,7 +737,6 @@ impl GroupState {
 pub(crate) struct GroupDescription {
     /// The time of the response.
     pub(crate) time: Timestamp,
-    /// The state.
     pub(crate) state: GroupState,
     /// The number of members, including those whose requests are not captured.
     pub(crate) members: u32,

@@ -60,7 +60,6 @@ pub(crate) enum TriggerKind {
 /// The event that has started a rebalance.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RebalanceTrigger {
-    /// The member.
     pub(crate) member: MemberLabel,
     /// The action of the member.
     pub(crate) kind: TriggerKind,
@@ -80,7 +79,6 @@ pub(crate) struct RebalanceStart {
 /// A member with the partitions that it has in one generation.
 #[derive(Clone, Debug)]
 pub(crate) struct Assignee {
-    /// The member.
     pub(crate) member: MemberLabel,
     /// The partitions, sorted; `None` if they were not captured, or if the group does not assign partitions.
     pub(crate) partitions: Option<Rc<[TopicPartition]>>,
@@ -97,7 +95,6 @@ impl Assignee {
 /// One rebalance of a group.
 #[derive(Clone, Debug)]
 pub(crate) struct Rebalance {
-    /// The group.
     pub(crate) group: Name,
     /// The resulting generation or member epoch; `None` if the capture does not show it.
     pub(crate) generation: Option<i64>,

@@ -139,7 +139,6 @@ pub(crate) enum ConnectionRole {
 /// Identifies the connections that share a [`LatencyBreakdown`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct BreakdownKey {
-    /// The client.
     pub(crate) client: ClientKey,
     /// The broker.
     pub(crate) server: Endpoint,
@@ -238,7 +237,6 @@ impl LatencyBreakdown {
 /// A series of responses, and the sum of a duration that was measured for each.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TimedResponses {
-    /// The responses.
     pub(crate) responses: Occurrences<PduRef>,
     /// The sum of the durations.
     pub(crate) total: TimeDelta,
@@ -317,7 +315,6 @@ pub(crate) struct FetchCounters {
 /// A run of requests that each took at least [`SlowRequests::THRESHOLD`], without long pauses between them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SlowRequests {
-    /// The responses.
     pub(crate) responses: Occurrences<PduRef>,
     /// The time of the first byte of the first request.
     pub(crate) began: Timestamp,

@@ -104,7 +104,6 @@ pub(crate) struct ProduceSample {
 /// The pattern of a client's successful Produce requests.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProducePattern {
-    /// The responses.
     pub(crate) responses: Occurrences<PduRef>,
     /// The number of produced records.
     pub(crate) records: u64,
@@ -236,7 +235,6 @@ pub(crate) struct CommitProgress {
 /// The pattern of a client's successful offset commits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CommitPattern {
-    /// The responses.
     pub(crate) responses: Occurrences<PduRef>,
     /// The number of commits that advanced by exactly one record.
     pub(crate) single_record: u32,

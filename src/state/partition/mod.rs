@@ -110,7 +110,6 @@ pub(crate) type Truncations = BoundedMap<TopicPartition, Truncation, MAX_PAIRS>;
 /// Evidence that a partition ends before offsets that a client had already consumed or produced.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Truncation {
-    /// The client.
     pub(crate) client: ClientKey,
     /// The offset that the log had reached at least, before the truncation.
     pub(crate) from: i64,
@@ -149,7 +148,6 @@ pub(crate) struct LastAppend {
 /// The start of a producer's transaction in a partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TransactionStart {
-    /// The `transactional.id`.
     pub(crate) transactional_id: Name,
     /// The offset of the first record of the transaction.
     pub(crate) first_offset: i64,
@@ -198,7 +196,6 @@ impl ProducedPartition {
 /// A consumer has fetched its group's committed offset for a partition, and has not fetched records since.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingResume {
-    /// The group.
     pub(crate) group: Name,
     /// The committed offset; `None` if the group has none.
     pub(crate) committed: Option<i64>,
@@ -213,7 +210,6 @@ pub(crate) struct LastFetch {
     pub(crate) connection: ConnectionId,
     /// The key of the partition on that connection.
     pub(crate) key: PartitionKey,
-    /// The response.
     pub(crate) response: PduRef,
     /// The offset that the consumer fetched from.
     fetch_offset: i64,

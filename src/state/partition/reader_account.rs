@@ -23,11 +23,9 @@ const MAX_TRANSACTIONS: usize = 16;
 /// The party that reads a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum ReaderId {
-    /// A consumer.
     Consumer(ClientKey),
     /// A follower, or a node that reads the metadata log, by its `node.id`.
     Replica(i32),
-    /// A share group.
     ShareGroup(Name),
 }
 
@@ -74,9 +72,7 @@ pub(crate) struct Rewind {
 /// The last response for a partition. Unlike [`ConsumedPartition::last`], it may have an error or no known fetch offset.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cursor {
-    /// The connection.
     pub(crate) connection: ConnectionId,
-    /// The server.
     pub(crate) server: Endpoint,
     /// The key of the partition on that connection.
     pub(crate) key: PartitionKey,
@@ -107,7 +103,6 @@ pub(crate) struct ReaderAccount {
     pub(crate) skipped: u64,
     /// The delivered records whose transaction was then aborted. `None` if too many transactions were open.
     pub(crate) aborted: Option<u64>,
-    /// The last response.
     pub(crate) last_response: PduRef,
     /// The number of offsets that were delivered [`MANY_DELIVERIES`] times, and the last one of them.
     redelivered: Option<(u64, i64)>,

@@ -18,9 +18,8 @@ const MAX_CHANGES: usize = 100_000;
 /// One round of requests for votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ElectionRound {
-    /// The candidate.
+    /// The `node.id` of the node that wants to lead.
     pub(crate) candidate: i32,
-    /// The epoch.
     pub(crate) epoch: i32,
     /// Whether these are pre-votes, which do not change the epoch.
     pub(crate) pre_vote: bool,
@@ -107,7 +106,7 @@ pub enum Change {
     RegistrationAccepted(ProcessId),
     /// The controller has rejected the registration of a broker process.
     RegistrationRejected {
-        /// The process.
+        /// The process that has sent the registration.
         process: ProcessId,
         /// The error code.
         error: i64,
@@ -132,21 +131,21 @@ pub enum Change {
     },
     /// There is a new leader.
     LeaderElected {
-        /// The node.
+        /// The `node.id` of the new leader.
         node: i32,
-        /// The epoch.
+        /// The epoch in which that node leads.
         epoch: i32,
         /// The previous leader, if it was another node.
         before: Option<i32>,
     },
     /// The leader has resigned. A check reports this too, but not every time, and the timeline needs each one.
     LeaderResigned {
-        /// The node.
+        /// The `node.id` of the former leader.
         node: i32,
     },
     /// A node starts to fetch the metadata log.
     FetchStarted {
-        /// The node.
+        /// The `node.id` of the voter or observer.
         node: i32,
         /// The first offset that it requests.
         offset: i64,
@@ -158,7 +157,7 @@ pub enum Change {
     },
     /// A node fetches a snapshot.
     SnapshotRequested {
-        /// The node.
+        /// The `node.id` of the voter or observer.
         node: i32,
         /// The end offset of the snapshot.
         end: i64,

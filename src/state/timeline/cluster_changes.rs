@@ -34,7 +34,6 @@ const MAX_LISTED_PARTITIONS: u32 = 3;
 /// The client that has requested a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Author {
-    /// The client id.
     pub(crate) client_id: Option<Name>,
     /// The host of the client; `None` if only the request that a broker has forwarded was captured.
     pub(crate) host: Option<Name>,
@@ -69,7 +68,6 @@ impl Author {
 /// A change for the timeline.
 #[derive(Clone, Debug)]
 pub(crate) struct RecordedChange {
-    /// The change.
     pub(crate) change: ClusterChange,
     /// The client that has requested it; `None` if only the metadata log shows it.
     pub(crate) author: Option<Author>,

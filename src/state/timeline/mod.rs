@@ -9,7 +9,7 @@ use crate::state::timeline::cluster_changes::ClusterChanges;
 /// The changes that messages have shown, in capture order.
 #[derive(Debug, Default)]
 pub struct TimelineState {
-    /// The state changes, for the timeline.
+    /// Each change of a broker, a quorum, a group or the cluster, with the PDU that shows it.
     pub changes: Changes,
     /// The details of the changes of the cluster among them.
     pub(crate) cluster_changes: ClusterChanges,
