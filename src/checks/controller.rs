@@ -15,12 +15,12 @@ use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
 use crate::facts::message::{Facts, RequestInfo};
 use crate::facts::redirects::NOT_LEADER;
-use crate::schema::Direction;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_RESPONSE, DESCRIBE_QUORUM_RESPONSE,
     FETCH_RESPONSE, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE, VOTE_RESPONSE,
 };
+use crate::schema::{self, Direction};
 use crate::state::cluster::quorum::Leader;
 use crate::thresholds::{BRIEF, PATIENCE};
 use crate::util::name::NameKind;
@@ -305,10 +305,7 @@ fn timed_out(context: &Context, range: ByteRange) -> Finding {
 }
 
 fn rejected(context: &Context, code: i64, range: ByteRange) -> Finding {
-    let message = context
-        .kind
-        .top_level("ErrorMessage")
-        .and_then(|ord| context.message.text(ord));
+    let message = schema::error_message_ord(context.kind).and_then(|ord| context.message.text(ord));
     let remedy = match message.filter(|message| !message.is_empty()) {
         Some(message) => say!(
             "It says: {words}",

@@ -9,7 +9,7 @@ use crate::bytes::tape::{FieldValue, FoundValue, StructView, Tape, is_sound};
 use crate::decode::coordinator::{CoordinatorDecoder, reader_of};
 use crate::decode::message::{CONSUMER_PROTOCOL_TYPE, decode, decode_with_context};
 use crate::schema::{
-    CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldType, MessageSpec,
+    self, CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldType, MessageSpec,
 };
 use crate::util::text::kafka_uuid;
 
@@ -66,7 +66,7 @@ fn value_json(record_type: &CoordinatorRecordType, bytes: &[u8], decoder: &mut C
 /// Converts the message on a tape that was decoded from `bytes`. Returns `None` if the tape does not have it.
 fn message_json(message: &'static MessageSpec, tape: &Tape, bytes: &[u8]) -> Option<Value> {
     let view = StructView::nested(tape.events(), bytes, message.id)?;
-    let protocol_type = message.top_level("ProtocolType").and_then(|ord| view.text(ord));
+    let protocol_type = schema::protocol_type_ord(message).and_then(|ord| view.text(ord));
     let converter = JsonConverter {
         has_consumers: protocol_type == Some(CONSUMER_PROTOCOL_TYPE),
     };

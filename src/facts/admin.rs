@@ -1,13 +1,11 @@
 //! Reads changes of the cluster from the requests of admin clients, and from the records of the metadata log.
-//!
-//! These messages are rare, and have the same fields at different places. So fields are looked up by name.
 
 use foldhash::HashSet;
 
 use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
 use super::replicas::{BrokerIds, read_broker_ids};
-use crate::bytes::tape::{FieldValue, FoundValue, StructView, TapeEvent};
+use crate::bytes::tape::{FieldValue, StructView};
 use crate::schema::messages::*;
 use crate::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, ValueNames};
 use crate::schema::{self, MessageSpec};
@@ -176,149 +174,328 @@ impl ChangeSubject {
     }
 }
 
-/// A struct whose fields are looked up by their names in Kafka's schema.
+/// The ordinals of a struct that names a config resource.
 #[derive(Clone, Copy)]
-struct NamedFields<'a, 'n> {
-    view: StructView<'a>,
-    names: &'n NameTable,
+struct ResourceFields {
+    resource_type: u16,
+    name: u16,
 }
 
-impl<'a, 'n> NamedFields<'a, 'n> {
-    /// The ordinal of a field. Returns `None` if this type of struct has no such field.
-    fn ord(self, name: &str) -> Option<u16> {
-        let TapeEvent::Open { field, .. } = *self.view.events().first()? else {
-            return None;
-        };
-        let mut children = schema::field(field)?.children_with_ords(field.ord);
-        children.find(|(_, child)| child.name == name).map(|(ord, _)| ord)
-    }
+/// Builds the [`ResourceFields`] of a message from the common prefix of their paths.
+macro_rules! resource_fields {
+    ($message:ident, $prefix:literal) => {
+        ResourceFields {
+            resource_type: $message.ord(concat!($prefix, "ResourceType")),
+            name: $message.ord(concat!($prefix, "ResourceName")),
+        }
+    };
+}
 
-    fn value(self, name: &str) -> Option<FoundValue<'a>> {
-        self.view.find(self.ord(name)?)
-    }
+/// The ordinals of a config and of its resource.
+#[derive(Clone, Copy)]
+struct ConfigFields {
+    resource: ResourceFields,
+    name: u16,
+    value: u16,
+    /// Only IncrementalAlterConfigs has an operation.
+    operation: Option<u16>,
+}
 
-    fn int(self, name: &str) -> Option<i64> {
-        self.value(name)?.int()
-    }
+/// The ordinals of the request and the response of AlterConfigs or IncrementalAlterConfigs.
+struct AlterConfigsFields {
+    resources: u16,
+    configs: u16,
+    config: ConfigFields,
+    results: u16,
+    result_error: u16,
+    result_resource: ResourceFields,
+}
 
-    fn code(self, name: &str) -> Option<i8> {
-        self.int(name)?.try_into().ok()
+impl AlterConfigsFields {
+    const fn of(request: &MessageSpec, response: &MessageSpec, operation: Option<u16>) -> AlterConfigsFields {
+        AlterConfigsFields {
+            resources: request.ord("Resources"),
+            configs: request.ord("Resources.Resource.Configs"),
+            config: ConfigFields {
+                resource: resource_fields!(request, "Resources.Resource."),
+                name: request.ord("Resources.Resource.Configs.Config.Name"),
+                value: request.ord("Resources.Resource.Configs.Config.Value"),
+                operation,
+            },
+            results: response.ord("Responses"),
+            result_error: response.ord("Responses.Response.ErrorCode"),
+            result_resource: resource_fields!(response, "Responses.Response."),
+        }
     }
+}
 
-    fn text(self, name: &str) -> Option<&'a [u8]> {
-        self.value(name)?.text()
-    }
+const ALTER_CONFIGS: AlterConfigsFields = AlterConfigsFields::of(&ALTER_CONFIGS_REQUEST, &ALTER_CONFIGS_RESPONSE, None);
+const INCREMENTAL: AlterConfigsFields = AlterConfigsFields::of(
+    &INCREMENTAL_ALTER_CONFIGS_REQUEST,
+    &INCREMENTAL_ALTER_CONFIGS_RESPONSE,
+    Some(INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources.Resource.Configs.Config.ConfigOperation")),
+);
 
-    fn name(self, field: &str, kind: NameKind) -> Option<Name> {
-        Some(self.names.intern(kind, self.text(field)?))
-    }
+/// The ordinals of a struct that describes an ACL.
+#[derive(Clone, Copy)]
+pub(crate) struct AclFields {
+    pub(crate) resource_type: u16,
+    pub(crate) resource_name: u16,
+    pub(crate) pattern_type: u16,
+    pub(crate) principal: u16,
+    pub(crate) host: u16,
+    pub(crate) operation: u16,
+    pub(crate) permission: u16,
+}
 
-    /// The topic in the field `Name`, or else in `TopicId`.
-    fn topic(self) -> Option<Name> {
-        let by_name = self.name("Name", NameKind::Topic);
-        by_name.or_else(|| resolve_topic(&self.value("TopicId")?, self.names))
-    }
+/// Builds the [`AclFields`] of a message from the common prefix of their paths, and its name for the pattern type.
+macro_rules! acl_fields {
+    ($message:ident, $prefix:literal, $pattern_type:literal) => {
+        AclFields {
+            resource_type: $message.ord(concat!($prefix, "ResourceType")),
+            resource_name: $message.ord(concat!($prefix, "ResourceName")),
+            pattern_type: $message.ord(concat!($prefix, $pattern_type)),
+            principal: $message.ord(concat!($prefix, "Principal")),
+            host: $message.ord(concat!($prefix, "Host")),
+            operation: $message.ord(concat!($prefix, "Operation")),
+            permission: $message.ord(concat!($prefix, "PermissionType")),
+        }
+    };
+}
 
-    /// The elements of an array of structs. There are none if this type of struct has no such field.
-    fn structs(self, name: &str) -> impl Iterator<Item = NamedFields<'a, 'n>> + use<'a, 'n> {
-        let elements = self.ord(name).map(|ord| self.view.structs(ord));
-        elements
-            .into_iter()
-            .flatten()
-            .map(move |view| NamedFields { view, ..self })
-    }
+impl AclFields {
+    pub(crate) const OF_ENTRY_RECORD: AclFields = acl_fields!(ACCESS_CONTROL_ENTRY_RECORD, "", "PatternType");
+    pub(crate) const OF_OLD_RECORD: AclFields = acl_fields!(ACCESS_CONTROL_RECORD, "", "PatternType");
+}
 
-    /// The elements of `Partitions` in each topic of an array.
-    fn partitions(self, topics: &str) -> impl Iterator<Item = (TopicPartition, NamedFields<'a, 'n>)> + use<'a, 'n> {
-        self.structs(topics).flat_map(|topic| {
-            let name = topic.topic();
-            topic.structs("Partitions").filter_map(move |fields| {
-                let partition = Some(fields.int("PartitionIndex")?.try_into().ok()?);
-                Some((
-                    TopicPartition {
-                        topic: name?,
-                        partition,
-                    },
-                    fields,
-                ))
-            })
-        })
-    }
+/// The ordinals of an array of topics, each with an array of partitions.
+#[derive(Clone, Copy)]
+struct TopicArrayFields {
+    topics: u16,
+    topic_name: u16,
+    partitions: u16,
+    partition_index: u16,
+}
 
-    fn is_success(&self) -> bool {
-        self.int("ErrorCode") == Some(0)
-    }
+/// Builds the [`TopicArrayFields`] of a message from the names of the array and of its element.
+macro_rules! topic_array_fields {
+    ($message:ident, $topics:literal, $topic:literal) => {
+        TopicArrayFields {
+            topics: $message.ord($topics),
+            topic_name: $message.ord(concat!($topics, ".", $topic, ".Name")),
+            partitions: $message.ord(concat!($topics, ".", $topic, ".Partitions")),
+            partition_index: $message.ord(concat!($topics, ".", $topic, ".Partitions.Partition.PartitionIndex")),
+        }
+    };
 }
 
 /// The changes that one of the [`REQUESTS`] asks for. A deletion needs nothing but its response, so it has none.
-pub(crate) fn requested(message: &MessageSpec, view: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    let request = NamedFields { view: *view, names };
-    let validate_only = request.ord("ValidateOnly").or_else(|| request.ord("validateOnly"));
-    if validate_only.is_some_and(|ord| view.boolean(ord) == Some(true)) {
+pub(crate) fn requested(message: &MessageSpec, request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
+    if schema::validate_only_ord(message).and_then(|ord| request.boolean(ord)) == Some(true) {
         return Vec::new();
     }
-    let changes: &mut dyn Iterator<Item = ClusterChange> = match message.key {
-        key if key == CREATE_TOPICS_REQUEST.key => &mut request.structs("Topics").filter_map(|topic| {
-            let partitions = topic.int("NumPartitions").filter(|count| *count > 0);
-            Some(ChangeSubject::Topic(topic.topic()?).becomes(ChangeValue::Created(partitions)))
-        }),
-        key if key == CREATE_PARTITIONS_REQUEST.key => &mut request.structs("Topics").filter_map(|topic| {
-            Some(ChangeSubject::PartitionCount(topic.topic()?).becomes(ChangeValue::Number(topic.int("Count")?)))
-        }),
-        key if key == CREATE_ACLS_REQUEST.key => &mut request
-            .structs("Creations")
-            .map_while(|acl| Some(read_acl(acl)?.becomes(ChangeValue::Created(None)))),
-        key if key == ALTER_PARTITION_REASSIGNMENTS_REQUEST.key => {
-            &mut request.partitions("Topics").map(|(target, fields)| {
-                let replicas = fields
-                    .ord("Replicas")
-                    .and_then(|ord| read_broker_ids(&fields.view, ord));
-                ChangeSubject::Reassignment(target).becomes(replicas.map_or(ChangeValue::Deleted, ChangeValue::Brokers))
-            })
-        }
-        _ => &mut request.structs("Resources").flat_map(|resource| {
-            let configs = resource.structs("Configs");
-            configs.filter_map(move |config| read_config(resource, config))
-        }),
-    };
+    match message.id {
+        id if id == CREATE_TOPICS_REQUEST.id => requested_topics(request, names),
+        id if id == CREATE_PARTITIONS_REQUEST.id => requested_partition_counts(request, names),
+        id if id == CREATE_ACLS_REQUEST.id => requested_acls(request, names),
+        id if id == ALTER_PARTITION_REASSIGNMENTS_REQUEST.id => requested_reassignments(request, names),
+        id if id == ALTER_CONFIGS_REQUEST.id => requested_configs(request, &ALTER_CONFIGS, names),
+        id if id == INCREMENTAL_ALTER_CONFIGS_REQUEST.id => requested_configs(request, &INCREMENTAL, names),
+        _ => Vec::new(),
+    }
+}
+
+fn requested_topics(request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
+    const TOPICS: u16 = CREATE_TOPICS_REQUEST.ord("Topics");
+    const NAME: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.Name");
+    const PARTITIONS: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.NumPartitions");
+
+    let changes = request.structs(TOPICS).filter_map(|topic| {
+        let subject = ChangeSubject::Topic(read_topic(&topic, &[NAME], names)?);
+        let partitions = topic.int(PARTITIONS).filter(|count| *count > 0);
+        Some(subject.becomes(ChangeValue::Created(partitions)))
+    });
+    changes.take(MAX_REQUESTED).collect()
+}
+
+fn requested_partition_counts(request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
+    const TOPICS: u16 = CREATE_PARTITIONS_REQUEST.ord("Topics");
+    const NAME: u16 = CREATE_PARTITIONS_REQUEST.ord("Topics.Topic.Name");
+    const COUNT: u16 = CREATE_PARTITIONS_REQUEST.ord("Topics.Topic.Count");
+
+    let changes = request.structs(TOPICS).filter_map(|topic| {
+        let subject = ChangeSubject::PartitionCount(read_topic(&topic, &[NAME], names)?);
+        Some(subject.becomes(ChangeValue::Number(topic.int(COUNT)?)))
+    });
+    changes.take(MAX_REQUESTED).collect()
+}
+
+fn requested_acls(request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
+    const CREATIONS: u16 = CREATE_ACLS_REQUEST.ord("Creations");
+    const ACL: AclFields = acl_fields!(CREATE_ACLS_REQUEST, "Creations.Creation.", "ResourcePatternType");
+
+    // The results are matched by position, so no ACL may be skipped.
+    let acls = request.structs(CREATIONS).map_while(|acl| read_acl(&acl, ACL, names));
+    let changes = acls.map(|acl| acl.becomes(ChangeValue::Created(None)));
+    changes.take(MAX_REQUESTED).collect()
+}
+
+fn requested_reassignments(request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
+    const TOPICS: TopicArrayFields = topic_array_fields!(ALTER_PARTITION_REASSIGNMENTS_REQUEST, "Topics", "Topic");
+    const REPLICAS: u16 = ALTER_PARTITION_REASSIGNMENTS_REQUEST.ord("Topics.Topic.Partitions.Partition.Replicas");
+
+    let changes = partitions(request, TOPICS, names).map(|(target, partition)| {
+        let replicas = read_broker_ids(&partition, REPLICAS);
+        ChangeSubject::Reassignment(target).becomes(replicas.map_or(ChangeValue::Deleted, ChangeValue::Brokers))
+    });
+    changes.take(MAX_REQUESTED).collect()
+}
+
+fn requested_configs(request: &StructView, fields: &AlterConfigsFields, names: &NameTable) -> Vec<ClusterChange> {
+    let changes = request.structs(fields.resources).flat_map(|resource| {
+        let configs = resource.structs(fields.configs);
+        configs.filter_map(move |config| read_config(&resource, &config, fields.config, names))
+    });
     changes.take(MAX_REQUESTED).collect()
 }
 
 /// The changes that the response to one of the [`REQUESTS`] confirms. `requested` are those of its request.
 pub(crate) fn confirmed(
     message: &MessageSpec,
-    view: &StructView,
+    response: &StructView,
     requested: &[ClusterChange],
     names: &NameTable,
 ) -> Vec<ClusterChange> {
-    let response = NamedFields { view: *view, names };
-    let successes = |array| response.structs(array).filter(NamedFields::is_success);
-    match message.key {
-        key if key == DELETE_TOPICS_RESPONSE.key => {
-            deleted(successes("Responses"), |it| it.topic().map(ChangeSubject::Topic))
+    match message.id {
+        id if id == CREATE_TOPICS_RESPONSE.id => changes_of(created_topics(response, names), requested),
+        id if id == CREATE_PARTITIONS_RESPONSE.id => changes_of(expanded_topics(response, names), requested),
+        id if id == ALTER_PARTITION_REASSIGNMENTS_RESPONSE.id => {
+            changes_of(reassigned_partitions(response, names), requested)
         }
-        key if key == DELETE_GROUPS_RESPONSE.key => deleted(successes("Results"), |it| {
-            it.name("GroupId", NameKind::Group).map(ChangeSubject::Group)
-        }),
-        key if key == DELETE_ACLS_RESPONSE.key => {
-            let matching = successes("FilterResults").flat_map(|filter| filter.structs("MatchingAcls"));
-            deleted(matching.filter(NamedFields::is_success), read_acl)
-        }
-        key if key == DELETE_RECORDS_RESPONSE.key => response
-            .partitions("Topics")
-            .filter(|(target, result)| result.is_success() && !is_repartition_topic(&names.bytes(target.topic)))
-            .filter_map(|(target, result)| {
-                Some(ChangeSubject::LogStart(target).becomes(ChangeValue::Number(result.int("LowWatermark")?)))
-            })
-            .collect(),
-        // These results name no ACL, but are in the order of the request.
-        key if key == CREATE_ACLS_RESPONSE.key => {
-            let results = requested.iter().zip(response.structs("Results"));
-            let accepted = results.filter(|(_, result)| result.is_success());
-            accepted.map(|(change, _)| change.clone()).collect()
-        }
-        _ => accepted(response, requested),
+        id if id == ALTER_CONFIGS_RESPONSE.id => altered_configs(response, &ALTER_CONFIGS, requested, names),
+        id if id == INCREMENTAL_ALTER_CONFIGS_RESPONSE.id => altered_configs(response, &INCREMENTAL, requested, names),
+        id if id == CREATE_ACLS_RESPONSE.id => created_acls(response, requested),
+        id if id == DELETE_TOPICS_RESPONSE.id => deleted_topics(response, names),
+        id if id == DELETE_GROUPS_RESPONSE.id => deleted_groups(response, names),
+        id if id == DELETE_ACLS_RESPONSE.id => deleted_acls(response, names),
+        id if id == DELETE_RECORDS_RESPONSE.id => deleted_records(response, names),
+        _ => Vec::new(),
     }
+}
+
+/// The `requested` changes whose topic or partition is one of the `targets`.
+fn changes_of(targets: HashSet<TopicPartition>, requested: &[ClusterChange]) -> Vec<ClusterChange> {
+    let is_accepted = |change: &&ClusterChange| change.subject.target().is_some_and(|it| targets.contains(&it));
+    requested.iter().filter(is_accepted).cloned().collect()
+}
+
+fn created_topics(response: &StructView, names: &NameTable) -> HashSet<TopicPartition> {
+    const RESULTS: u16 = CREATE_TOPICS_RESPONSE.ord("Topics");
+    const NAME: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name");
+    const ID: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.TopicId");
+    const ERROR: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.ErrorCode");
+
+    let topics = successes(response, RESULTS, ERROR).filter_map(|result| read_topic(&result, &[NAME, ID], names));
+    topics.map(TopicPartition::topic).collect()
+}
+
+fn expanded_topics(response: &StructView, names: &NameTable) -> HashSet<TopicPartition> {
+    const RESULTS: u16 = CREATE_PARTITIONS_RESPONSE.ord("Results");
+    const NAME: u16 = CREATE_PARTITIONS_RESPONSE.ord("Results.Result.Name");
+    const ERROR: u16 = CREATE_PARTITIONS_RESPONSE.ord("Results.Result.ErrorCode");
+
+    let topics = successes(response, RESULTS, ERROR).filter_map(|result| read_topic(&result, &[NAME], names));
+    topics.map(TopicPartition::topic).collect()
+}
+
+fn reassigned_partitions(response: &StructView, names: &NameTable) -> HashSet<TopicPartition> {
+    const TOPICS: TopicArrayFields =
+        topic_array_fields!(ALTER_PARTITION_REASSIGNMENTS_RESPONSE, "Responses", "Response");
+    const ERROR: u16 = ALTER_PARTITION_REASSIGNMENTS_RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
+
+    let accepted = partitions(response, TOPICS, names).filter(|(_, result)| result.int(ERROR) == Some(0));
+    accepted.map(|(target, _)| target).collect()
+}
+
+fn altered_configs(
+    response: &StructView,
+    fields: &AlterConfigsFields,
+    requested: &[ClusterChange],
+    names: &NameTable,
+) -> Vec<ClusterChange> {
+    let resources: HashSet<_> = successes(response, fields.results, fields.result_error)
+        .filter_map(|result| read_resource(&result, fields.result_resource, names))
+        .collect();
+    let is_accepted = |change: &&ClusterChange| match change.subject {
+        ChangeSubject::Config(key) => resources.contains(&(key.resource_type, key.resource)),
+        _ => false,
+    };
+    requested.iter().filter(is_accepted).cloned().collect()
+}
+
+fn created_acls(response: &StructView, requested: &[ClusterChange]) -> Vec<ClusterChange> {
+    const RESULTS: u16 = CREATE_ACLS_RESPONSE.ord("Results");
+    const ERROR: u16 = CREATE_ACLS_RESPONSE.ord("Results.Result.ErrorCode");
+
+    // These results name no ACL, but are in the order of the request.
+    let results = requested.iter().zip(response.structs(RESULTS));
+    let accepted = results.filter(|(_, result)| result.int(ERROR) == Some(0));
+    accepted.map(|(change, _)| change.clone()).collect()
+}
+
+fn deleted_topics(response: &StructView, names: &NameTable) -> Vec<ClusterChange> {
+    const RESULTS: u16 = DELETE_TOPICS_RESPONSE.ord("Responses");
+    const NAME: u16 = DELETE_TOPICS_RESPONSE.ord("Responses.Response.Name");
+    const ID: u16 = DELETE_TOPICS_RESPONSE.ord("Responses.Response.TopicId");
+    const ERROR: u16 = DELETE_TOPICS_RESPONSE.ord("Responses.Response.ErrorCode");
+
+    successes(response, RESULTS, ERROR)
+        .filter_map(|result| read_topic(&result, &[NAME, ID], names))
+        .map(|topic| ChangeSubject::Topic(topic).becomes(ChangeValue::Deleted))
+        .collect()
+}
+
+fn deleted_groups(response: &StructView, names: &NameTable) -> Vec<ClusterChange> {
+    const RESULTS: u16 = DELETE_GROUPS_RESPONSE.ord("Results");
+    const GROUP: u16 = DELETE_GROUPS_RESPONSE.ord("Results.Result.GroupId");
+    const ERROR: u16 = DELETE_GROUPS_RESPONSE.ord("Results.Result.ErrorCode");
+
+    successes(response, RESULTS, ERROR)
+        .filter_map(|result| Some(names.intern(NameKind::Group, result.text(GROUP)?)))
+        .map(|group| ChangeSubject::Group(group).becomes(ChangeValue::Deleted))
+        .collect()
+}
+
+fn deleted_acls(response: &StructView, names: &NameTable) -> Vec<ClusterChange> {
+    const FILTERS: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults");
+    const FILTER_ERROR: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults.FilterResult.ErrorCode");
+    const ACLS: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults.FilterResult.MatchingAcls");
+    const ACL_ERROR: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults.FilterResult.MatchingAcls.MatchingAcl.ErrorCode");
+    const ACL: AclFields = acl_fields!(
+        DELETE_ACLS_RESPONSE,
+        "FilterResults.FilterResult.MatchingAcls.MatchingAcl.",
+        "PatternType"
+    );
+
+    successes(response, FILTERS, FILTER_ERROR)
+        .flat_map(|filter| successes(&filter, ACLS, ACL_ERROR))
+        .filter_map(|acl| read_acl(&acl, ACL, names))
+        .map(|acl| acl.becomes(ChangeValue::Deleted))
+        .collect()
+}
+
+fn deleted_records(response: &StructView, names: &NameTable) -> Vec<ClusterChange> {
+    const TOPICS: TopicArrayFields = topic_array_fields!(DELETE_RECORDS_RESPONSE, "Topics", "Topic");
+    const LOW_WATERMARK: u16 = DELETE_RECORDS_RESPONSE.ord("Topics.Topic.Partitions.Partition.LowWatermark");
+    const ERROR: u16 = DELETE_RECORDS_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
+
+    let changes = partitions(response, TOPICS, names).filter_map(|(target, result)| {
+        if result.int(ERROR) != Some(0) || is_repartition_topic(&names.bytes(target.topic)) {
+            return None;
+        }
+        Some(ChangeSubject::LogStart(target).becomes(ChangeValue::Number(result.int(LOW_WATERMARK)?)))
+    });
+    changes.collect()
 }
 
 /// Whether a topic is one whose processed records Kafka Streams deletes all the time.
@@ -326,66 +503,49 @@ fn is_repartition_topic(name: &[u8]) -> bool {
     name.ends_with(b"-repartition")
 }
 
-/// The deletions of the subjects that some results name.
-fn deleted<'a, 'n>(
-    results: impl Iterator<Item = NamedFields<'a, 'n>>,
-    subject_of: impl Fn(NamedFields<'a, 'n>) -> Option<ChangeSubject>,
-) -> Vec<ClusterChange> {
-    let subjects = results.filter_map(subject_of);
-    subjects.map(|subject| subject.becomes(ChangeValue::Deleted)).collect()
-}
-
-/// The `requested` changes whose topic, partition or config resource has a result without an error.
-fn accepted(response: NamedFields, requested: &[ClusterChange]) -> Vec<ClusterChange> {
-    let mut targets = HashSet::default();
-    let mut resources = HashSet::default();
-    let results = ["Topics", "Results", "Responses"].map(|array| response.structs(array));
-    for result in results.into_iter().flatten().filter(NamedFields::is_success) {
-        targets.extend(result.topic().map(TopicPartition::topic));
-        resources.extend(read_resource(result));
-    }
-    let partitions = response.partitions("Responses").filter(|(_, it)| it.is_success());
-    targets.extend(partitions.map(|(target, _)| target));
-
-    let is_accepted = |change: &&ClusterChange| match change.subject {
-        ChangeSubject::Config(key) => resources.contains(&(key.resource_type, key.resource)),
-        subject => subject.target().is_some_and(|target| targets.contains(&target)),
-    };
-    requested.iter().filter(is_accepted).cloned().collect()
-}
-
 /// Adds the change in one of the [`RECORDS`] to those of the records before it.
 pub(crate) fn add_logged(
     message: &MessageSpec,
-    view: &StructView,
+    record: &StructView,
     names: &NameTable,
     changes: &mut Vec<ClusterChange>,
 ) {
-    let record = NamedFields { view: *view, names };
-    let change = match message.id {
-        id if id == TOPIC_RECORD.id => record
-            .topic()
-            .map(|it| ChangeSubject::Topic(it).becomes(ChangeValue::Created(None))),
-        id if id == REMOVE_TOPIC_RECORD.id => record
-            .topic()
-            .map(|it| ChangeSubject::Topic(it).becomes(ChangeValue::Deleted)),
-        id if id == PARTITION_RECORD.id => add_partition(record, changes),
-        id if id == CONFIG_RECORD.id => read_config(record, record),
-        id if id == ACCESS_CONTROL_ENTRY_RECORD.id => {
-            read_acl(record).map(|acl| acl.becomes(ChangeValue::Created(None)))
-        }
-        _ => {
-            let id = record.value("Id").and_then(|id| id.uuid());
-            id.map(|id| ChangeSubject::AclId(id).becomes(ChangeValue::Deleted))
-        }
+    const NEW_TOPIC: [u16; 2] = [TOPIC_RECORD.ord("Name"), TOPIC_RECORD.ord("TopicId")];
+    const REMOVED_TOPIC: u16 = REMOVE_TOPIC_RECORD.ord("TopicId");
+    const REMOVED_ACL: u16 = REMOVE_ACCESS_CONTROL_ENTRY_RECORD.ord("Id");
+    const CONFIG: ConfigFields = ConfigFields {
+        resource: resource_fields!(CONFIG_RECORD, ""),
+        name: CONFIG_RECORD.ord("Name"),
+        value: CONFIG_RECORD.ord("Value"),
+        operation: None,
     };
+
+    let change =
+        match message.id {
+            id if id == TOPIC_RECORD.id => read_topic(record, &NEW_TOPIC, names)
+                .map(|it| ChangeSubject::Topic(it).becomes(ChangeValue::Created(None))),
+            id if id == REMOVE_TOPIC_RECORD.id => read_topic(record, &[REMOVED_TOPIC], names)
+                .map(|it| ChangeSubject::Topic(it).becomes(ChangeValue::Deleted)),
+            id if id == PARTITION_RECORD.id => add_partition(record, names, changes),
+            id if id == CONFIG_RECORD.id => read_config(record, record, CONFIG, names),
+            id if id == ACCESS_CONTROL_ENTRY_RECORD.id => {
+                read_acl(record, AclFields::OF_ENTRY_RECORD, names).map(|acl| acl.becomes(ChangeValue::Created(None)))
+            }
+            id if id == REMOVE_ACCESS_CONTROL_ENTRY_RECORD.id => record
+                .uuid(REMOVED_ACL)
+                .map(|acl| ChangeSubject::AclId(acl).becomes(ChangeValue::Deleted)),
+            _ => None,
+        };
     changes.extend(change);
 }
 
 /// Counts a new partition for the change that has created or expanded its topic. Returns a new change if there is none.
-fn add_partition(record: NamedFields, changes: &mut [ClusterChange]) -> Option<ClusterChange> {
-    let topic = record.topic()?;
-    let count = record.int("PartitionId")?.saturating_add(1);
+fn add_partition(record: &StructView, names: &NameTable, changes: &mut [ClusterChange]) -> Option<ClusterChange> {
+    const TOPIC_ID: u16 = PARTITION_RECORD.ord("TopicId");
+    const PARTITION: u16 = PARTITION_RECORD.ord("PartitionId");
+
+    let topic = read_topic(record, &[TOPIC_ID], names)?;
+    let count = record.int(PARTITION)?.saturating_add(1);
     // The configs of a new topic lie between it and its partitions.
     let mut recent = changes.iter_mut().rev().take(MAX_REQUESTED);
     match recent.find(|change| !matches!(change.subject, ChangeSubject::Config(_))) {
@@ -400,6 +560,38 @@ fn add_partition(record: NamedFields, changes: &mut [ClusterChange]) -> Option<C
     None
 }
 
+/// The elements of the array `results` in which the field `error` is 0.
+fn successes<'a>(view: &StructView<'a>, results: u16, error: u16) -> impl Iterator<Item = StructView<'a>> + use<'a> {
+    view.structs(results).filter(move |result| result.int(error) == Some(0))
+}
+
+/// The partitions of all topics in an array, each with its fields.
+fn partitions<'a>(
+    view: &StructView<'a>,
+    fields: TopicArrayFields,
+    names: &NameTable,
+) -> impl Iterator<Item = (TopicPartition, StructView<'a>)> {
+    view.structs(fields.topics).flat_map(move |topic| {
+        let name = read_topic(&topic, &[fields.topic_name], names);
+        topic.structs(fields.partitions).filter_map(move |partition| {
+            let target = TopicPartition {
+                topic: name?,
+                partition: Some(partition.int(fields.partition_index)?.try_into().ok()?),
+            };
+            Some((target, partition))
+        })
+    })
+}
+
+/// Reads a topic from the first of these fields that has a name or a topic id.
+fn read_topic(view: &StructView, ords: &[u16], names: &NameTable) -> Option<Name> {
+    ords.iter().find_map(|ord| resolve_topic(&view.find(*ord)?, names))
+}
+
+fn read_code(view: &StructView, ord: u16) -> Option<i8> {
+    view.int(ord)?.try_into().ok()
+}
+
 /// The kind of the name of a resource, by the name of its type.
 fn kind_of_resource(type_name: Option<&str>) -> NameKind {
     match type_name {
@@ -411,26 +603,31 @@ fn kind_of_resource(type_name: Option<&str>) -> NameKind {
 }
 
 /// Reads the type and the name of a config resource. The default of all brokers has no name.
-fn read_resource(fields: NamedFields) -> Option<(i8, Option<Name>)> {
-    let resource_type = fields.code("ResourceType")?;
+fn read_resource(view: &StructView, fields: ResourceFields, names: &NameTable) -> Option<(i8, Option<Name>)> {
+    let resource_type = read_code(view, fields.resource_type)?;
     let kind = kind_of_resource(ValueNames::Enumeration(CONFIG_RESOURCES).name_of(resource_type.into()));
-    let name = fields.text("ResourceName").filter(|name| !name.is_empty());
-    Some((resource_type, name.map(|name| fields.names.intern(kind, name))))
+    let name = view.text(fields.name).filter(|name| !name.is_empty());
+    Some((resource_type, name.map(|name| names.intern(kind, name))))
 }
 
-fn read_config(resource: NamedFields, config: NamedFields) -> Option<ClusterChange> {
-    let (resource_type, resource) = read_resource(resource)?;
-    let name = config.name("Name", NameKind::Keyword)?;
-    let operation = config.int("ConfigOperation");
+fn read_config(
+    resource: &StructView,
+    config: &StructView,
+    fields: ConfigFields,
+    names: &NameTable,
+) -> Option<ClusterChange> {
+    let (resource_type, resource) = read_resource(resource, fields.resource, names)?;
+    let name = names.intern(NameKind::Keyword, config.text(fields.name)?);
+    let operation = fields.operation.and_then(|ord| config.int(ord));
     let operation = operation.and_then(|code| ValueNames::Enumeration(CONFIG_OPERATIONS).name_of(code));
 
-    let found = config.value("Value")?;
+    let found = config.find(fields.value)?;
     let value = match (operation, found.value, found.text()) {
         (Some("DELETE"), ..) | (_, FieldValue::Null, _) => ChangeValue::Deleted,
         (Some("APPEND" | "SUBTRACT"), ..) => ChangeValue::Edited,
         // The decoder has hidden the value.
         (_, _, None) => ChangeValue::Secret,
-        (_, _, Some(text)) => config_value(text, config.names),
+        (_, _, Some(text)) => config_value(text, names),
     };
     let key = ConfigKey {
         resource_type,
@@ -450,26 +647,26 @@ fn config_value(text: &[u8], names: &NameTable) -> ChangeValue {
     }
 }
 
-fn read_acl(fields: NamedFields) -> Option<ChangeSubject> {
+fn read_acl(view: &StructView, fields: AclFields, names: &NameTable) -> Option<ChangeSubject> {
     const ANY: &[u8] = b"*";
 
-    let resource_type = fields.code("ResourceType")?;
-    let pattern = fields.int("PatternType").or_else(|| fields.int("ResourcePatternType"));
+    let resource_type = read_code(view, fields.resource_type)?;
+    let pattern = view.int(fields.pattern_type);
     let is_prefixed = pattern.and_then(|code| ValueNames::Enumeration(PATTERN_TYPES).name_of(code)) == Some("PREFIXED");
-    let resource = fields.text("ResourceName")?;
+    let resource = view.text(fields.resource_name)?;
     let kind = if is_prefixed || resource == ANY {
         NameKind::Keyword
     } else {
         kind_of_resource(ValueNames::Enumeration(RESOURCE_TYPES).name_of(resource_type.into()))
     };
-    let host = fields.text("Host").filter(|host| *host != ANY);
+    let host = view.text(fields.host).filter(|host| *host != ANY);
     Some(ChangeSubject::Acl(Acl {
         resource_type,
-        resource: fields.names.intern(kind, resource),
+        resource: names.intern(kind, resource),
         is_prefixed,
-        principal: fields.name("Principal", NameKind::User)?,
-        host: host.map(|host| fields.names.intern(NameKind::Host, host)),
-        operation: fields.code("Operation")?,
-        permission: fields.code("PermissionType")?,
+        principal: names.intern(NameKind::User, view.text(fields.principal)?),
+        host: host.map(|host| names.intern(NameKind::Host, host)),
+        operation: read_code(view, fields.operation)?,
+        permission: read_code(view, fields.permission)?,
     }))
 }

@@ -140,7 +140,7 @@ pub(crate) enum MemberAction {
 impl MemberAction {
     fn read(message: &MessageSpec, view: &StructView) -> MemberAction {
         // In the protocol of KIP-848, the member epoch of a heartbeat determines the action.
-        match message.top_level("MemberEpoch").and_then(|ord| view.int(ord)) {
+        match schema::member_epoch_ord(message).and_then(|ord| view.int(ord)) {
             Some(0) => MemberAction::Join,
             Some(..0) => MemberAction::Leave,
             Some(_) => MemberAction::Stay,
@@ -174,23 +174,20 @@ pub(crate) struct GroupRequest<'a> {
 impl<'a> GroupRequest<'a> {
     /// Reads a request. Returns `None` if it has no group id, as with a consumer that uses no group.
     pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupRequest<'a>> {
-        let text = |field| view.text(message.top_level(field)?).filter(|text| !text.is_empty());
-        let timeout = |field| {
-            let millis = view.int(message.top_level(field)?).filter(|millis| *millis >= 0)?;
+        let text = |ord: Option<u16>| view.text(ord?).filter(|text| !text.is_empty());
+        let timeout = |ord: Option<u16>| {
+            let millis = view.int(ord?).filter(|millis| *millis >= 0)?;
             Some(TimeDelta::from_millis(millis))
         };
-        let generation = message
-            .top_level("GenerationId")
-            .or_else(|| message.top_level("MemberEpoch"));
         Some(GroupRequest {
-            generation: generation.and_then(|ord| view.int(ord)?.try_into().ok()),
-            group: text("GroupId")?,
-            member_id: text("MemberId").unwrap_or_default(),
-            instance_id: text("GroupInstanceId").or_else(|| text("InstanceId")),
+            generation: schema::generation_ord(message).and_then(|ord| view.int(ord)?.try_into().ok()),
+            group: text(schema::group_id_ord(message))?,
+            member_id: text(schema::member_id_ord(message)).unwrap_or_default(),
+            instance_id: text(schema::instance_id_ord(message)),
             action: MemberAction::read(message, view),
             timeouts: MemberTimeouts {
-                session: timeout("SessionTimeoutMs"),
-                max_poll_interval: timeout("RebalanceTimeoutMs"),
+                session: timeout(schema::session_timeout_ord(message)),
+                max_poll_interval: timeout(schema::rebalance_timeout_ord(message)),
             },
             message: message.id,
             view: *view,
@@ -406,7 +403,7 @@ impl<'a> GroupResponse<'a> {
         const PARTITIONS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions");
         const PARTITION_ERROR: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
 
-        let error = match message.top_level("ErrorCode") {
+        let error = match schema::error_code_ord(message) {
             Some(ord) => view.find(ord)?,
             None => {
                 // If the coordinator rejects a commit, every partition has the same error.
@@ -414,11 +411,8 @@ impl<'a> GroupResponse<'a> {
                 topic.structs(PARTITIONS).next()?.find(PARTITION_ERROR)?
             }
         };
-        let member_id = message.top_level("MemberId").and_then(|ord| view.text(ord));
-        let generation_ord = message
-            .top_level("GenerationId")
-            .or_else(|| message.top_level("MemberEpoch"));
-        let generation = generation_ord.and_then(|ord| view.int(ord));
+        let member_id = schema::member_id_ord(message).and_then(|ord| view.text(ord));
+        let generation = schema::generation_ord(message).and_then(|ord| view.int(ord));
 
         Some(GroupResponse {
             is_complete,

@@ -3,11 +3,11 @@
 use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
 use crate::bytes::tape::StructView;
-use crate::schema::MessageSpec;
 use crate::schema::messages::{
     LIST_OFFSETS_REQUEST, LIST_OFFSETS_RESPONSE, OFFSET_COMMIT_REQUEST, OFFSET_FETCH_RESPONSE,
     TXN_OFFSET_COMMIT_REQUEST,
 };
+use crate::schema::{self, MessageSpec};
 use crate::util::name::{Name, NameKind, NameTable};
 
 /// The timestamp with which a ListOffsets request asks for the end of a partition.
@@ -106,7 +106,7 @@ impl OffsetCommit {
             return None;
         }
         let fields = if is_transactional { &TXN_COMMIT } else { &COMMIT };
-        let group = view.text(message.top_level("GroupId")?)?;
+        let group = view.text(schema::group_id_ord(message)?)?;
         Some(OffsetCommit {
             group: names.intern(NameKind::Group, group),
             offsets: fields.read(view, names),

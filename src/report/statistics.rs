@@ -15,6 +15,7 @@ use crate::net::pdus::{NamedBroker, PduKind};
 use crate::net::recognize::expects_no_response;
 use crate::schema::error_codes;
 use crate::schema::errors::{error_codes, is_routine};
+use crate::schema::messages::BROKER_HEARTBEAT_RESPONSE;
 use crate::schema::values::ValueNames;
 use crate::schema::{self, Direction, MessageSpec};
 use crate::util::pdu::{ConnectionId, PduId};
@@ -232,9 +233,11 @@ impl PduStats {
     }
 
     fn read_response(&mut self, message: &'static MessageSpec, body: &StructView) {
+        const IS_FENCED: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsFenced");
+
         let code = schema::error_code_ord(message).and_then(|ord| body.int(ord));
         self.error = code.and_then(|code| i16::try_from(code).ok());
-        self.is_fenced = message.top_level("IsFenced").and_then(|ord| body.boolean(ord)) == Some(true);
+        self.is_fenced = message.id == BROKER_HEARTBEAT_RESPONSE.id && body.boolean(IS_FENCED) == Some(true);
         add_distinct_errors(message, body, &mut self.errors);
     }
 

@@ -36,51 +36,54 @@ mod tables {
     include!(concat!(env!("OUT_DIR"), "/tables.rs"));
 }
 
-static BROKER_IDS: [Option<u16>; MESSAGES.len()] = top_level_ords("BrokerId");
-static ERROR_CODES: [Option<u16>; MESSAGES.len()] = top_level_ords("ErrorCode");
-static GROUP_IDS: [Option<u16>; MESSAGES.len()] = top_level_ords("GroupId");
-static TRANSACTIONAL_IDS: [Option<u16>; MESSAGES.len()] = top_level_ords("TransactionalId");
-static THROTTLE_TIMES: [Option<u16>; MESSAGES.len()] = top_level_ords("ThrottleTimeMs");
+/// Defines a function for each top-level field that several messages share. The function returns the `ord` of the field
+/// in a message, or `None` if that message has no such field.
+macro_rules! top_level_fields {
+    ($($function:ident = $($name:literal)|+;)*) => {$(
+        #[inline]
+        pub(crate) fn $function(message: &MessageSpec) -> Option<u16> {
+            static ORDS: [Option<u16>; MESSAGES.len()] = top_level_ords(&[$($name),+]);
+            ORDS[usize::from(message.id)]
+        }
+    )*};
+}
 
-/// For each message id, the `ord` of its top-level field with this name.
-const fn top_level_ords(name: &str) -> [Option<u16>; MESSAGES.len()] {
-    let mut ords = [None; MESSAGES.len()];
+top_level_fields! {
+    broker_id_ord = "BrokerId";
+    error_code_ord = "ErrorCode";
+    error_message_ord = "ErrorMessage";
+    generation_ord = "GenerationId" | "MemberEpoch";
+    group_id_ord = "GroupId";
+    instance_id_ord = "GroupInstanceId" | "InstanceId";
+    member_epoch_ord = "MemberEpoch";
+    member_id_ord = "MemberId";
+    protocol_type_ord = "ProtocolType";
+    rebalance_timeout_ord = "RebalanceTimeoutMs";
+    session_timeout_ord = "SessionTimeoutMs";
+    throttle_time_ord = "ThrottleTimeMs";
+    transactional_id_ord = "TransactionalId";
+    validate_only_ord = "ValidateOnly" | "validateOnly";
+}
+
+/// For each message id, the `ord` of its top-level field with one of these names. The build fails if a name is in no
+/// message, or if a message has two of them.
+const fn top_level_ords(names: &[&str]) -> [Option<u16>; MESSAGES.len()] {
+    let [name, other_names @ ..] = names else {
+        return [None; MESSAGES.len()];
+    };
+    let mut ords = top_level_ords(other_names);
+    let mut is_found = false;
     let mut id = 0;
     while id < ords.len() {
-        ords[id] = MESSAGES[id].top_level(name);
+        if let Some(ord) = MESSAGES[id].top_level(name) {
+            assert!(ords[id].is_none(), "a message has two of these fields");
+            ords[id] = Some(ord);
+            is_found = true;
+        }
         id += 1;
     }
+    assert!(is_found, "no message has a top-level field with this name");
     ords
-}
-
-/// The `ord` of the top-level field `BrokerId`, if the message has one.
-#[inline]
-pub(crate) fn broker_id_ord(message: &MessageSpec) -> Option<u16> {
-    BROKER_IDS[usize::from(message.id)]
-}
-
-/// The `ord` of the top-level field `ErrorCode`, if the message has one.
-#[inline]
-pub(crate) fn error_code_ord(message: &MessageSpec) -> Option<u16> {
-    ERROR_CODES[usize::from(message.id)]
-}
-
-/// The `ord` of the top-level field `GroupId`, if the message has one.
-#[inline]
-pub(crate) fn group_id_ord(message: &MessageSpec) -> Option<u16> {
-    GROUP_IDS[usize::from(message.id)]
-}
-
-/// The `ord` of the top-level field `TransactionalId`, if the message has one.
-#[inline]
-pub(crate) fn transactional_id_ord(message: &MessageSpec) -> Option<u16> {
-    TRANSACTIONAL_IDS[usize::from(message.id)]
-}
-
-/// The `ord` of the top-level field `ThrottleTimeMs`, if the message has one.
-#[inline]
-pub(crate) fn throttle_time_ord(message: &MessageSpec) -> Option<u16> {
-    THROTTLE_TIMES[usize::from(message.id)]
 }
 
 /// The names of [`FILTERS`] as `str`, so that their UTF-8 is not validated again at each use.

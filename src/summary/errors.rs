@@ -6,7 +6,7 @@ use super::phrases::write_short;
 use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
 use crate::schema::errors::{ErrorCodeField, error_codes};
 use crate::schema::values::ValueNames;
-use crate::schema::{FieldSpec, FieldType, MessageSpec};
+use crate::schema::{self, FieldSpec, FieldType, MessageSpec};
 use crate::util::text::write_number;
 
 /// The maximum number of different error code fields that are counted in a message.
@@ -128,7 +128,7 @@ fn write_element_noun(message: &MessageSpec, array: &FieldSpec, out: &mut String
 
 /// The server's error message for the whole response, or else the one for its first error.
 fn error_message<'a>(message: &'static MessageSpec, view: &StructView<'a>) -> Option<&'a [u8]> {
-    match message.top_level("ErrorMessage").and_then(|ord| view.text(ord)) {
+    match schema::error_message_ord(message).and_then(|ord| view.text(ord)) {
         Some(text) if !text.is_empty() => Some(text),
         _ => message_of_first_error(message, view),
     }

@@ -10,13 +10,13 @@ use super::errors::write_errors;
 use super::partition_sets::PartitionSet;
 use super::phrases::{self, write_member, write_named};
 use crate::bytes::tape::StructView;
-use crate::schema::MessageSpec;
 use crate::schema::messages::{
     CONSUMER_GROUP_HEARTBEAT_REQUEST as CONSUMER_REQUEST, CONSUMER_GROUP_HEARTBEAT_RESPONSE as CONSUMER_RESPONSE,
     SHARE_GROUP_HEARTBEAT_REQUEST as SHARE_REQUEST, SHARE_GROUP_HEARTBEAT_RESPONSE as SHARE_RESPONSE,
     STREAMS_GROUP_HEARTBEAT_REQUEST as STREAMS_REQUEST, STREAMS_GROUP_HEARTBEAT_RESPONSE as STREAMS_RESPONSE,
 };
 use crate::schema::values::{STREAMS_STATUS, ValueNames, streams_status};
+use crate::schema::{self, MessageSpec};
 
 /// The member epoch with which a member joins.
 const JOIN_EPOCH: i64 = 0;
@@ -24,11 +24,11 @@ const JOIN_EPOCH: i64 = 0;
 /// Writes `, group billing, member 7KcMZbnv..., epoch 3`. Special epochs mean that the member joins or leaves. Returns
 /// whether it does neither.
 fn write_sender(message: &MessageSpec, request: &StructView, out: &mut String) -> bool {
-    let text = |name| request.text(message.top_level(name)?);
-    write_named("group", text("GroupId"), out);
-    write_member(text("MemberId"), out);
+    let text = |ord: Option<u16>| request.text(ord?);
+    write_named("group", text(schema::group_id_ord(message)), out);
+    write_member(text(schema::member_id_ord(message)), out);
 
-    let epoch = message.top_level("MemberEpoch").and_then(|ord| request.int(ord));
+    let epoch = schema::member_epoch_ord(message).and_then(|ord| request.int(ord));
     match epoch {
         Some(JOIN_EPOCH) => out.push_str(", joins"),
         Some(-1) => out.push_str(", leaves"),
@@ -40,11 +40,11 @@ fn write_sender(message: &MessageSpec, request: &StructView, out: &mut String) -
 
 /// Writes `, member 7KcMZbnv..., epoch 3`, or the error. Returns whether there is none.
 fn write_result(message: &'static MessageSpec, response: &StructView, out: &mut String) -> bool {
-    write_member(message.top_level("MemberId").and_then(|ord| response.text(ord)), out);
+    write_member(schema::member_id_ord(message).and_then(|ord| response.text(ord)), out);
     if write_errors(message, response, out) {
         return false;
     }
-    match message.top_level("MemberEpoch").and_then(|ord| response.int(ord)) {
+    match schema::member_epoch_ord(message).and_then(|ord| response.int(ord)) {
         Some(-1 | -2) => out.push_str(", has left"),
         epoch => phrases::write_number("epoch", epoch, out),
     }

@@ -7,6 +7,7 @@ use super::phrases::{self, write_short};
 use super::{coordinator, feature, generic};
 use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent, node_events};
 use crate::decode::records::{CONTROL_RECORD, METADATA_RECORD, OFFSET_DELTA, RECORD_BATCH};
+use crate::facts::admin::AclFields;
 use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, CoordinatorTopic, MessageSpec};
@@ -491,8 +492,10 @@ impl MetadataRecordWriter<'_, '_> {
                 self.write_number("epoch", PRODUCER_IDS_RECORD.ord("BrokerEpoch"));
                 self.write_number("next producer id", PRODUCER_IDS_RECORD.ord("NextProducerId"));
             }
-            id if id == ACCESS_CONTROL_ENTRY_RECORD.id => self.write_acl(&ACCESS_CONTROL_ENTRY_RECORD),
-            id if id == ACCESS_CONTROL_RECORD.id => self.write_acl(&ACCESS_CONTROL_RECORD),
+            id if id == ACCESS_CONTROL_ENTRY_RECORD.id => {
+                self.write_acl(&ACCESS_CONTROL_ENTRY_RECORD, AclFields::OF_ENTRY_RECORD);
+            }
+            id if id == ACCESS_CONTROL_RECORD.id => self.write_acl(&ACCESS_CONTROL_RECORD, AclFields::OF_OLD_RECORD),
             id if id == REMOVE_ACCESS_CONTROL_ENTRY_RECORD.id => {
                 self.write_uuid("id", REMOVE_ACCESS_CONTROL_ENTRY_RECORD.ord("Id"));
             }
@@ -655,15 +658,14 @@ impl MetadataRecordWriter<'_, '_> {
     }
 
     /// Writes `ALLOW User:alice READ on TOPIC LITERAL orders from *`.
-    fn write_acl(&mut self, message: &'static MessageSpec) {
-        let ord = |name| message.top_level(name).unwrap_or(u16::MAX);
-        self.write_enum(message.field_id(ord("PermissionType")));
-        self.write_string_after_space("", ord("Principal"));
-        self.write_enum_after(message.field_id(ord("Operation")), " ");
-        self.write_enum_after(message.field_id(ord("ResourceType")), " on ");
-        self.write_enum_after(message.field_id(ord("PatternType")), " ");
-        self.write_string_after_space("", ord("ResourceName"));
-        self.write_string_after_space("from ", ord("Host"));
+    fn write_acl(&mut self, message: &'static MessageSpec, fields: AclFields) {
+        self.write_enum(message.field_id(fields.permission));
+        self.write_string_after_space("", fields.principal);
+        self.write_enum_after(message.field_id(fields.operation), " ");
+        self.write_enum_after(message.field_id(fields.resource_type), " on ");
+        self.write_enum_after(message.field_id(fields.pattern_type), " ");
+        self.write_string_after_space("", fields.resource_name);
+        self.write_string_after_space("from ", fields.host);
     }
 
     fn write_number(&mut self, label: &str, ord: u16) {
