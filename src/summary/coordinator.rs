@@ -219,3 +219,16 @@ impl CoordinatorSummary<'_, '_> {
         write_partitions_of(element, self.out);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schema::FIELDS;
+
+    #[test]
+    fn each_listed_name_is_a_field() {
+        for (name, _) in PARTS {
+            assert!(FIELDS.iter().any(|field| field.name == *name), "{name}");
+        }
+    }
+}

@@ -250,7 +250,6 @@ const DESCRIPTIVE_FIELDS: &[(&str, &str)] = &[
     ("NodeType", ""),
     ("StatusCode", ""),
     ("StatusDetail", ""),
-    ("HmacAlgorithm", ""),
     ("TokenId", ""),
     ("Partition", "partition"),
     ("BrokerId", ""),
@@ -275,7 +274,6 @@ const DESCRIPTIVE_FIELDS: &[(&str, &str)] = &[
     ("MemberEpoch", "epoch"),
     ("Count", "partitions"),
     ("PartitionIndex", "partition"),
-    ("CoordinatorType", ""),
     ("Source", ""),
     ("Offset", "offset"),
 ];
@@ -512,4 +510,22 @@ pub(crate) fn write_partition(topic: Option<FoundValue>, partition: i64, names: 
         out.push('-');
     }
     write_number(partition, out);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schema::FIELDS;
+
+    #[test]
+    fn each_listed_name_is_a_field() {
+        let labeled = IDENTIFYING_FIELDS.iter().chain(DESCRIPTIVE_FIELDS);
+        let names = labeled
+            .map(|(name, _)| name)
+            .chain(TOPIC_FIELDS)
+            .chain(PARTITION_FIELDS);
+        for name in names {
+            assert!(FIELDS.iter().any(|field| field.name == *name), "{name}");
+        }
+    }
 }
