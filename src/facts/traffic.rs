@@ -1,4 +1,7 @@
 //! Counts the records and errors that a message carries for each topic, for the tables.
+//!
+//! The input is the decoded message, and not its [`Facts`](super::message::Facts). Those exist only in the first pass,
+//! but Wireshark fills a table in a later pass when the user opens it or changes its filter.
 
 use hashlink::LinkedHashMap;
 use smallvec::SmallVec;
