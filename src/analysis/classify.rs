@@ -31,7 +31,6 @@ pub(crate) enum SegmentProtocol {
 pub(crate) struct IncomingSegment<'a> {
     /// The payload.
     pub(crate) segment: Segment<'a>,
-    /// The connection.
     pub(crate) connection: ConnectionId,
     /// The side that has sent the segment.
     pub(crate) sender: Side,

@@ -26,7 +26,7 @@ use crate::util::time::Timestamp;
 pub struct TlsSegment<'a> {
     /// The payload.
     pub segment: Segment<'a>,
-    /// The connection.
+    /// The id that [`State::add_connection`](crate::state::State::add_connection) has returned.
     pub connection: ConnectionId,
     /// The frame that contains the segment.
     pub frame: FrameRef,

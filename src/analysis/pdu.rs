@@ -22,7 +22,7 @@ pub struct Pdu<'a> {
     pub length: u32,
     /// The frame that completes the PDU.
     pub frame: FrameRef,
-    /// The connection.
+    /// The id that [`State::add_connection`](crate::state::State::add_connection) has returned.
     pub connection: ConnectionId,
     /// The side that sent the PDU.
     pub sender: Side,

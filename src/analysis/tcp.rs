@@ -28,7 +28,6 @@ impl CurrentSegment {
         self.tracked.duplicate.is_some()
     }
 
-    /// The frame of the segment.
     pub(super) const fn frame(&self) -> FrameRef {
         self.tracked.frame
     }

@@ -55,7 +55,7 @@ pub enum Fault {
     VarintOverflow,
     /// A tag that is not greater than the previous one.
     TagOrder {
-        /// This tag.
+        /// The tag that is out of order.
         tag: u32,
         /// The previous tag.
         before: u32,
@@ -74,7 +74,7 @@ pub enum Fault {
     },
     /// A tag that the message has, but not in this version. Kafka does not skip it like an unknown one.
     TagNotInVersion {
-        /// The tag.
+        /// The number of the tagged field, as it is on the wire.
         tag: u32,
         /// The first version that has the tag.
         first: i16,

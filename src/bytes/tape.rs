@@ -93,13 +93,13 @@ pub enum TapeEvent {
     },
     /// A value.
     Leaf {
-        /// The field.
+        /// The position of its definition in the schema.
         field: FieldId,
         /// Offset of its first byte, including the length prefix.
         at: u32,
         /// The length in bytes, including the length prefix.
         len: u32,
-        /// The value.
+        /// The decoded value. The content of a text, of bytes or of a UUID is not copied.
         value: FieldValue,
     },
     /// All events up to the end of the current node refer to a buffer of the tape, not to the PDU. The buffer contains
@@ -668,7 +668,6 @@ pub struct FoundValue<'a> {
     pub(crate) at: u32,
     /// The encoded bytes, including the length prefix.
     bytes: &'a [u8],
-    /// The value.
     pub(crate) value: FieldValue,
 }
 

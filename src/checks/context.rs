@@ -163,7 +163,7 @@ pub enum NetworkEvent {
     ForeignResponse(ForeignProtocol),
     /// A name server does not know a name that was first asked for right after the server had answered an encrypted connection.
     UnknownHost {
-        /// The name.
+        /// The host name in the DNS query.
         name: Name,
         /// When that was.
         since: Timestamp,
@@ -196,7 +196,7 @@ impl NetworkEvent {
 /// An event of a connection and what was known before it: the input of a check.
 #[derive(Clone, Copy, Debug)]
 pub struct EventContext<'a> {
-    /// The event.
+    /// The event to check.
     pub event: &'a NetworkEvent,
     /// The frame and its time.
     pub at: FrameRef,
@@ -204,9 +204,9 @@ pub struct EventContext<'a> {
     pub tcp: Option<&'a TcpFrame>,
     /// The side of the client.
     pub side: Side,
-    /// The client.
+    /// The client's host, and the last client id on the connection, if there is one.
     pub client: ClientKey,
-    /// The server.
+    /// The host and port of the side opposite the client.
     pub server: Endpoint,
     /// The connection, if anything was read on it.
     pub connection: Option<&'a Connection>,

@@ -15,7 +15,6 @@ use crate::schema::{self, FieldContent, FieldSpec, FieldStyle, FieldType, MESSAG
 pub(super) struct DecodeStep {
     /// The field.
     pub(super) id: FieldId,
-    /// The encoding.
     pub(super) encoding: Encoding,
     /// Whether null is allowed.
     pub(super) nullable: bool,

@@ -5,7 +5,6 @@ use crate::report::cell::{Cell, ColumnType};
 use crate::report::rows::{TableSection, omitted_rows_text};
 use crate::util::name::RedactableText;
 
-/// A column of a [`Grid`].
 pub(super) struct GridColumn {
     pub(super) heading: String,
     pub(super) is_right_aligned: bool,

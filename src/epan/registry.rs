@@ -174,7 +174,6 @@ pub(crate) struct Registry {
     pub(crate) group_id: HeaderField,
     /// A transactional id, in whatever field it is.
     pub(crate) transactional_id: HeaderField,
-    /// The client id.
     pub(crate) client_id: HeaderField,
     /// Marks a message that does not count.
     pub(crate) copy: HeaderField,

@@ -49,9 +49,9 @@ pub enum Validity {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum DecodedKind {
-    /// A request.
+    /// A message from a client to a server.
     Request,
-    /// A response.
+    /// A message from a server to a client.
     Response,
     /// A SASL token without a Kafka header, as it follows SaslHandshake v0.
     SaslToken,

@@ -25,7 +25,7 @@ use crate::util::text;
 pub enum Value {
     /// An integer of any width. For an array, it is the number of elements.
     Int {
-        /// The number.
+        /// The integer, widened to 64 bits.
         number: i64,
         /// Kafka's name for it, if it has one: that of an error code, for example.
         name: Option<&'static str>,
@@ -36,7 +36,7 @@ pub enum Value {
     Float(f64),
     /// A text. Invalid UTF-8 is replaced by U+FFFD. It may have control characters, which [`Display`] makes visible.
     Text(String),
-    /// Bytes.
+    /// A byte string, without its length prefix. It is displayed in hex.
     Bytes(Vec<u8>),
     /// A UUID. It is displayed in Kafka's form, as in logs and `meta.properties`.
     Uuid([u8; 16]),

@@ -45,7 +45,7 @@ pub(crate) enum ChangeSubject {
     Topic(Name),
     /// The number of partitions of a topic.
     PartitionCount(Name),
-    /// A config.
+    /// The value of a config.
     Config(ConfigKey),
     /// The existence of an ACL.
     Acl(Acl),
@@ -78,7 +78,6 @@ pub(crate) struct ConfigKey {
     pub(crate) resource_type: i8,
     /// The name of the resource; `None` for the default of all brokers.
     pub(crate) resource: Option<Name>,
-    /// The name of the config.
     pub(crate) name: Name,
 }
 
@@ -95,7 +94,7 @@ pub(crate) struct Acl {
     pub(crate) principal: Name,
     /// The host of the principal; `None` for any host.
     pub(crate) host: Option<Name>,
-    /// The operation.
+    /// The code of Kafka's `AclOperation`.
     pub(crate) operation: i8,
     /// Whether the operation is allowed or denied.
     pub(crate) permission: i8,
@@ -108,7 +107,6 @@ pub(crate) enum ChangeValue {
     Created(Option<i64>),
     /// The subject no longer exists, or no longer has a value.
     Deleted,
-    /// A number.
     Number(i64),
     /// A text that is no number.
     Text(Name),
@@ -120,7 +118,6 @@ pub(crate) enum ChangeValue {
     Brokers(BrokerIds),
 }
 
-/// A change of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ClusterChange {
     /// The part that changes.

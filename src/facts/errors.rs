@@ -52,7 +52,6 @@ impl TopicPartition {
 /// One error in a response, with the resource that it is about.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ResponseError<'a> {
-    /// The error code.
     pub(crate) code: i64,
     /// The bytes of the error code in the PDU.
     pub(crate) range: ByteRange,
@@ -110,7 +109,6 @@ pub(crate) struct ResponseErrors<'a> {
 }
 
 impl<'a> ResponseErrors<'a> {
-    /// Reads a response.
     pub(crate) fn read(message: &'static MessageSpec, view: &StructView<'a>, names: &NameTable) -> ResponseErrors<'a> {
         if !view.has_error_or_throttle() {
             return ResponseErrors::default();

@@ -236,7 +236,6 @@ pub(crate) struct FetchedPartition<'a> {
     pub(crate) data_end: Option<i64>,
     /// The log start offset, if the response has it.
     pub(crate) log_start_offset: Option<i64>,
-    /// The high watermark.
     pub(crate) high_watermark: i64,
     /// The offset up to which this consumer may read: the high watermark, or with `read_committed` the last stable
     /// offset.

@@ -327,7 +327,6 @@ impl<'a> GroupRequest<'a> {
 /// The partitions of one member, as the leader of its group assigns them or the coordinator describes them.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberAssignment<'a> {
-    /// The member id.
     pub(crate) member_id: &'a [u8],
     /// The partitions, sorted; `None` if the assignment is not that of a consumer.
     pub(crate) partitions: Option<Rc<[TopicPartition]>>,
@@ -336,7 +335,6 @@ pub(crate) struct MemberAssignment<'a> {
 /// A member that leaves its group.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LeavingMember<'a> {
-    /// The member id.
     pub(crate) member_id: &'a [u8],
     /// The `group.instance.id` of a static member.
     pub(crate) instance_id: Option<&'a [u8]>,
@@ -379,7 +377,6 @@ pub(crate) struct PendingGroupRequest {
     pub(crate) is_join: bool,
     /// Whether the member had been silent for its session timeout before this request.
     pub(crate) had_session_expired: bool,
-    /// The time of the request.
     pub(crate) time: Timestamp,
 }
 
@@ -482,7 +479,6 @@ pub(crate) struct DescribedGroup<'a> {
     pub(crate) name: Name,
     /// The state, as Kafka's `GroupState` names it: `Stable`.
     pub(crate) state: &'a [u8],
-    /// The members.
     pub(crate) members: Vec<MemberAssignment<'a>>,
 }
 

@@ -7,13 +7,13 @@ pub enum Library {
     Librdkafka,
     /// kafka-python and aiokafka.
     Python,
-    /// KafkaJS.
+    /// KafkaJS, for Node.js.
     KafkaJs,
-    /// Sarama.
+    /// Sarama, for Go.
     Sarama,
-    /// franz-go.
+    /// The Go module `github.com/twmb/franz-go`.
     FranzGo,
-    /// kafka-go.
+    /// The Go module `github.com/segmentio/kafka-go`.
     KafkaGo,
     /// A library that is not listed here.
     Other,

@@ -40,7 +40,6 @@ pub(crate) enum LogRecord {
         listener: Endpoint,
         /// Whether the broker is fenced.
         fenced: bool,
-        /// The log directories.
         directories: Directories,
     },
     /// A broker was fenced or unfenced.
@@ -62,7 +61,6 @@ pub(crate) enum LogRecord {
     },
     /// A feature level was finalized.
     FeatureLevel {
-        /// The feature.
         feature: Name,
         /// The finalized level.
         level: i16,
@@ -71,14 +69,10 @@ pub(crate) enum LogRecord {
     LeaderChange {
         /// The new leader.
         leader: i32,
-        /// The voters.
         voters: VoterIds,
     },
     /// The set of voters changed (a control record).
-    Voters {
-        /// The voters.
-        voters: VoterIds,
-    },
+    Voters { voters: VoterIds },
     /// The migration from ZooKeeper has reached another step.
     Migration {
         /// Whether the controller waits for brokers to register.

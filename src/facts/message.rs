@@ -131,13 +131,11 @@ pub(crate) struct Facts<'a> {
     pub(crate) now: Timestamp,
     /// The number of the frame that completes the PDU.
     pub(crate) frame: u32,
-    /// The connection.
     pub(crate) connection: ConnectionId,
     /// The sender of the request. Inside an Envelope, the client id is that of the original sender.
     pub(crate) client: ClientKey,
     /// The SASL user of the client, if it is known.
     pub(crate) user: Option<Name>,
-    /// The server.
     pub(crate) server: Endpoint,
     /// Whether client and server are on the same host.
     pub(crate) is_local: bool,
@@ -155,7 +153,6 @@ pub(crate) struct Facts<'a> {
     pub(crate) error: Option<(i64, ByteRange)>,
     /// For a response to a client of brokers: its errors at any depth, and its throttle time.
     pub(crate) errors: &'a ResponseErrors<'a>,
-    /// The correlation id.
     pub(crate) correlation_id: Option<i32>,
     /// The content that was read for the checks and the state.
     pub(crate) content: &'a MessageContent<'a>,

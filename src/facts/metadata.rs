@@ -69,7 +69,6 @@ impl TopicIdFields {
 pub(crate) struct BrokerAddress<'a> {
     /// The host name or IP address.
     pub(crate) host: &'a [u8],
-    /// The port.
     pub(crate) port: u16,
     /// The broker id.
     pub(crate) id: i32,

@@ -107,7 +107,6 @@ static LAYOUTS: [EntryFields; 5] = [
 pub(crate) struct PartitionEntry<'a> {
     /// The topic id, or in old versions the topic name.
     pub(crate) topic: FoundValue<'a>,
-    /// The partition index.
     pub(crate) index: i32,
     /// The fetch offset in a Fetch request, the high watermark in a Fetch response, and -1 in other messages.
     pub(crate) offset: i64,

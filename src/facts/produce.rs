@@ -36,7 +36,6 @@ pub(crate) struct ProduceInfo {
     pub(crate) records: u32,
     /// The timestamp of the first record.
     pub(crate) first_timestamp: Option<Timestamp>,
-    /// The `transactional.id`.
     pub(crate) transactional_id: Option<Name>,
     /// Whether the broker only responds once all in-sync replicas have the records (`acks=all`).
     pub(crate) is_acks_all: bool,

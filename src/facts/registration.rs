@@ -51,7 +51,6 @@ pub(super) fn first_listener(view: &StructView, fields: &ListenerFields, names: 
 /// The levels of a feature that a broker supports (KIP-584).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SupportedFeature {
-    /// The name of the feature.
     pub(crate) name: Name,
     /// The lowest level.
     pub(crate) min: i16,
@@ -230,7 +229,6 @@ pub(crate) struct HeartbeatResponse {
 }
 
 impl HeartbeatResponse {
-    /// Reads a response.
     pub(crate) fn read(view: &StructView) -> HeartbeatResponse {
         const IS_CAUGHT_UP: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsCaughtUp");
         const IS_FENCED: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsFenced");

@@ -14,7 +14,6 @@ const MAX_REPLICAS: usize = 32;
 /// The leader id of a partition that has no leader.
 pub(crate) const NO_LEADER: i32 = -1;
 
-/// The ids of brokers.
 pub(crate) type BrokerIds = SmallVec<[i32; 4]>;
 
 /// The replicas and the ISR of one partition, according to one message or record.

@@ -84,7 +84,6 @@ pub(crate) struct MessageTraffic {
 /// An error in a response, for all the partitions of a topic that have it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CountedError {
-    /// The error code.
     pub(crate) code: i16,
     /// The topic, or else the group, that the response names.
     pub(crate) resource: Option<Name>,

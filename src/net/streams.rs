@@ -213,7 +213,6 @@ pub struct TrackedSegment {
     pub(crate) stream: u32,
     /// The side that has sent the segment.
     pub(crate) sender: Side,
-    /// The frame of the segment.
     pub(crate) frame: FrameRef,
     /// The previous frame of the connection.
     pub(crate) previous_frame: FrameRef,

@@ -20,13 +20,11 @@ const MAX_STALLS: usize = 64;
 /// A segment, with the results of the TCP tracker that matter for timing.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TimedSegment<'a> {
-    /// The header.
     pub(crate) header: &'a TcpHeader,
     /// How the segment relates to earlier segments.
     pub(crate) analysis: &'a SeqAnalysis,
     /// The time of the frame.
     pub(crate) time: Timestamp,
-    /// The sender of the segment.
     pub(crate) sender: Side,
     /// The scale of the window in the header.
     pub(crate) scale: WindowScale,

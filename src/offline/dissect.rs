@@ -33,7 +33,7 @@ pub trait PduObserver {
     fn on_frame(&mut self, _: u32, _: FrameContent) {}
 }
 
-/// The content of a frame.
+/// The kind of traffic in a frame, as a [`PduObserver`] learns it.
 #[derive(Clone, Copy, Debug)]
 pub enum FrameContent {
     /// A TCP segment.
@@ -42,7 +42,7 @@ pub enum FrameContent {
         stream: u32,
         /// The host of the client. If the SYN was not captured, the end with the lower port is taken for the server.
         client: IpAddr,
-        /// The server.
+        /// The address and port of the other end.
         server: SocketAddr,
     },
     /// A DNS message.

@@ -78,7 +78,6 @@ struct DeferredFile {
 
 /// The next packet of the merge.
 pub(crate) struct MergedPacket<'a> {
-    /// The packet.
     pub(crate) packet: Packet<'a>,
     /// Whether a file of a ring buffer seems to be missing before the packet.
     pub(crate) follows_gap: bool,

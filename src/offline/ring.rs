@@ -38,7 +38,6 @@ struct EndedFile {
 /// The first packet of a file.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FileStart<'a> {
-    /// The name of the file.
     pub(super) name: &'a str,
     /// Whether no other file is being read at that time.
     pub(super) is_alone: bool,

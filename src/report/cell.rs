@@ -10,10 +10,10 @@ use serde::ser::{Serialize, Serializer};
 use crate::schema::error_codes::ERROR_CODES;
 use crate::util::name::{Name, NameTable, RedactableText};
 
-/// The type of a column.
+/// The kind of values in a column, which determines how its cells are formatted.
 #[derive(Clone, Copy, Debug)]
 pub enum ColumnType {
-    /// Text.
+    /// Words, such as a name, a status or a display filter.
     Text,
     /// An id, a count or an offset.
     Integer,

@@ -38,7 +38,7 @@ pub struct Entry {
     pub symptom: RuleName,
     /// The component. If the entry stands for several, this is the first one.
     pub component: ComponentName,
-    /// The severity.
+    /// How serious the entry is. For a problem, this is at least [`Severity::Warn`].
     pub severity: Severity,
     /// How certain the cause is.
     pub certainty: Certainty,

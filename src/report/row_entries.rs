@@ -43,7 +43,6 @@ pub(crate) enum RowOwner {
     Server(Endpoint),
     /// A broker as the follower in a partition.
     Follower(i32, TopicPartition),
-    /// A client.
     Client(ClientKey),
     /// An error code that a client gets.
     Error(ClientKey, i64),
@@ -53,13 +52,10 @@ pub(crate) enum RowOwner {
     Producer(ClientKey, Name),
     /// A client as the consumer of a topic.
     Consumer(ClientKey, Name),
-    /// A group.
     Group(Name),
     /// A client as the member of a group.
     Member(Name, ClientKey),
-    /// A group in a partition.
     GroupPartition(Name, TopicPartition),
-    /// A topic.
     Topic(Name),
 }
 

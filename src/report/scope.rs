@@ -55,14 +55,12 @@ impl Narrowing {
 pub(crate) struct Labels {
     /// The client. One without an id stands for its host.
     pub(crate) client: Option<ClientKey>,
-    /// The group.
     pub(crate) group: Option<Name>,
     /// The topic, under its latest name.
     pub(crate) topic: Option<Name>,
 }
 
 impl Labels {
-    /// The labels of a client.
     pub(crate) fn client(client: ClientKey) -> Labels {
         Labels {
             client: Some(client),
@@ -70,7 +68,6 @@ impl Labels {
         }
     }
 
-    /// The labels of a group.
     pub(crate) fn group(group: Name) -> Labels {
         Labels {
             group: Some(group),
@@ -99,7 +96,6 @@ impl Labels {
         self
     }
 
-    /// The labels of a component.
     pub(crate) fn of_component(component: Component, state: &State) -> Labels {
         let labels = match component {
             _ if is_of_cluster(component) => return Labels::default(),
@@ -133,7 +129,6 @@ impl Labels {
         affected.map(|client| own.with_client(client)).chain([own]).collect()
     }
 
-    /// The labels of a problem.
     pub(crate) fn of_problem(problem: &Diagnosed, state: &State) -> SmallVec<[Labels; 2]> {
         Labels::of_finding(&problem.headline, problem.component, state)
     }

@@ -29,7 +29,6 @@ use crate::util::time::{TimeDelta, Timestamp};
 /// The data about a PDU that taps need.
 #[derive(Clone, Debug)]
 pub struct TappedPdu {
-    /// The id of the PDU.
     pub(crate) id: PduId,
     /// The request, if the PDU is a response and its request was captured.
     pub(crate) request: Option<PduId>,
@@ -37,7 +36,6 @@ pub struct TappedPdu {
     pub(crate) api: Option<(i16, i16)>,
     /// Whether the PDU is a request or a response.
     pub(crate) direction: Direction,
-    /// The connection of the PDU.
     pub(crate) connection: ConnectionId,
     /// The sender of the request.
     pub(crate) client: ClientKey,

@@ -14,7 +14,7 @@ use crate::util::time::Timestamp;
 /// A notification that a problem has started or was resolved.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProblemUpdate {
-    /// The problem.
+    /// The entry that describes the problem, in the same form as in a report.
     pub problem: Entry,
     /// When the problem was resolved, or `None` if it has started. An episode that was over before it was
     /// seen as a problem only has the update for its end.

@@ -35,7 +35,6 @@ const SHARE_GROUP_STATE: CoordinatorFraming = CoordinatorFraming {
 };
 
 impl CoordinatorTopic {
-    /// The topics of all coordinators.
     pub(crate) const ALL: [CoordinatorTopic; 3] = [
         CoordinatorTopic::ConsumerOffsets,
         CoordinatorTopic::TransactionState,

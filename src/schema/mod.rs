@@ -160,7 +160,6 @@ pub(crate) fn holds_records(id: FieldId) -> bool {
     field(id).is_some_and(|field| matches!(field.kind, FieldType::Records))
 }
 
-/// The index of a field in [`FIELDS`].
 #[inline]
 pub(crate) const fn field_index(id: FieldId) -> usize {
     (MESSAGES[id.message as usize].first + id.ord) as usize

@@ -130,7 +130,7 @@ pub enum FieldContent {
 pub enum FieldDefault {
     /// 0, false, empty, or a struct of default values.
     Zero,
-    /// Null.
+    /// The definition has `"default": "null"`.
     Null,
     /// A small number.
     Int(i16),
@@ -222,7 +222,7 @@ pub struct FilterSpec {
     pub(crate) unit: Option<(&'static CStr, &'static CStr)>,
 }
 
-/// The type of a filter.
+/// The kind of values that a filter compares, which determines Wireshark's field type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FilterType {
     /// No value: structs and secrets.
@@ -245,11 +245,11 @@ pub enum FilterType {
     Int64,
     /// A double.
     Float64,
-    /// A UUID.
+    /// A UUID, which Wireshark calls a GUID.
     Uuid,
     /// Text.
     String,
-    /// Bytes.
+    /// A byte string, also for record batches.
     Bytes,
 }
 
@@ -396,7 +396,7 @@ pub struct CoordinatorRecordType {
     pub topic: CoordinatorTopic,
     /// The key. [`MessageSpec::key`] is the number of the type.
     pub key: &'static MessageSpec,
-    /// The value.
+    /// The definition of the record's value.
     pub value: &'static MessageSpec,
 }
 
@@ -405,9 +405,9 @@ pub struct CoordinatorRecordType {
 pub struct Api {
     /// Kafka's name (`ApiKeys.name`).
     pub name: &'static str,
-    /// The request.
+    /// The definition of the request, for all versions.
     pub request: &'static MessageSpec,
-    /// The response.
+    /// The definition of the response, for all versions.
     pub response: &'static MessageSpec,
     /// Whether controllers support the API. If so, a connection to a controller may start with it.
     pub(crate) on_controllers: bool,

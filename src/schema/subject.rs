@@ -22,7 +22,7 @@ pub(crate) enum FieldSubject {
     Topic,
     /// The number of a partition.
     Partition,
-    /// A group.
+    /// A group id.
     Group,
     /// A transactional id.
     Transaction,

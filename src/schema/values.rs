@@ -11,7 +11,7 @@ use crate::util::text::bytes_equal;
 pub enum ValueNames {
     /// The values have no names.
     None,
-    /// API keys (`ApiKeys`).
+    /// The names of APIs, as in Kafka's `ApiKeys`.
     ApiKeys,
     /// Error codes, see [`error_name`].
     ErrorCodes,

@@ -35,7 +35,6 @@ impl<'a> PartitionView<'a> {
         topic_name(&self.topic, self.name_fields)
     }
 
-    /// The partition index.
     pub(crate) fn index(&self) -> Option<i64> {
         self.view.int(self.index_field)
     }

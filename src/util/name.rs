@@ -24,7 +24,7 @@ pub enum NameKind {
     Client,
     /// A consumer group id.
     Group,
-    /// A topic.
+    /// A topic name.
     Topic,
     /// A cluster id.
     Cluster,
@@ -395,7 +395,7 @@ impl TextSink for String {
 /// A text that records where its names are, so that they can be masked without searching. Dereferences to `str`.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct RedactableText {
-    /// The text.
+    /// The whole text, including the names.
     pub text: String,
     /// The byte range and kind of each name in the text, from left to right. Not serialized.
     pub(crate) names: Vec<(Range<usize>, NameKind)>,

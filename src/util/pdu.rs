@@ -23,7 +23,6 @@ pub struct FrameRef {
 /// cites it as evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PduRef {
-    /// The PDU.
     pub(crate) pdu: PduId,
     /// The number of the frame that completes the PDU.
     pub(crate) frame: u32,

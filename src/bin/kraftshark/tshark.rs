@@ -36,7 +36,6 @@ const NO_KAFKA_INSIDE: &str = "With the given secrets, tshark has found no Kafka
 
 /// A report, and its source.
 pub struct ChosenReport {
-    /// The report.
     pub report: Report,
     /// The options with which tshark has made it; `None` if this command has.
     pub tshark_options: Option<Vec<OsString>>,

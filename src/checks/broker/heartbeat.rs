@@ -38,7 +38,6 @@ fn cause(context: &Context) -> Option<Finding> {
     (context.error_code()? == STALE_BROKER_EPOCH).then(|| stale_broker_epoch(context))
 }
 
-/// The id of the broker.
 pub(super) fn broker_id(context: &Context) -> i32 {
     context.subject.map_or(-1, |(_, id)| id)
 }

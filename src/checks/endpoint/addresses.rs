@@ -79,7 +79,6 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// An advertised address to which a client never connects.
 struct UnusedAddress {
-    /// The address.
     address: Endpoint,
     /// The broker that advertises the address.
     broker: i32,

@@ -54,7 +54,6 @@ pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, o
 
 /// The phase in which a client spends most of its time.
 pub(super) struct MajorShare {
-    /// The phase.
     pub(super) phase: Phase,
     /// A further sentence for a text: `. 80 % of the time is spent in the client itself`.
     pub(super) text: Sentence,

@@ -11,11 +11,9 @@ use crate::util::name::Name;
 
 /// A message about a quorum, its cluster, and what was known about the quorum before.
 pub(crate) struct QuorumContext<'a> {
-    /// The message.
     pub(crate) quorum_message: &'a QuorumMessage<'a>,
-    /// The cluster.
     pub(crate) cluster: Name,
-    /// The quorum.
+    /// The state of the quorum; `None` if nothing is known about it.
     pub(crate) quorum: Option<&'a Quorum>,
 }
 

@@ -48,17 +48,17 @@ pub enum AvroName<'a> {
 /// summary.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum AvroValue<'a> {
-    /// A `null`.
+    /// A `null`, which takes no bytes.
     Null,
-    /// A `boolean`.
+    /// A `boolean`, from a byte that is 0 or 1.
     Boolean(bool),
     /// An `int` or `long`.
     Integer(i64),
-    /// A `float`.
+    /// A `float`, which may be infinite or NaN.
     Float(f32),
-    /// A `double`.
+    /// A `double`, which may be infinite or NaN.
     Double(f64),
-    /// A `string`.
+    /// A `string`, without its length prefix.
     String(&'a str),
     /// The symbol of an `enum`.
     Symbol(&'a str),

@@ -45,14 +45,11 @@ pub(crate) const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
 pub(crate) const RECORD_OFFSET: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offset");
 /// The absolute timestamp of a record, in milliseconds since the Unix epoch.
 pub(crate) const RECORD_TIMESTAMP: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Timestamp");
-/// The key of a record.
 pub(crate) const RECORD_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Key");
-/// The value of a record.
 pub(crate) const RECORD_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Value");
 pub(super) const RECORD_HEADERS: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers");
 pub(super) const RECORD_HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");
 pub(super) const RECORD_HEADER_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Key");
-/// The value of a record header.
 pub(crate) const RECORD_HEADER_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Value");
 
 /// An entry of a message set (magic 0 or 1).

@@ -191,9 +191,7 @@ pub(super) struct RecordDeltas {
 /// The content of a record. `None` stands for null.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecordFields<'a> {
-    /// The key.
     pub(crate) key: Option<&'a [u8]>,
-    /// The value.
     pub(crate) value: Option<&'a [u8]>,
     /// The encoded headers, starting with their count.
     headers: &'a [u8],
@@ -246,7 +244,6 @@ pub(super) fn take_record<'a>(records: &mut &'a [u8]) -> Option<(RecordDeltas, R
 /// The records of a compressed batch, for measuring its compression ratio later, or not at all.
 #[derive(Clone, Debug)]
 pub(crate) struct CompressedBatch {
-    /// The codec.
     pub(crate) codec: Codec,
     records: Rc<[u8]>,
 }

@@ -85,21 +85,17 @@ pub(crate) struct QuorumRequestDetails {
     pub(crate) directory: Option<[u8; 16]>,
 }
 
-/// A leader epoch and its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LeaderAndEpoch {
     /// The `node.id` of the leader; `None` if the sender knows no leader.
     pub(crate) node: Option<i32>,
-    /// The leader epoch.
     pub(crate) epoch: i32,
 }
 
 /// The type of a quorum message, with the fields that are specific to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum QuorumContent {
-    /// A Vote request.
     VoteRequest(Vote),
-    /// A Vote response.
     VoteResponse {
         /// Whether the vote is granted.
         granted: bool,

@@ -40,7 +40,6 @@ impl ListKind {
 /// A list of entries with its kind.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StyledList<'a> {
-    /// The list.
     pub(super) list: EntryList<'a>,
     /// The kind of its entries.
     pub(super) kind: ListKind,

@@ -51,7 +51,6 @@ pub(super) struct Durations {
 }
 
 impl Durations {
-    /// Adds a duration.
     pub(super) fn add(&mut self, duration: TimeDelta) {
         self.merge(Durations {
             count: 1,

@@ -23,7 +23,6 @@ use crate::state::State;
 use crate::state::group::{ConsumerGroup, GroupDescription, GroupState};
 use crate::util::name::Name;
 
-/// A group.
 #[derive(Debug)]
 pub(crate) struct GroupRow {
     group: Name,

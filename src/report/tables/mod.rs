@@ -48,7 +48,6 @@ pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 14] = [
 pub(crate) struct Layout {
     /// The name of the table that has the section.
     pub(crate) table: &'static str,
-    /// The section.
     pub(crate) section: TableSection,
 }
 

@@ -47,7 +47,6 @@ pub(crate) struct EntryList<'a> {
     color: TextStyle,
     /// Whether the entries are shown with their numbers, by which the marks on packets refer to them.
     is_numbered: bool,
-    /// The entries.
     pub(crate) entries: &'a [Entry],
 }
 

@@ -51,7 +51,7 @@ pub struct Lane {
 /// A period in one state. Its start and end are accurate to about 1 % of the duration of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct LaneSegment {
-    /// The state.
+    /// The state that the lane shows from `start` to `end`.
     pub state: LaneState,
     /// The start of the period.
     pub start: Timestamp,

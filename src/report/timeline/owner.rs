@@ -64,7 +64,6 @@ pub(super) enum LaneOwner {
     Broker(ScopedNodeId, Option<Endpoint>),
     /// A server of which only the address is known.
     Server(Endpoint),
-    /// A group.
     Group(Name),
 }
 
@@ -118,7 +117,6 @@ impl LaneOwner {
         }
     }
 
-    /// The name of the lane.
     pub(super) fn name(self, state: &State) -> RedactableText {
         let name = match self {
             LaneOwner::Node {
