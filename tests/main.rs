@@ -1,13 +1,26 @@
 //! All tests outside `src`, in one program: it is linked once, and the tests share the PDUs of each capture.
 //!
-//! Only `plugin` and parts of `cost` need Wireshark and clang. `cargo test --no-default-features --features cli` runs the rest.
+//! The folders mirror those of `src`. Only `epan`, `packaging`, and parts of `cost` and `docs` need Wireshark and clang.
+//! `cargo test --no-default-features --features cli` runs the rest.
 
+mod analysis;
+mod bin;
+mod bytes;
+mod checks;
 mod cost;
-mod decoder;
+mod decode;
+mod diagnosis;
+mod docs;
+#[cfg(feature = "plugin")]
+mod epan;
+mod export;
+mod net;
 mod offline;
 #[cfg(feature = "plugin")]
-mod plugin;
+mod packaging;
 mod report;
-mod rules;
+mod schema;
 mod source;
+mod state;
+mod summary;
 mod support;

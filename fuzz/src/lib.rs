@@ -1,4 +1,4 @@
-//! The code of the fuzz targets, and the properties that they check. `tests/decoder/hostile.rs` does the same in every `cargo test`,
+//! The code of the fuzz targets, and the properties that they check. `tests/decode/hostile.rs` does the same in every `cargo test`,
 //! with fixed inputs.
 //!
 //! ```text
@@ -18,7 +18,7 @@
 //!
 //! Debug assertions and overflow checks are always active. The
 //! corpora are not in the repository, but inputs that revealed bugs are: as files in `fuzz/regressions` or as cases
-//! in `tests/decoder/hostile.rs`.
+//! in `tests/decode/hostile.rs`.
 
 pub mod avro;
 pub mod batches;

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use kraft::{Extract, ExtractTarget, Narrowing, Reader, Report, report_from};
 
-use super::command::{run, run_with_input};
-use super::narrowing::three_producers;
-use super::testing_page::empty_folder;
+use crate::docs::testing_page::empty_folder;
+use crate::support::command::{run, run_with_input};
 use crate::support::corpus::{captures, in_parallel, name, regression_captures, sample};
+use crate::support::scenes::producers::three_producers;
 
 const SHOP: &str = "captures/records/shop.pcap";
 

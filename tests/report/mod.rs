@@ -1,5 +1,16 @@
-//! Tests the verdict and the tables, on synthetic scenarios and on captures.
+//! Tests of the report and its tables, on synthetic scenarios and on captures.
 
+mod changes;
+mod events;
+mod html;
+mod mask;
+mod numbers;
+mod overview;
+mod parts;
 mod quorum;
-pub mod tables;
-pub mod verdict;
+mod rebalances;
+mod recordings;
+mod scope;
+mod tables;
+mod timeline;
+mod updates;

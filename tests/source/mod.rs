@@ -4,5 +4,6 @@ mod api;
 mod boundary;
 mod files;
 mod layers;
+mod mirror;
 mod slow_tests;
 mod style;

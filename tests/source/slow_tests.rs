@@ -12,7 +12,8 @@ fn each_line_names_a_test_or_a_module() {
         .expect("the test program should start");
     let tests = String::from_utf8_lossy(&listing.stdout);
     for name in include_str!("../slow.txt").lines() {
-        let is_built = cfg!(feature = "plugin") || !name.starts_with("plugin::");
+        let needs_plugin = name.starts_with("epan::") || name.starts_with("docs::pages::");
+        let is_built = cfg!(feature = "plugin") || !needs_plugin;
         if is_built && !name.starts_with('#') {
             assert!(tests.lines().any(|test| test.starts_with(name)), "there is no {name}");
         }

@@ -1,0 +1,7 @@
+//! Tests of the analysis: pairing, copies, snapshots, and what must hold in all its steps.
+
+mod conversation;
+mod copies;
+mod extreme_values;
+mod partial_decoding;
+mod snapshot;

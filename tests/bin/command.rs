@@ -1,0 +1,299 @@
+//! Tests the command `kraftshark` on a machine without tshark.
+
+use std::fs;
+use std::io::Write;
+use std::process::{Child, Command};
+
+use kraft::{NotReadReason, Report, Verdict};
+
+use crate::support::command::{Outcome, read_line, run, send_signal, start, wait_for};
+
+const WITH_PROBLEM: &str = "captures/ok/problem-duplicate-id.pcap";
+
+const HEALTHY: &str = "captures/ok/v4-kafka-4.4.pcap";
+
+const WITH_SECRETS: &str = "captures/ok/tls13-kafka-4.4.pcapng";
+
+/// Writes the capture at `path` to the command's standard input.
+fn feed(child: &mut Child, path: &str) {
+    let capture = fs::read(path).expect("the bundled capture should be readable");
+    child
+        .stdin
+        .as_mut()
+        .expect("the stream should be piped")
+        .write_all(&capture)
+        .expect("the command should read its input");
+}
+
+fn report(path: &str) -> Report {
+    kraft::report(path).expect("the bundled capture should be readable")
+}
+
+#[test]
+fn the_command_prints_the_same_report_as_the_library() {
+    let report = report(WITH_PROBLEM);
+    let mut json = Vec::new();
+    let mut table = Vec::new();
+    assert_eq!(
+        run(&[WITH_PROBLEM]),
+        Outcome {
+            stdout: report.to_string(),
+            ..Outcome::silent(0)
+        }
+    );
+    report.write_json(&mut json).expect("writing to a Vec should not fail");
+    assert_eq!(run(&["--json", WITH_PROBLEM]).stdout.as_bytes(), json);
+    let mut page = Vec::new();
+    let masked = kraft::Reader::new()
+        .file(WITH_PROBLEM)
+        .mask()
+        .report()
+        .expect("the bundled capture should be readable");
+    masked.write_html(&mut page).expect("writing to a Vec should not fail");
+    assert_eq!(run(&["--html", "--mask", WITH_PROBLEM]).stdout.as_bytes(), page);
+    report
+        .write_tables(&["brokers"], kraft::Style::PLAIN, &mut table)
+        .expect("the table should exist");
+    assert_eq!(run(&["--table", "brokers", WITH_PROBLEM]).stdout.as_bytes(), table);
+}
+
+#[test]
+fn quiet_leaves_out_the_overview() {
+    let whole = run(&[WITH_PROBLEM]).stdout;
+    let (verdict, _) = whole
+        .split_once("\nOverview of the components involved.")
+        .expect("a report has an overview");
+    assert_eq!(run(&["--quiet", WITH_PROBLEM]).stdout, verdict);
+}
+
+#[test]
+fn several_tables_are_printed_in_the_given_order_and_all_omits_empty_ones() {
+    let titles = |arguments: &[&str]| -> Vec<String> {
+        let text = run(&[arguments, &[WITH_PROBLEM]].concat()).stdout;
+        text.split("\n\n")
+            .filter_map(|section| Some(section.lines().next()?.to_owned()))
+            .collect()
+    };
+    assert_eq!(
+        titles(&["--table", "topics", "--table", "brokers,topics"]),
+        ["Topics: none in this capture", "Brokers"]
+    );
+    assert_eq!(
+        titles(&["--table", "all"])[..4],
+        ["Clients", "Errors", "Brokers", "Quorum nodes"]
+    );
+}
+
+#[test]
+fn report_is_the_default_command() {
+    assert_eq!(run(&["report", WITH_PROBLEM]), run(&[WITH_PROBLEM]));
+    assert_eq!(
+        run(&["report", "--check", "--json", WITH_PROBLEM]),
+        run(&["--check", "--json", WITH_PROBLEM])
+    );
+}
+
+#[test]
+fn the_exit_status_reflects_the_verdict_only_with_check() {
+    let files = [
+        HEALTHY,
+        WITH_PROBLEM,
+        "README.md",
+        "captures/ok/tls-without-secrets.pcap",
+        "captures/cases/http-on-9093.pcap",
+    ];
+    assert_eq!(files.map(|file| run(&["--check", file]).status), [0, 1, 2, 3, 3]);
+    assert_eq!(files.map(|file| run(&[file]).status), [0, 0, 2, 0, 0]);
+}
+
+#[test]
+fn wrong_usage_says_what_is_wrong_and_prints_no_report() {
+    for (arguments, expected_text) in [
+        (&[][..], "Usage: kraftshark"),
+        (&["--table", "broker", HEALTHY], "brokers"),
+        (&["--table", "brokers", "--json", HEALTHY], "cannot be used with"),
+        (&["--port", "70000", HEALTHY], "70000"),
+        (&["--keys", "nowhere.keys", HEALTHY], "nowhere.keys cannot be read"),
+        (&["capture", "new.pcapng"], "<PROGRAM>"),
+        (&["capture", "-", "--", "true"], "not a pipe"),
+        (&["capture", "new.pcapng", HEALTHY, "--", "true"], "unexpected argument"),
+        (&["--java-agent", "agent.jar", HEALTHY], "unexpected argument"),
+        (&["--record", "new.pcapng", "--", "true"], "unexpected argument"),
+        (
+            &["--json", "capture", "new.pcapng", "--", "true"],
+            "Put options after the command",
+        ),
+        (&["report"], "<FILE>"),
+        (&["-", "-"], "only once"),
+        (&["a\x1b[2J"], "a\u{fffd}[2J cannot be read"),
+        (&["-"], "The standard input cannot be read: it is empty"),
+    ] {
+        let Outcome { status, stdout, stderr } = run(arguments);
+        assert!(
+            status == 2 && stdout.is_empty() && stderr.contains(expected_text),
+            "{arguments:?}: {status}\n{stderr}"
+        );
+    }
+}
+
+#[test]
+fn a_pipe_is_read_like_a_file() {
+    let mut child = start(&["-"]);
+    feed(&mut child, WITH_PROBLEM);
+    assert_eq!(wait_for(child), run(&[WITH_PROBLEM]));
+}
+
+#[test]
+fn a_closed_stdout_is_not_an_error() {
+    for arguments in [
+        &["--check", "-"][..],
+        &["--check", "--json", "-"],
+        &["--check", "--follow", "-"],
+    ] {
+        let mut child = start(arguments);
+        drop(child.stdout.take());
+        feed(&mut child, WITH_PROBLEM);
+        assert_eq!(wait_for(child), Outcome::silent(1), "{arguments:?}");
+    }
+}
+
+#[test]
+fn follow_prints_a_problem_during_the_capture_and_ctrl_c_prints_the_report() {
+    let mut child = start(&["--follow", "--check", "-"]);
+    let report = report(WITH_PROBLEM);
+    feed(&mut child, WITH_PROBLEM);
+    // The capture has written half a packet, and stays open.
+    let mut capture = child.stdin.take().expect("the stream should be piped");
+    capture.write_all(&[0; 7]).expect("the command should read its input");
+    // The number of attempts, in the middle of the line, depends on when the command polls for updates.
+    let line = read_line(&mut child);
+    assert!(
+        line.starts_with("Problem since 21:04:34 UTC: Broker 1 got DUPLICATE_BROKER_REGISTRATION (101)")
+            && line.ends_with("have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094.\n"),
+        "{line}"
+    );
+    assert!(send_signal(child.id(), "INT"));
+    let Outcome { status, stdout, .. } = wait_for(child);
+    assert!(stdout.ends_with(&report.to_string()), "{stdout}");
+    assert_eq!(status, 1);
+}
+
+#[test]
+fn the_verdict_covers_the_whole_capture_even_if_nobody_reads_the_updates() {
+    const RECOVERS: &str = "captures/ok/problem-controller-down.pcap";
+    let mut child = start(&["--follow", "--check", "--json", "-"]);
+    drop(child.stderr.take());
+    feed(&mut child, RECOVERS);
+    let Outcome { status, stdout, .. } = wait_for(child);
+    assert_eq!((status, stdout), (0, run(&["--json", RECOVERS]).stdout));
+
+    let mut child = start(&["--follow", "--check", "-"]);
+    drop(child.stdout.take());
+    feed(&mut child, RECOVERS);
+    assert_eq!(wait_for(child).status, 0);
+}
+
+#[test]
+fn follow_exits_early_if_stdout_is_closed_and_check_is_off() {
+    let mut child = start(&["--follow", "-"]);
+    drop(child.stdout.take());
+    let mut capture = child.stdin.take().expect("the stream should be piped");
+    // The command may exit before it has read everything.
+    let _ = capture.write_all(&fs::read(WITH_PROBLEM).expect("the bundled capture should be readable"));
+    assert_eq!(wait_for(child), Outcome::silent(0));
+}
+
+#[test]
+fn follow_does_not_change_the_json_output() {
+    let Outcome { stdout, stderr, .. } = run(&["--follow", "--json", WITH_PROBLEM]);
+    assert_eq!(stdout, run(&["--json", WITH_PROBLEM]).stdout);
+    assert!(stderr.contains("have node.id 1, change one"), "{stderr}");
+}
+
+#[test]
+fn unusable_tls_secrets_are_reported_with_a_remedy() {
+    for (files, expected_text) in [
+        (&[WITH_SECRETS][..], "Install it with the plugin"),
+        (&[WITH_SECRETS; 2], "mergecap"),
+    ] {
+        let report = Report::from_json(run(&[&["--json"], files].concat()).stdout.as_bytes()).expect("it is JSON");
+        assert_eq!(
+            (report.verdict, report.not_read[0].reason),
+            (Verdict::Incomplete, NotReadReason::Encrypted)
+        );
+        assert!(report.not_read[0].remedy.contains(expected_text), "{report}");
+    }
+}
+
+/// The report of [`WITH_PROBLEM`] with a key log, if tshark is this shell script. `folder` is the only one in the PATH.
+#[cfg(unix)]
+fn report_with_tshark(folder: &std::path::Path, script: &str) -> Report {
+    // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
+    let write = r#"printf '#!/bin/sh\n%s\n' "$0" >tshark && chmod +x tshark"#;
+    let written = Command::new("sh")
+        .args(["-c", write, script])
+        .current_dir(folder)
+        .status();
+    assert!(written.is_ok_and(|status| status.success()));
+
+    let output = Command::new(env!("CARGO_BIN_EXE_kraftshark"))
+        .args(["--json", "--keys", "LICENSE", WITH_PROBLEM])
+        .env("PATH", folder)
+        .output()
+        .expect("cargo should have built kraftshark");
+    Report::from_json(&output.stdout).expect("the output should be a JSON report")
+}
+
+#[test]
+#[cfg(unix)]
+fn a_plugin_that_does_not_count_decrypted_messages_does_not_replace_the_report() {
+    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("older-plugin");
+    fs::create_dir_all(&folder).expect("the target directory should be writable");
+    let expected = report(WITH_PROBLEM).capture;
+    let mut other = report(HEALTHY);
+    other.capture.frames = expected.frames;
+    other.capture.messages = expected.messages + 1;
+    let json = serde_json::to_string(&other).expect("a report should serialize");
+    fs::write(folder.join("other.json"), json.replace("messages_decrypted", "unknown"))
+        .expect("the target directory should be writable");
+    assert_eq!(
+        report_with_tshark(&folder, r#"/bin/cat "$PATH/other.json""#).capture,
+        expected
+    );
+}
+
+#[test]
+#[cfg(unix)]
+fn a_tshark_that_fails_or_stops_early_does_not_replace_the_report() {
+    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("failing-tshark");
+    fs::create_dir_all(&folder).expect("the target directory should be writable");
+    let whole = fs::read(WITH_PROBLEM).expect("the bundled capture should be readable");
+    let mut json = Vec::new();
+    kraft::report_from(&whole[..2000])
+        .and_then(|start| start.write_json(&mut json))
+        .expect("the start of the capture should be readable");
+    fs::write(folder.join("start.json"), json).expect("the target directory should be writable");
+
+    for (script, expected_text) in [
+        (r#"/bin/cat "$PATH/start.json"; exit 2"#, "of the 242 frames"),
+        ("kill -KILL $$", "whose report cannot be read"),
+        (
+            "echo 'tshark: Invalid -z argument kraft,json' >&2",
+            "does not load the plugin",
+        ),
+    ] {
+        let printed = report_with_tshark(&folder, script);
+        assert_eq!(
+            (printed.verdict, printed.capture),
+            (Verdict::Problems, report(WITH_PROBLEM).capture)
+        );
+        assert!(printed.not_read[0].remedy.contains(expected_text), "{printed}");
+    }
+}
+
+#[test]
+fn a_warning_does_not_pass_the_check_without_kafka_messages() {
+    let outcome = wait_for(start(&["--check", "captures/cases/own-service-not-ready.pcap"]));
+    assert!(outcome.stdout.contains("there are warnings"), "{}", outcome.stdout);
+    assert_eq!(outcome.status, 3);
+}

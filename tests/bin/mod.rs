@@ -1,0 +1,6 @@
+//! Tests of the command `kraftshark`.
+
+#[cfg(target_os = "linux")]
+mod capture;
+mod command;
+mod decode;

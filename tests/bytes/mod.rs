@@ -1,0 +1,3 @@
+//! Tests of the faults in the bytes of a message.
+
+pub mod fault;

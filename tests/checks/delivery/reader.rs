@@ -1,0 +1,60 @@
+//! Tests `src/checks/delivery/reader.rs`.
+
+use crate::support::batches::control_batch;
+use crate::support::consumer::Consumer;
+use crate::support::recordings::report_of_recording;
+use crate::support::reports::first_cell;
+use crate::support::scenario::Scenario;
+use crate::support::scenes::progress::{NOTHING, of_producer, records, reported_rules, rules_after};
+
+#[test]
+fn a_consumer_that_goes_back_is_only_reported_if_most_records_come_again() {
+    let rules = |step: i64| {
+        rules_after(|consumer| {
+            consumer.repeat(20, 2, |consumer, round| {
+                let offset = round * step;
+                consumer.fetch(offset, records(offset..offset + 10), offset + 10)
+            })
+        })
+    };
+    assert_eq!(rules(1), ["[records_refetched]"]);
+    assert_eq!(rules(9), NOTHING);
+}
+
+#[test]
+fn the_offsets_that_a_consumer_jumps_over_are_counted() {
+    let skipped = |next: i64| {
+        let mut scenario = Scenario::new();
+        Consumer::join(&mut scenario, 1)
+            .fetch(0, records(0..5), 12)
+            .fetch(next, records(next..12), 12);
+        (first_cell(&scenario, "consumers", "Skipped"), reported_rules(&scenario))
+    };
+    assert_eq!(skipped(9), ("4".to_owned(), vec!["[offsets_skipped]".to_owned()]));
+    assert_eq!(skipped(5), ("0".to_owned(), Vec::new()));
+}
+
+#[test]
+fn only_aborted_records_that_are_read_uncommitted_are_reported() {
+    const ABORT: i16 = 0;
+    const COMMIT: i16 = 1;
+    let rules = |marker, is_read_committed| {
+        let batches = [records(0..3), control_batch(3, marker, &[0; 6])].map(|batch| of_producer(batch, 7));
+        rules_after(|consumer| {
+            consumer.is_read_committed = is_read_committed;
+            consumer.fetch(0, batches.concat(), 4)
+        })
+    };
+    assert_eq!(rules(ABORT, false), ["[reads_uncommitted]"]);
+    assert_eq!(rules(ABORT, true), NOTHING);
+    assert_eq!(rules(COMMIT, false), NOTHING);
+}
+
+#[test]
+fn a_reader_that_gets_no_whole_batch_is_not_seen_working() {
+    let text = report_of_recording("fetch-no-whole-batch").to_string();
+    assert!(
+        text.contains("No producer, consumer, broker or quorum was seen working"),
+        "{text}"
+    );
+}

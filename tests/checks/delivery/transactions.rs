@@ -1,0 +1,40 @@
+//! Tests `src/checks/delivery/transactions.rs`.
+
+use crate::support::consumer::Consumer;
+use crate::support::reports::report;
+use crate::support::scenario::Scenario;
+use crate::support::scenes::progress::{Produce, produce_records, reported_rules};
+
+#[test]
+fn an_open_transaction_blocks_read_committed_consumers() {
+    let scene = |reads_committed, times| {
+        let mut scenario = Scenario::new();
+        let now = scenario.time_ms();
+        for offset in [20, 21] {
+            produce_records(
+                &mut scenario,
+                Produce {
+                    transactional_id: Some("pay-1"),
+                    timestamp_ms: now,
+                    offset,
+                    ..Produce::default()
+                },
+            );
+        }
+        let mut consumer = Consumer::join(&mut scenario, 1);
+        consumer.is_read_committed = reads_committed;
+        consumer.last_stable_offset = Some(20);
+        consumer.repeat(times, 5, |consumer, round| {
+            consumer.fetch(if reads_committed { 20 } else { 30 + round }, Vec::new(), 30 + round)
+        });
+        scenario
+    };
+    assert_eq!(reported_rules(&scene(true, 7)), ["transaction_open"]);
+    assert!(
+        report(&scene(true, 7)).problems[0]
+            .text
+            .starts_with("An open transaction of shop (transactional.id pay-1) holds orders-0 at offset 20")
+    );
+    assert_eq!(reported_rules(&scene(true, 6)), ["(transaction_open)"]);
+    assert_eq!(reported_rules(&scene(false, 7)), ["(transaction_open)"]);
+}

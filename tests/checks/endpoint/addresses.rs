@@ -1,0 +1,75 @@
+//! Tests `src/checks/endpoint/addresses.rs`.
+
+use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProduceRequest};
+
+use crate::checks::pair::Pair;
+use crate::support::scenario::Scenario;
+use crate::support::scenes::clients::{connect_client, discover_brokers, exchange_metadata, look_up_topic};
+
+pub const PAIRS: &[Pair] = &[
+    Pair {
+        rule: "advertised_name",
+        triggers: |scenario| bootstrap_producer(scenario, false),
+        does_not_trigger: |scenario| bootstrap_producer(scenario, true),
+        field: "",
+        evidence_frame: None,
+        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Check that it can resolve this name, and advertised.listeners of the brokers",
+    },
+    Pair {
+        rule: "advertised_name",
+        triggers: |scenario| bootstrap_with_nxdomain(scenario, false),
+        does_not_trigger: |scenario| bootstrap_with_nxdomain(scenario, true),
+        field: "",
+        evidence_frame: None,
+        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. DNS cannot resolve this name: \
+               check advertised.listeners of the brokers",
+    },
+    Pair {
+        rule: "advertised_name",
+        triggers: |scenario| poll_metadata(scenario, 1000),
+        does_not_trigger: |scenario| poll_metadata(scenario, 5000),
+        field: "",
+        evidence_frame: None,
+        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Check that it can resolve this name, and advertised.listeners of the brokers",
+    },
+    Pair {
+        rule: "brokers_share_address",
+        triggers: |scenario| _ = discover_brokers(scenario, &[9092, 9092]),
+        does_not_trigger: |scenario| _ = discover_brokers(scenario, &[9092, 9094]),
+        field: "",
+        evidence_frame: None,
+        text: "Brokers 1, 2 advertise the same address, localhost:9092. Each needs its own in advertised.listeners, unless a proxy there knows \
+               the leaders",
+    },
+];
+
+/// Like [`bootstrap_producer`], after DNS has returned NXDOMAIN for the broker's name.
+fn bootstrap_with_nxdomain(scenario: &mut Scenario, connects: bool) {
+    look_up_topic(scenario, 0);
+    scenario.analysis.state.advertised.record_nxdomain(b"kafka-1.internal");
+    bootstrap_producer(scenario, connects);
+}
+
+/// A producer requests metadata repeatedly. If `connects`, it also produces on a second connection.
+fn bootstrap_producer(scenario: &mut Scenario, connects: bool) {
+    let connection = connect_client(scenario, "shop");
+    if connects {
+        let other = connect_client(scenario, "shop");
+        scenario.request(other, 9, &ProduceRequest::default().with_acks(1));
+    }
+    scenario.request(connection, 4, &InitProducerIdRequest::default());
+    scenario.respond(connection, &InitProducerIdResponse::default());
+    for _ in 0..3 {
+        exchange_metadata(scenario, connection, 0);
+        scenario.pause(2000);
+    }
+}
+
+/// A client requests the metadata of a topic seven times, and does nothing else.
+fn poll_metadata(scenario: &mut Scenario, pause_ms: i64) {
+    let connection = connect_client(scenario, "shop");
+    for _ in 0..7 {
+        exchange_metadata(scenario, connection, 0);
+        scenario.pause(pause_ms);
+    }
+}

@@ -1,0 +1,45 @@
+//! Tests `src/checks/group/silent.rs`.
+
+use kafka_protocol::messages::{ApiVersionsRequest, HeartbeatRequest, HeartbeatResponse};
+use kraft::internals::net::recognize::Side;
+
+use crate::support::consumer::billing;
+use crate::support::scenario::{HOST_2, Scenario};
+use crate::support::scenes::group::join;
+use crate::support::scenes::progress::{NOTHING, reported_rules};
+
+const REBALANCE_IN_PROGRESS: i16 = 27;
+
+const NOT_COORDINATOR: i16 = 16;
+
+#[test]
+fn a_member_that_is_told_to_rejoin_has_to_do_so() {
+    assert_eq!(silence_after(REBALANCE_IN_PROGRESS, 30, false), ["member_silent"]);
+    assert_eq!(silence_after(REBALANCE_IN_PROGRESS, 29, false), NOTHING);
+    assert_eq!(silence_after(REBALANCE_IN_PROGRESS, 60, true), NOTHING);
+}
+
+#[test]
+fn a_connected_member_has_to_send_heartbeats_unless_its_coordinator_has_moved() {
+    assert_eq!(silence_after(0, 45, false), ["member_silent"]);
+    assert_eq!(silence_after(0, 44, false), NOTHING);
+    assert_eq!(silence_after(NOT_COORDINATOR, 60, false), ["(retriable_error)"]);
+}
+
+/// A member with a session timeout of 45 s gets `error` for its last heartbeat, and the capture goes on for `seconds`.
+fn silence_after(error: i16, seconds: i64, is_closed: bool) -> Vec<String> {
+    let mut scenario = Scenario::new();
+    let connection = join(&mut scenario, 1);
+    let heartbeat = HeartbeatRequest::default()
+        .with_group_id(billing())
+        .with_member_id("1".into());
+    scenario.request(connection, 4, &heartbeat);
+    scenario.respond(connection, &HeartbeatResponse::default().with_error_code(error));
+    if is_closed {
+        scenario.close(connection, Side::A);
+    }
+    scenario.pause(seconds * 1000);
+    let other = scenario.connect(HOST_2);
+    scenario.request(other, 0, &ApiVersionsRequest::default());
+    reported_rules(&scenario)
+}

@@ -1,0 +1,4 @@
+//! Tests of the checks in `src/checks/latency`.
+
+mod backlog;
+mod breakdowns;

@@ -1,0 +1,110 @@
+//! Runs all pairs, and tests what must hold for every rule.
+
+use std::collections::BTreeSet;
+
+use kraft::Status;
+use kraft::internals::bytes::expert::ExpertGroup;
+use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
+use kraft::internals::bytes::tape::{ByteRange, TapeEvent};
+use kraft::internals::checks::expert_rules;
+use kraft::internals::diagnosis::log::ExpertItem;
+use kraft::internals::diagnosis::rule::RuleRole;
+
+use super::pair::Pair;
+use super::pairs;
+use crate::support::findings::{MAX_TEXT_LEN, all_findings, assert_no_failures};
+
+#[test]
+fn every_rule_applies_where_it_should() {
+    assert_no_failures(pairs().filter_map(Pair::check_triggers));
+}
+
+#[test]
+fn no_rule_applies_where_it_should_not() {
+    assert_no_failures(pairs().filter_map(Pair::check_does_not_trigger));
+}
+
+#[test]
+fn every_rule_has_a_test_case() {
+    let tested_rules: BTreeSet<&str> = pairs().map(|pair| pair.rule).collect();
+    // Connections, violations and other protocols have tests of their own.
+    let rules = expert_rules()
+        .filter(|rule| !rule.is_about_connection && rule.group != ExpertGroup::Protocol)
+        .map(|rule| &rule.info)
+        .chain(&FAULT_EXPERT_INFOS)
+        .map(|rule| rule.name);
+    let missing: BTreeSet<&str> = rules.filter(|rule| !tested_rules.contains(rule)).collect();
+    assert!(missing.is_empty(), "no test case for {missing:?}");
+}
+
+#[test]
+fn no_symptom_that_can_be_a_warning_guesses() {
+    let symptoms =
+        expert_rules().filter(|rule| matches!(rule.role, RuleRole::Symptom(Status::Failing | Status::Degraded)));
+    let symptoms: BTreeSet<&str> = symptoms.map(|rule| rule.name).collect();
+    let of_symptoms: Vec<&Pair> = pairs().filter(|pair| symptoms.contains(pair.rule)).collect();
+    assert!(of_symptoms.len() > 20, "{}", of_symptoms.len());
+    let guesses = of_symptoms.iter().filter(|pair| pair.text.contains("likely"));
+    assert_no_failures(guesses.map(|pair| format!("{}: {}", pair.rule, pair.text)));
+}
+
+#[test]
+fn rule_names_are_unique() {
+    let mut names = BTreeSet::new();
+    for rule in expert_rules().map(|rule| &rule.info).chain(&FAULT_EXPERT_INFOS) {
+        assert!(names.insert(rule.name), "two rules are called {}", rule.name);
+    }
+}
+
+#[test]
+fn every_finding_is_attached_to_exactly_one_tree_item() {
+    for scenario in pairs().map(Pair::triggering_scenario) {
+        for message in &scenario.messages {
+            let id = message.summary.id.expect("the PDU should be recorded");
+            for finding in scenario.analysis.engine.log.items_of(id).iter() {
+                let events = message.tape.events();
+                let items = events.iter().filter(|event| is_item(event, finding.range)).count();
+                assert!(
+                    items == 1 || finding.range == ByteRange::WHOLE_PDU,
+                    "{}: {items}",
+                    rule_name(finding)
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn redissecting_in_any_order_changes_nothing() {
+    for mut scenario in pairs().map(Pair::triggering_scenario) {
+        let before = all_findings(&scenario);
+        let state = format!("{:?}", scenario.analysis.state);
+        for index in (0..scenario.messages.len()).rev().chain(0..scenario.messages.len()) {
+            scenario.redissect(index);
+            assert_eq!(all_findings(&scenario), before);
+        }
+        assert_eq!(format!("{:?}", scenario.analysis.state), state);
+    }
+}
+
+#[test]
+fn no_text_is_longer_than_wireshark_shows() {
+    assert_no_failures(
+        pairs()
+            .filter(|pair| pair.text.len() > MAX_TEXT_LEN)
+            .map(|pair| format!("{}: {}", pair.rule, pair.text)),
+    );
+}
+
+fn rule_name(finding: &ExpertItem) -> &'static str {
+    finding.rule.name
+}
+
+/// Whether `event` is a tree item that covers exactly `place`.
+fn is_item(event: &TapeEvent, place: ByteRange) -> bool {
+    match *event {
+        TapeEvent::Open { field, at, len, .. } => field.ord > 0 && place == ByteRange { at, len },
+        TapeEvent::Leaf { at, len, .. } => place == ByteRange { at, len },
+        _ => false,
+    }
+}

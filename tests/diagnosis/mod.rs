@@ -1,0 +1,6 @@
+//! Tests of the engine: the expert log, status and folding.
+
+mod log;
+pub mod problems;
+mod status;
+mod variants;

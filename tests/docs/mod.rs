@@ -1,0 +1,8 @@
+//! Tests that the README and the pages in `docs` are true.
+
+mod example;
+#[cfg(feature = "plugin")]
+mod pages;
+mod readme;
+mod regression_example;
+pub mod testing_page;

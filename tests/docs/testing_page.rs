@@ -1,0 +1,112 @@
+//! Runs the examples in the guides to testing. A script stands in for dumpcap, which needs privileges.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::{env, fs};
+
+use crate::support::command::{Outcome, wait_for};
+
+const CLIENTS: &str = include_str!("../../docs/testing-clients.md");
+const REGRESSIONS: &str = include_str!("../../docs/regression-tests.md");
+
+/// The last example of a page in this language.
+fn example(page: &'static str, language: &str) -> &'static str {
+    let (_, rest) = page
+        .rsplit_once(&format!("```{language}\n"))
+        .expect("the page has the example");
+    rest.split_once("```").expect("the example ends").0
+}
+
+pub fn empty_folder(name: &str) -> PathBuf {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("testing-page").join(name);
+    let _ = fs::remove_dir_all(&folder);
+    fs::create_dir_all(&folder).expect("the test directory should be writable");
+    folder
+}
+
+/// Runs a program in `folder`, with that folder and kraftshark in the PATH.
+fn run_in(folder: &Path, program: &str, arguments: &[&str]) -> Outcome {
+    let binaries = Path::new(env!("CARGO_BIN_EXE_kraftshark")).with_file_name("");
+    let mut path = vec![folder.to_owned(), binaries];
+    path.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
+    let child = Command::new(program)
+        .args(arguments)
+        .current_dir(folder)
+        .env("PATH", env::join_paths(path).expect("the folders have ordinary names"))
+        .env("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn();
+    wait_for(child.unwrap_or_else(|error| panic!("{program}: {error}. ./install.sh --test installs it")))
+}
+
+#[test]
+fn the_rust_examples_are_modules_of_these_tests() {
+    assert_eq!(example(CLIENTS, "rust"), include_str!("example.rs"));
+    assert_eq!(example(REGRESSIONS, "rust"), include_str!("regression_example.rs"));
+}
+
+#[test]
+fn the_pytest_example_passes_and_fails_for_a_broken_broker() {
+    let folder = empty_folder("pytest");
+    let broken = example(CLIENTS, "python").replace(">hihhh", ">hhhhh");
+    fs::write(folder.join("test_good.py"), example(CLIENTS, "python")).expect("the folder is writable");
+    fs::write(folder.join("test_broken.py"), broken).expect("the folder is writable");
+    let outcome = run_in(&folder, "pytest", &["-v"]);
+    for expected in [
+        "test_good.py::test_the_broker_offers_metadata PASSED",
+        "test_broken.py::test_the_broker_offers_metadata FAILED",
+        "(count_too_large)",
+    ] {
+        assert!(outcome.stdout.contains(expected), "{outcome:?}");
+    }
+}
+
+#[test]
+fn the_pytest_example_of_a_regression_fails_for_a_changed_release() {
+    let folder = empty_folder("pytest-regression");
+    let same = example(REGRESSIONS, "python").replace("captures/", concat!(env!("CARGO_MANIFEST_DIR"), "/captures/"));
+    let changed = same.replace("checkout-2", "checkout-changed");
+    fs::write(folder.join("test_same.py"), same).expect("the folder is writable");
+    fs::write(folder.join("test_changed.py"), changed).expect("the folder is writable");
+    let outcome = run_in(&folder, "pytest", &["-v"]);
+    for expected in [
+        "test_changed.py::test_the_programs_behave_as_before FAILED",
+        "test_changed.py::test_each_write_waits_for_all_replicas FAILED",
+        "2 failed, 4 passed",
+    ] {
+        assert!(outcome.stdout.contains(expected), "{outcome:?}");
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_changed() {
+    // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
+    const WRITE_DUMPCAP: &str = r#"printf '#!/bin/sh\nexec cat "%s"\n' "$0" >dumpcap && chmod +x dumpcap"#;
+    let mut steps = example(REGRESSIONS, "yaml").lines();
+    let last_step = steps.rfind(|line| line.contains("- run: "));
+    let (_, command) = last_step
+        .and_then(|step| step.split_once(": "))
+        .expect("the job runs a command");
+
+    for (capture, program, status, expected) in [
+        ("runs/checkout-2.pcapng", "true", 0, "No problems detected"),
+        ("runs/checkout-2.pcapng", "false", 1, "No problems detected"),
+        ("runs/checkout-changed.pcapng", "true", 1, "+client checkout: acks 1"),
+        ("ok/problem-duplicate-id.pcap", "true", 1, "Two brokers have node.id 1"),
+    ] {
+        let folder = empty_folder("shell");
+        fs::write(folder.join("check-traffic.sh"), example(REGRESSIONS, "sh")).expect("the folder is writable");
+        fs::copy("captures/runs/checkout.baseline", folder.join("kafka.baseline")).expect("the baseline is bundled");
+        let capture = format!("{}/captures/{capture}", env!("CARGO_MANIFEST_DIR"));
+        assert_eq!(run_in(&folder, "sh", &["-c", WRITE_DUMPCAP, &capture]).status, 0);
+        let outcome = run_in(
+            &folder,
+            "sh",
+            &["-c", &command.replace("make integration-test", program)],
+        );
+        assert_eq!(outcome.status, status, "{outcome:?}");
+        assert!(outcome.stdout.contains(expected), "{outcome:?}");
+    }
+}

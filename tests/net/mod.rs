@@ -1,0 +1,4 @@
+//! Tests of how Kafka is recognized, and of wrong clocks.
+
+mod clock;
+mod recognize;

@@ -1,0 +1,3 @@
+//! Tests of the limits of the state.
+
+mod eviction;

@@ -1,0 +1,149 @@
+//! Connections to controllers that fail before the first response.
+
+use std::net::SocketAddr;
+
+use kraft::internals::analysis::Analysis;
+use kraft::internals::net::gaps::StreamGaps;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::net::tcp::{TcpEvent, TcpFrame, seen};
+use kraft::internals::state::connection::SaslTurn;
+use kraft::internals::util::pdu::FrameRef;
+use kraft::internals::util::time::Timestamp;
+
+use crate::support::expert_items::{ExpertItem, connection_expert_items};
+
+pub const CONTROLLER_SIDE: Side = Side::A;
+
+pub const CLIENT_SIDE: Side = Side::B;
+
+const OPEN: u8 = seen::SYN | seen::SYN_ACK | seen::DATA;
+
+/// How a connection ends: its TCP completeness flags, and the sender of its last frame.
+pub type Outcome = (u8, Side);
+
+pub const CLOSED: Outcome = (OPEN | seen::FIN, CONTROLLER_SIDE);
+
+pub const GIVEN_UP: Outcome = (OPEN | seen::FIN, CLIENT_SIDE);
+
+pub const FIRST: &str = "10.0.0.1:9093";
+
+pub const SECOND: &str = "10.0.0.2:9093";
+
+/// The connections of one host to several servers.
+#[derive(Default)]
+pub struct OneClient {
+    pub analysis: Analysis,
+    /// The time in tenths of a second. It is also the number of the last frame.
+    pub tenths: u32,
+    /// Whether a SYN is still without a response.
+    pub has_sent_syn: bool,
+    pub is_tls: bool,
+    pub sasl_turn: Option<SaslTurn>,
+    /// The bytes that the server and the client have sent, unless only the client has sent some.
+    pub sent: Option<[u32; 2]>,
+}
+
+impl OneClient {
+    /// A client that has had a response from the controller at `server`.
+    pub fn knowing(server: &str) -> OneClient {
+        let mut client = OneClient::default();
+        client.record_response(server);
+        client
+    }
+
+    /// Adds a quorum of which a voter has not been seen yet.
+    pub fn awaiting_voter(mut self) -> OneClient {
+        let state = &mut self.analysis.state;
+        state.quorums.get_or_insert(state.unknown_cluster());
+        self
+    }
+
+    pub fn now(&self) -> FrameRef {
+        FrameRef {
+            frame: self.tenths,
+            time: Timestamp::from_millis(100 * i64::from(self.tenths)),
+        }
+    }
+
+    /// Records that the controller at `server` responded to a heartbeat in plaintext.
+    pub fn record_response(&mut self, server: &str) {
+        let server = self.analysis.state.names.endpoint(socket_addresses(server)[0]);
+        let now = self.now().time;
+        self.analysis.state.servers.record_first_response(server, true);
+        self.analysis.state.servers.record_controller_response(server, now);
+    }
+
+    /// Makes `times` connections to `server` with the same outcome, one every `interval` tenths of a second.
+    pub fn connect(
+        &mut self,
+        server: &str,
+        times: u32,
+        interval: u32,
+        (completeness_flags, sender): Outcome,
+    ) -> &mut OneClient {
+        let endpoints = socket_addresses(server);
+        for _ in 0..times {
+            self.tenths += interval;
+            // All SYNs without a response are retransmissions of one.
+            let before = match completeness_flags {
+                seen::SYN if self.has_sent_syn => seen::SYN,
+                flags if flags & seen::DATA != 0 => OPEN,
+                _ => 0,
+            };
+            self.has_sent_syn |= completeness_flags == seen::SYN;
+            let last = TcpFrame {
+                event: TcpEvent::of_flags(before, completeness_flags, sender == CLIENT_SIDE),
+                completeness: completeness_flags,
+                frame_ref: self.now(),
+                sender,
+                client: Some(CLIENT_SIDE),
+                addresses: endpoints,
+                is_controller_port: endpoints[0].port() == 9093,
+                is_tls: self.is_tls,
+                has_proxy_header: false,
+                sent: self.sent.unwrap_or([0, 100]).map(Some),
+                unacknowledged: [None; 2],
+                lost_segment_size: [0; 2],
+                translated_server: None,
+                follows_gap: false,
+                gaps: StreamGaps {
+                    captured_sides: [true; 2],
+                    ..StreamGaps::default()
+                },
+            };
+            let connection = self.sasl_turn.map(|sasl_turn| {
+                let id = self.analysis.state.add_connection(Some(endpoints));
+                self.analysis.state.connection_mut(id).session.sasl_turn = Some(sasl_turn);
+                id
+            });
+            if last.has(seen::DATA) {
+                self.analysis.on_tcp_frame(
+                    &TcpFrame {
+                        event: Some(TcpEvent::Accepted),
+                        completeness: OPEN,
+                        sender: CLIENT_SIDE,
+                        ..last
+                    },
+                    connection,
+                );
+            }
+            self.analysis.on_tcp_frame(&last, connection);
+        }
+        self
+    }
+
+    pub fn expert_items(&self) -> Vec<ExpertItem> {
+        connection_expert_items(&self.analysis)
+            .into_iter()
+            .map(|(_, item)| item)
+            .collect()
+    }
+
+    pub fn rules(&self) -> Vec<&'static str> {
+        self.expert_items().iter().map(|item| item.rule.name).collect()
+    }
+}
+
+fn socket_addresses(server: &str) -> [SocketAddr; 2] {
+    [server, "10.0.0.9:40000"].map(|end| end.parse().expect("the address should be valid"))
+}
