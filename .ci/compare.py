@@ -22,9 +22,11 @@ from pathlib import Path
 
 # The small tshark for Windows has no DNS dissector (windows/trim.py), so its output for this capture is shorter.
 WITH_DNS = "clients-unknown-name.pcap"
-CAPTURES = sorted(path for folder in ("ok", "bad") for path in Path("captures", folder).iterdir()
-                  if path.suffix in (".pcap", ".pcapng") and path.name != WITH_DNS)
-SOME = [Path(f"captures/ok/{name}.pcap") for name in ("v4-kafka-3.9", "failover-kafka-4.4", "log-kafka-4.4")]
+# The captures with a golden file or a description, as in tests/support/corpus.rs.
+CAPTURES = sorted(path for path in Path("captures").glob("*/*")
+                  if path.suffix in (".pcap", ".pcapng") and path.name != WITH_DNS
+                  and (path.with_suffix(".txt").exists() or Path(f"{path}.json").exists()))
+SOME = [Path("captures", name) for name in ("ok/v4-kafka-3.9.pcap", "ok/failover-kafka-4.4.pcap", "ok/log-kafka-4.4.pcap")]
 TREES = ["-n", "-2", "-Y", "kraft", "-O", "kraft", "-r"]
 SNAP_LENGTHS = 90, 120, 200
 TREE_LIMITS = 150, 200, 300

@@ -9,6 +9,7 @@ use kraft::{NotReadReason, ReadStep, Reader, Report, Verdict, report_from};
 
 use crate::support::accidents::{addresses, latency_shares, later, substance, through_nat, translated, twice};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
+use crate::support::corpus::bundled;
 use crate::support::frames::{Frame, frames, frames_in, pcap};
 use crate::support::produce::framed;
 use crate::support::produce_v3::{request, response};
@@ -22,7 +23,7 @@ const RECORDINGS: [&str; 4] = [
 ];
 
 fn case(name: &str) -> Vec<Frame> {
-    frames(format!("captures/cases/{name}.pcap"))
+    frames(bundled(&format!("{name}.pcap")))
 }
 
 fn report_of(frames: &[Frame]) -> Report {
@@ -30,7 +31,7 @@ fn report_of(frames: &[Frame]) -> Report {
 }
 
 fn report_of_case(name: &str) -> Report {
-    kraft::report(format!("captures/cases/{name}")).expect("the bundled capture should be readable")
+    kraft::report(bundled(name)).expect("the bundled capture should be readable")
 }
 
 #[test]

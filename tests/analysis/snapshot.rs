@@ -2,7 +2,6 @@
 //! completes it. The plugin must derive the same state from a snapshot as from the log.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
@@ -20,6 +19,7 @@ use kraft::internals::util::pdu::{ConnectionId, PduId};
 use serde_json::Value;
 
 use crate::support::batches::{METADATA_TOPIC, feature_level, fetch_response, record, register, unregister};
+use crate::support::corpus::bundled;
 use crate::support::dissection::{analysis_with_connections_of, dissect_pdu, pdus_of};
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 
@@ -387,7 +387,7 @@ fn two_replicas_can_fetch_the_same_snapshot() {
 
 /// The records in the dump of a snapshot, as JSON.
 fn records_of(name: &str) -> Vec<Value> {
-    let text = std::fs::read_to_string(captures().join(format!("{name}.dump.txt"))).expect("the dump should exist");
+    let text = std::fs::read_to_string(bundled(&format!("{name}.dump.txt"))).expect("the dump should exist");
     // The dump of the log follows that of the snapshot.
     let dumps: Vec<&str> = text.split("Dumping ").collect();
     assert!(dumps[1].contains(".checkpoint"), "the snapshot should come first");
@@ -397,10 +397,6 @@ fn records_of(name: &str) -> Vec<Value> {
         .collect()
 }
 
-fn captures() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/ok")
-}
-
 /// Broker 2 starts late, so the connection on which it fetches the snapshot only learns about the past from that
 /// snapshot.
 #[test]
@@ -408,7 +404,7 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
     let is_snapshot =
         |body: Option<&schema::MessageSpec>| body.is_some_and(|body| body.id == FETCH_SNAPSHOT_RESPONSE.id);
     for (name, brokers, topics) in [("snapshot-kafka-3.9", 1, 12), ("snapshot-kafka-4.4", 1, 12)] {
-        let pdus = pdus_of(&captures().join(format!("{name}.pcap")));
+        let pdus = pdus_of(&bundled(&format!("{name}.pcap")));
         let last = pdus
             .iter()
             .rfind(|message| is_snapshot(message.summary.body))

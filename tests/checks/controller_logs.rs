@@ -10,7 +10,7 @@ use kraft::internals::schema::Direction;
 use kraft::internals::state::State;
 use serde_json::Value;
 
-use crate::support::corpus::{captures, files, is_capture, name};
+use crate::support::corpus::{all_captures, captures, name};
 use crate::support::dissection::{DissectedCapture, DissectedPdu, dissect_capture};
 use crate::support::expert_items::{ExpertItem, connection_expert_items, pdu_expert_items};
 
@@ -720,9 +720,9 @@ fn problem_captures() -> Vec<PathBuf> {
 
 /// The captures of problems, including those with TLS, which these tests cannot read.
 fn all_problem_captures() -> Vec<PathBuf> {
-    files()
+    all_captures()
         .into_iter()
-        .filter(|path| is_capture(path) && name(path).starts_with("problem-"))
+        .filter(|path| name(path).starts_with("problem-"))
         .collect()
 }
 

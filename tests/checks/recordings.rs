@@ -6,6 +6,7 @@ use std::net::Ipv4Addr;
 use kraft::{Certainty, ComponentKind, Entry, Reader, Verdict, report_from};
 
 use crate::support::accidents::addresses;
+use crate::support::corpus::bundled;
 use crate::support::frames::{ETHERNET_HEADER_LEN, Frame, frames_in, pcap};
 use crate::support::random::Random;
 use crate::support::recordings::{
@@ -392,7 +393,7 @@ fn a_fault_that_only_looks_like_a_known_one_is_not_blamed_on_its_cause() {
 #[test]
 fn problems_from_public_bug_reports_are_named_and_nothing_else() {
     for (name, section, rule, expected_text) in REPORTED {
-        let report = report_of_file(&format!("cases/report-{name}.pcap"));
+        let report = report_of_file(&format!("report-{name}.pcap"));
         let (first_section, first) = listed_entries(&report)
             .next()
             .unwrap_or_else(|| panic!("{name}: {report}"));
@@ -417,8 +418,8 @@ fn healthy_captures_have_no_problem_wherever_they_are_cut() {
         "streams-restore",
         "topic-retired",
     ] {
-        let file = std::fs::read(format!("captures/cases/healthy-{name}.pcap"))
-            .expect("the bundled capture should be readable");
+        let file =
+            std::fs::read(bundled(&format!("healthy-{name}.pcap"))).expect("the bundled capture should be readable");
         // A truncated file is read up to the cut.
         for end in (1000..=file.len()).rev().step_by(file.len() / 40) {
             let report = report_from(&file[..end]).expect("the capture should be valid");

@@ -1,4 +1,4 @@
-//! Tests the collection of captures: `ok/` has only valid messages, and in `bad/` something is wrong with each capture.
+//! Tests the collection of captures: each sidecar file has its capture, and the folder tells whether all messages are valid.
 
 use std::path::{Path, PathBuf};
 
@@ -6,7 +6,7 @@ use kraft::internals::bytes::expert::Severity;
 use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::schema::Direction;
 
-use crate::support::corpus::{captures, files, is_capture, name};
+use crate::support::corpus::{captures, files, is_capture, is_well_formed, name};
 use crate::support::dissection::{DissectedPdu, pdus_of};
 
 #[test]
@@ -14,14 +14,14 @@ fn every_sidecar_file_belongs_to_a_capture() {
     let files = files();
     let orphans: Vec<&PathBuf> = files
         .iter()
-        .filter(|file| !is_capture(file) && !has_capture(file, &files))
+        .filter(|file| !is_capture(file) && !name(file).ends_with(".pcap.zst") && !has_capture(file, &files))
         .collect();
     assert!(orphans.is_empty(), "no capture for {orphans:?}");
 }
 
 #[test]
-fn ok_captures_have_only_valid_messages() {
-    for capture in captures().iter().filter(|capture| folder(capture) == "ok") {
+fn well_formed_captures_have_only_valid_messages() {
+    for capture in captures().iter().filter(|capture| is_well_formed(capture)) {
         for pdu in pdus_of(capture) {
             let worst = worst_severity(&pdu.tape);
             assert!(
@@ -36,23 +36,24 @@ fn ok_captures_have_only_valid_messages() {
 }
 
 #[test]
-fn every_bad_capture_has_an_abnormal_message() {
-    for capture in captures().iter().filter(|capture| folder(capture) == "bad") {
+fn every_other_capture_has_an_abnormal_message() {
+    for capture in captures().iter().filter(|capture| !is_well_formed(capture)) {
         let pdus = pdus_of(capture);
-        assert!(pdus.iter().any(is_abnormal), "{} belongs in captures/ok", name(capture));
+        assert!(
+            pdus.iter().any(is_abnormal),
+            "{} belongs in another folder",
+            name(capture)
+        );
     }
 }
 
-fn folder(path: &Path) -> &str {
-    path.parent().map_or("", name)
-}
-
-/// Whether `file` belongs to a capture: as NAME.txt, NAME.dump.txt, NAME.log.json, NAME.pcap.json or NAME.pcapng.json.
+/// Whether `file` belongs to a capture: as NAME.txt, NAME.dump.txt, NAME.log.json, NAME.assignments.json,
+/// NAME.pcap.json or NAME.pcapng.json.
 fn has_capture(file: &Path, files: &[PathBuf]) -> bool {
     let without_extension = file.with_extension("");
     let stem = if without_extension
         .extension()
-        .is_some_and(|end| end == "log" || end == "dump")
+        .is_some_and(|end| end == "log" || end == "dump" || end == "assignments")
     {
         without_extension.with_extension("")
     } else {

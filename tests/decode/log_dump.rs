@@ -14,12 +14,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::fs;
 use std::iter;
-use std::path::{Path, PathBuf};
 
 use kraft::internals::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
 use kraft::internals::schema::metadata_record;
 use serde_json::Value;
 
+use crate::support::corpus::{bundled, files, name};
 use crate::support::dissection::{DissectedPdu, pdus_of};
 use crate::support::kafka_json;
 use crate::support::rows::{Row, RowValue, rows};
@@ -53,16 +53,9 @@ fn is_converted(name: &str) -> bool {
 
 #[test]
 fn all_dumps_are_compared() {
-    let folder = fs::read_dir(file("")).expect("the captures should exist");
-    let names = folder.map(|entry| {
-        entry
-            .expect("the folder should be readable")
-            .file_name()
-            .into_string()
-            .expect("names should be UTF-8")
-    });
-    let dumps: BTreeSet<_> = names
-        .filter_map(|name| Some(name.strip_suffix(".dump.txt")?.to_owned()))
+    let dumps: BTreeSet<_> = files()
+        .iter()
+        .filter_map(|file| Some(name(file).strip_suffix(".dump.txt")?.to_owned()))
         .collect();
     assert_eq!(dumps, DUMPS.iter().map(|(name, ..)| (*name).to_owned()).collect());
 }
@@ -147,7 +140,7 @@ fn the_export_has_every_record_of_a_dump_that_a_client_fetched() {
         }
         let text = |value: &kraft::Value| Some(String::from_utf8_lossy(value.as_bytes()?).into_owned());
         let mut exported = BTreeSet::new();
-        let reader = kraft::Reader::new().file(format!("captures/ok/{name}.pcap"));
+        let reader = kraft::Reader::new().file(bundled(&format!("{name}.pcap")));
         for record in reader
             .direction(kraft::RecordDirection::Fetch)
             .records()
@@ -189,10 +182,6 @@ fn describe_differences(pairs: Vec<ValuePair>, batch: &Batch) -> Vec<String> {
     differences
 }
 
-fn file(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/ok").join(name)
-}
-
 // The dumps.
 
 /// A batch of a dump.
@@ -223,7 +212,7 @@ struct ControlRecord {
 
 /// The batches of a dump, in order.
 fn dumped(name: &str) -> Vec<Batch> {
-    let text = fs::read(file(&format!("{name}.dump.txt"))).unwrap_or_else(|error| panic!("{name}: {error}"));
+    let text = fs::read(bundled(&format!("{name}.dump.txt"))).unwrap_or_else(|error| panic!("{name}: {error}"));
     let text = String::from_utf8(text).expect("a dump should be UTF-8");
     let mut items: Vec<String> = Vec::new();
     for line in text.trim_end_matches('\n').split('\n') {
@@ -399,7 +388,7 @@ impl Part {
 /// The messages of a capture that hold records, each with whether it is a Fetch or FetchSnapshot response.
 fn with_records(name: &str) -> Vec<(bool, &'static DissectedPdu)> {
     let mut messages = Vec::new();
-    for pdu in pdus_of(&file(&format!("{name}.pcap"))) {
+    for pdu in pdus_of(&bundled(&format!("{name}.pcap"))) {
         let Some(body) = pdu.summary.body else { continue };
         let is_fetched = body.id == FETCH_RESPONSE.id || body.id == FETCH_SNAPSHOT_RESPONSE.id;
         if is_fetched || body.id == PRODUCE_REQUEST.id {

@@ -151,7 +151,7 @@ fn a_recovery_on_other_hosts_resolves_no_problem() {
 #[test]
 fn unrelated_successes_resolve_no_problem() {
     for (name, section, rule, expected_text) in UNRESOLVED {
-        let report = report_of_file(&format!("cases/{name}"));
+        let report = report_of_file(name);
         assert_eq!(ongoing_in(&report, rule), [section], "{name}: {report}");
         assert!(
             ongoing_entries(&report, rule).all(|(_, entry)| entry.headline().contains(expected_text)),

@@ -599,8 +599,8 @@ fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
             examples.entry(item.rule.name).or_insert(item.text);
         }
     }
-    let has_golden_text = |path: &PathBuf| corpus::is_capture(path) && path.with_extension("txt").exists();
-    let golden = corpus::files()
+    let has_golden_text = |path: &PathBuf| path.with_extension("txt").exists();
+    let golden = corpus::all_captures()
         .into_iter()
         .filter(|path| has_golden_text(path) && !is_extreme(path));
     let problems = golden.flat_map(|capture| problems_in(&capture));

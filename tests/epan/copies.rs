@@ -1,13 +1,12 @@
 //! Tests that tshark decodes every copy of a message but counts only one, and that its results do not depend on
 //! Wireshark's own TCP analysis.
 
-use std::path::Path;
-
 use kraft::{NotReadReason, Report, Verdict};
 
 use super::report::read;
 use crate::support::accidents::{substance, through_nat, twice};
 use crate::support::capture_writer::End;
+use crate::support::corpus::bundled;
 use crate::support::frames::{frames, pcap};
 use crate::support::tshark::tshark;
 
@@ -16,7 +15,7 @@ fn report_with(file: &str, options: &[&str]) -> Report {
 }
 
 fn case(name: &str) -> String {
-    tshark().readable_copy(&Path::new("captures/cases").join(name))
+    tshark().readable_copy(&bundled(name))
 }
 
 /// The number of frames that match a display filter in the second pass.

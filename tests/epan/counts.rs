@@ -4,7 +4,7 @@ use std::path::Path;
 
 use kraft::{Entry, Report};
 
-use crate::support::corpus::{all_captures, in_parallel, name, regression_captures, sample};
+use crate::support::corpus::{every_capture, in_parallel, name, sample};
 use crate::support::tshark::tshark;
 
 /// All entries of a report, including those that are folded under others.
@@ -81,10 +81,7 @@ fn assert_counts_agree(capture: &Path) -> usize {
 
 #[test]
 fn each_count_is_what_its_filter_finds_and_what_its_text_says() {
-    let mut captures = all_captures();
-    captures.extend(regression_captures());
-    captures.sort();
-    let checked = in_parallel(&sample(captures, 0), assert_counts_agree);
+    let checked = in_parallel(&sample(every_capture(), 0), assert_counts_agree);
     assert!(checked.iter().sum::<usize>() > 10);
 }
 

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use kraft::internals::schema::{FIELDS, FieldType};
 
-use crate::support::corpus::{captures, in_parallel, name, sample};
+use crate::support::corpus::{captures, in_parallel, is_well_formed, name, sample};
 use crate::support::pdml::{self, Item, Pdus};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::two_pass_output;
@@ -23,7 +23,7 @@ const OUT_OF_ORDER: [&str; 2] = ["tcp-out-of-order.pcap", "tcp-overlap.pcap"];
 #[test]
 fn truncated_packets_are_not_reported_as_malformed() {
     let is_eligible =
-        |path: &PathBuf| is_in_ok_directory(path) && !is_client_capture(path) && !OUT_OF_ORDER.contains(&name(path));
+        |path: &PathBuf| is_well_formed(path) && !is_client_capture(path) && !OUT_OF_ORDER.contains(&name(path));
     let (others, exhaustive): (Vec<PathBuf>, Vec<PathBuf>) = captures()
         .into_iter()
         .filter(is_eligible)
@@ -49,10 +49,6 @@ fn truncated_packets_are_not_reported_as_malformed() {
 /// Client captures use non-default ports, where the heuristic needs more than the first bytes of a request.
 fn is_client_capture(capture: &Path) -> bool {
     name(capture).starts_with("client")
-}
-
-fn is_in_ok_directory(capture: &Path) -> bool {
-    capture.parent().is_some_and(|folder| name(folder) == "ok")
 }
 
 /// A capture without truncation, and the items that tshark shows for it.

@@ -2,7 +2,7 @@
 
 use std::env;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use etherparse::PacketBuilder;
@@ -12,6 +12,7 @@ use kraft::internals::schema::Direction;
 use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
+use crate::support::corpus::bundled;
 use crate::support::damage::damaged;
 use crate::support::dissection::{DissectedPdu, pdus_of};
 use crate::support::random::Random;
@@ -91,9 +92,7 @@ fn captures() -> Vec<PathBuf> {
         "log-kafka-4.4",
         "snapshot-kafka-4.4",
     ];
-    names
-        .map(|name| Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("captures/ok/{name}.pcap")))
-        .into()
+    names.map(|name| bundled(&format!("{name}.pcap"))).into()
 }
 
 /// Returns the exchanges in which the request or the response has batches compressed with `codec`.

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End, concat_captures, with_ports_mapped};
 use crate::support::captured::{CapturedPdu, captured_pdus};
-use crate::support::corpus::{captures, files, name};
+use crate::support::corpus::{all_captures, bundled, name};
 use crate::support::pdml::{self, Item};
 use crate::support::tshark::tshark;
 
@@ -649,7 +649,7 @@ fn raw_sasl_tokens_are_not_read_as_kafka() {
 /// Returns the TLS captures, which embed their secrets.
 fn encrypted() -> Vec<PathBuf> {
     let is_encrypted = |path: &PathBuf| name(path).starts_with("tls") && name(path).ends_with(".pcapng");
-    let captures: Vec<PathBuf> = files().into_iter().filter(is_encrypted).collect();
+    let captures: Vec<PathBuf> = all_captures().into_iter().filter(is_encrypted).collect();
     assert!(captures.len() >= 2, "TLS 1.2 and TLS 1.3");
     captures
 }
@@ -955,13 +955,6 @@ fn pdus(capture: &Path) -> Vec<CapturedPdu> {
 
 fn read(file: &str) -> Vec<u8> {
     fs::read(bundled(file)).expect("the capture should exist")
-}
-
-fn bundled(file: &str) -> PathBuf {
-    captures()
-        .into_iter()
-        .find(|path| name(path) == file)
-        .unwrap_or_else(|| panic!("{file} is not bundled"))
 }
 
 /// Pads a message to [`PADDED_LEN`] bytes by replacing its empty tagged fields with one unknown tagged field.

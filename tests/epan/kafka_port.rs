@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use expect_test::expect;
 use kraft::{Entry, Report};
@@ -11,7 +11,7 @@ use serde_json::json;
 use super::report::read;
 use super::tables::window_columns;
 use crate::support::capture_writer::{syn_destination_ports, with_broker_on_port};
-use crate::support::corpus::{all_captures, in_parallel, name};
+use crate::support::corpus::{all_captures, bundled, in_parallel, name};
 use crate::support::tshark::{Tshark, tshark};
 
 /// The default port of brokers.
@@ -30,7 +30,7 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
         .into_iter()
         .filter(|path| name(path).starts_with("client"))
         .collect();
-    captures.extend([CLIENTS, "plaintext-to-tls-broker.pcap"].map(case));
+    captures.extend([CLIENTS, "plaintext-to-tls-broker.pcap"].map(bundled));
     let reports = in_parallel(&captures, |path| {
         let capture = fs::read(path).expect("the capture should exist");
         // The first port like 9092 or 9192.
@@ -120,7 +120,7 @@ fn without_ports(text: &str, ports: [u16; 2]) -> String {
 
 #[test]
 fn the_plugin_decodes_all_messages_on_port_9092() {
-    let file = tshark().readable_copy(&case(CLIENTS));
+    let file = tshark().readable_copy(&bundled(CLIENTS));
     for arguments in [
         &[][..],
         &["-2"],
@@ -168,7 +168,7 @@ fn decode_as_gives_port_9092_back() {
         ];
         tshark.run(
             &[
-                &["-n", "-r", &tshark.readable_copy(&case(CLIENTS))],
+                &["-n", "-r", &tshark.readable_copy(&bundled(CLIENTS))],
                 arguments,
                 &on_port[..],
             ]
@@ -228,7 +228,7 @@ fn the_page_lists_the_old_filter_names_that_work() {
 /// A name only has values while it is referenced, so each one is the only filter of its run.
 #[test]
 fn each_old_filter_name_works_alone_and_in_one_pass_on_real_clients() {
-    let file = tshark().readable_copy(&case(CLIENTS));
+    let file = tshark().readable_copy(&bundled(CLIENTS));
     let names = Vec::from_iter(legacy_names());
     let mut arguments = vec!["-2r", &file, "-Tfields", "-eframe.number"];
     arguments.extend(names.iter().flat_map(|name| ["-e", name]));
@@ -268,7 +268,7 @@ fn each_old_filter_name_works_alone_and_in_one_pass_on_real_clients() {
 #[test]
 fn old_filter_names_find_our_messages_with_the_same_values() {
     let without_plugin = Tshark::with_plugin("absent-names", b"");
-    let capture = case("produce-ids-65536.pcap");
+    let capture = bundled("produce-ids-65536.pcap");
     let names = legacy_names();
     let [expected, actual] = [&without_plugin, tshark()].map(|tshark| {
         let file = tshark.readable_copy(&capture);
@@ -356,7 +356,7 @@ fn an_alias_finds_the_same_frames_as_the_name_that_it_stands_for() {
 
 #[test]
 fn an_old_name_that_stays_empty_gives_one_warning() {
-    let file = tshark().readable_copy(&case(CLIENTS));
+    let file = tshark().readable_copy(&bundled(CLIENTS));
     let warnings = |options: &[&str]| tshark().output(&[&["-r", &file], options].concat()).1;
     let column = r#"gui.column.format:"Rack","%Cus:kafka.rack""#;
     for (options, words) in [
@@ -377,7 +377,7 @@ fn an_old_name_that_stays_empty_gives_one_warning() {
 
 #[test]
 fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
-    let file = tshark().readable_copy(&case(CLIENTS));
+    let file = tshark().readable_copy(&bundled(CLIENTS));
     // Avoid `-T fields`, which makes Wireshark 4.0 build the whole tree.
     let count = |filter| tshark().run(&["-r", &file, "-Y", filter]).lines().count();
     assert_eq!(count("kraft.api_key == 0 and not kraft.topic.name"), 0);
@@ -408,10 +408,4 @@ fn all_partition_ids_are_added_only_if_the_field_is_referenced() {
 fn frames(tshark: &Tshark, file: &str, arguments: &[&str]) -> BTreeSet<u32> {
     let printed = tshark.run(&[&["-r", file], arguments, &["-T", "fields", "-e", "frame.number"]].concat());
     printed.lines().filter_map(|line| line.parse().ok()).collect()
-}
-
-fn case(file: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases").join(file);
-    assert!(fs::exists(&path).unwrap_or(false), "{}", path.display());
-    path
 }

@@ -11,7 +11,7 @@ use crate::decode::secrets::{PASSWORD, SIZE, alter_configs};
 use crate::support::batches::{batch, batch_with_payload, control_batch, record};
 use crate::support::bombs::gzip;
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{all_captures, in_parallel, name, regression_captures, sample};
+use crate::support::corpus::{all_captures, bundled, every_capture, in_parallel, name, regression_captures, sample};
 use crate::support::pdml::{Pdus, for_each_packet, frame_number};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::two_pass_output;
@@ -485,16 +485,4 @@ fn trees(file: &str, options: &[&str]) -> Vec<Tree> {
     let mut trees = Vec::new();
     for_each_packet(&pdml, |packet| trees.push(Tree::parse(packet)));
     trees
-}
-
-fn every_capture() -> Vec<PathBuf> {
-    let mut captures = [all_captures(), regression_captures()].concat();
-    captures.sort();
-    captures
-}
-
-fn bundled(file: &str) -> PathBuf {
-    let has_name = |path: &Path| name(path) == file;
-    let found = every_capture().into_iter().find(|path| has_name(path));
-    found.unwrap_or_else(|| panic!("{file} is not bundled"))
 }

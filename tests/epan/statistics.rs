@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::LazyLock;
 
 use crate::support::expert_items::connection_rules;
@@ -16,7 +16,7 @@ use kraft::internals::schema;
 use kraft::internals::schema::errors::is_routine;
 use kraft::internals::schema::values::ValueNames;
 
-use crate::support::corpus::{all_captures, captures, in_parallel, name};
+use crate::support::corpus::{all_captures, bundled, in_parallel, name};
 use crate::support::pdml::{Item, is_malformed};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{totals, two_pass_output};
@@ -49,7 +49,7 @@ fn recordings_give_their_golden_tables() {
         let golden = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("tests/epan/statistics")
             .join(recording);
-        let text = indented(&tree(&totals(&capture(recording)).statistics));
+        let text = indented(&tree(&totals(&bundled(recording)).statistics));
         expect_file![golden.with_extension("txt")].assert_eq(&text);
     }
 }
@@ -84,7 +84,7 @@ fn statistics_agree_with_the_protocol_tree() {
 
 #[test]
 fn filtered_statistics_are_the_same_in_one_pass_and_two() {
-    for recording in ["problem-duplicate-id.pcap", "request-without-response.pcap"].map(capture) {
+    for recording in ["problem-duplicate-id.pcap", "request-without-response.pcap"].map(bundled) {
         for filter in [
             "kraft.broker_id",
             "kraft.error_code",
@@ -99,7 +99,7 @@ fn filtered_statistics_are_the_same_in_one_pass_and_two() {
 
 #[test]
 fn a_filter_does_not_hide_that_a_request_has_a_response() {
-    let recording = capture("problem-duplicate-id.pcap");
+    let recording = bundled("problem-duplicate-id.pcap");
     let all: BTreeMap<String, u32> = tree(&statistics(&recording, &[], "")).into_iter().collect();
     let requests_only: BTreeMap<String, u32> = tree(&statistics(
         &recording,
@@ -132,7 +132,7 @@ fn a_filter_does_not_hide_that_a_request_has_a_response() {
 
 #[test]
 fn trees_and_tables_with_filters_of_their_own_do_not_disturb_each_other() {
-    let recording = capture("problem-old-broker.pcap");
+    let recording = bundled("problem-old-broker.pcap");
     let file = tshark().readable_copy(&recording);
     let arguments = [
         "-q",
@@ -161,7 +161,7 @@ fn trees_and_tables_with_filters_of_their_own_do_not_disturb_each_other() {
 
 #[test]
 fn the_protocol_hierarchy_includes_the_plugin() {
-    let file = tshark().readable_copy(&capture("v4-kafka-3.9.pcap"));
+    let file = tshark().readable_copy(&bundled("v4-kafka-3.9.pcap"));
     let of_frames = tshark().run(&["-r", &file, "-Y", "kraft", "-T", "fields", "-e", "frame.number"]);
     let frames = of_frames.lines().count();
     for passes in [&[][..], &["-2"]] {
@@ -180,7 +180,7 @@ fn the_protocol_hierarchy_includes_the_plugin() {
 
 #[test]
 fn statistics_include_messages_whose_tree_fails() {
-    let recording = capture("v4-kafka-3.9.pcap");
+    let recording = bundled("v4-kafka-3.9.pcap");
     // The filter makes tshark build trees, and the limit aborts them inside the plugin.
     let cut = statistics(&recording, &["-o", "gui.max_tree_items:200"], "frame");
     let shown = tshark().run(&[
@@ -207,13 +207,6 @@ fn differing<'a>(
         .chain(expected.keys())
         .map(|path| (&path[..], [counted.get(path), expected.get(path)]));
     both.filter(|(_, [counted, expected])| counted != expected).collect()
-}
-
-fn capture(wanted: &str) -> PathBuf {
-    captures()
-        .into_iter()
-        .find(|path| name(path) == wanted)
-        .unwrap_or_else(|| panic!("{wanted} is missing"))
 }
 
 /// Returns tshark's stats tree for the frames that match `filter`, and the unfiltered response time table.

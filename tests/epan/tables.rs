@@ -2,12 +2,12 @@
 //! files cover their contents.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde_json::{Value, json};
 
 use super::report::{read, tshark_report};
-use crate::support::corpus::{all_captures, captures, in_parallel, name, sample};
+use crate::support::corpus::{all_captures, bundled, in_parallel, name, sample};
 use crate::support::marks::ExpertTable;
 use crate::support::pdml::is_malformed;
 use crate::support::tshark::tshark;
@@ -47,7 +47,7 @@ fn tables_are_the_same_in_one_pass_and_two() {
 
 #[test]
 fn filtered_tables_are_the_same_in_one_pass_and_two() {
-    for recording in FILTERED.map(capture) {
+    for recording in FILTERED.map(bundled) {
         for filter in [
             "kraft.broker_id",
             "kraft.error_code",
@@ -63,7 +63,7 @@ fn filtered_tables_are_the_same_in_one_pass_and_two() {
 
 #[test]
 fn a_filter_chooses_which_repetitions_are_counted() {
-    let recording = capture("problem-broker-port.pcap");
+    let recording = bundled("problem-broker-port.pcap");
     for (filter, expected) in [
         ("", (127, 380, 900)),
         ("frame.number<=200", (127, 37, 200)),
@@ -131,7 +131,7 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
 
 #[test]
 fn a_filter_for_requests_keeps_their_responses_in_the_table() {
-    let recording = capture("problem-old-broker.pcap");
+    let recording = bundled("problem-old-broker.pcap");
     let broker_row = |filter: &str, id: &str| {
         let [brokers, ..] = tables(&recording, &[], filter);
         let all = rows(&brokers);
@@ -172,7 +172,7 @@ fn a_filter_for_requests_keeps_their_responses_in_the_table() {
 
 #[test]
 fn every_filter_of_a_row_finds_something() {
-    for recording in ["failover-kafka-4.4.pcap", "failover-kafka-3.3.pcap"].map(capture) {
+    for recording in ["failover-kafka-4.4.pcap", "failover-kafka-3.3.pcap"].map(bundled) {
         let [brokers, quorum] = tables_in(&totals(&recording).statistics);
         let filters: BTreeSet<String> = [&brokers, &quorum]
             .into_iter()
@@ -191,7 +191,7 @@ fn every_filter_of_a_row_finds_something() {
 /// tshark skips the health of components unless an option needs it.
 #[test]
 fn a_table_is_the_same_without_a_report() {
-    let recording = capture("clients-late-poll.pcap");
+    let recording = bundled("clients-late-poll.pcap");
     let file = tshark().readable_copy(&recording);
     let alone = tshark().run(&["-q", "-z", "kraft,consumers", "-r", &file]);
     let [alone, with_report] =
@@ -201,7 +201,7 @@ fn a_table_is_the_same_without_a_report() {
 
 #[test]
 fn a_table_that_is_requested_twice_counts_once() {
-    let file = tshark().readable_copy(&capture("problem-old-broker.pcap"));
+    let file = tshark().readable_copy(&bundled("problem-old-broker.pcap"));
     let once = tshark().run(&["-q", "-z", "kraft,brokers", "-r", &file]);
     let twice = tshark().run(&["-q", "-z", "kraft,brokers", "-z", "kraft,brokers", "-r", &file]);
     assert_eq!(twice, once.repeat(2));
@@ -209,7 +209,7 @@ fn a_table_that_is_requested_twice_counts_once() {
 
 #[test]
 fn tables_include_messages_whose_tree_fails() {
-    let recording = capture("v4-kafka-3.9.pcap");
+    let recording = bundled("v4-kafka-3.9.pcap");
     let [cut, whole] =
         [&["-o", "gui.max_tree_items:200"][..], &[]].map(|options| text_of_tables(&recording, options, "frame"));
     assert_eq!(cut, whole);
@@ -224,13 +224,6 @@ fn the_tables_are_empty_without_kafka_traffic() {
         text.contains("\nNo Kafka messages found") && text.ends_with("Timeline: none in this capture\n"),
         "{text}"
     );
-}
-
-fn capture(wanted: &str) -> PathBuf {
-    captures()
-        .into_iter()
-        .find(|path| name(path) == wanted)
-        .unwrap_or_else(|| panic!("{wanted} is missing"))
 }
 
 /// Returns the lines of the brokers table and the quorum table.

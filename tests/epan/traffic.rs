@@ -2,10 +2,9 @@
 //! can be given back, and a second pass shows the same as the first.
 
 use std::fs;
-use std::path::Path;
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End, with_ports_mapped};
-use crate::support::corpus::{captures, in_parallel, name, sample};
+use crate::support::corpus::{bundled, captures, in_parallel, name, sample};
 use crate::support::marks::fields_without_marks;
 use crate::support::protocols::PROTOCOLS;
 use crate::support::random::Random;
@@ -451,6 +450,6 @@ fn rows(tshark: &Tshark, file: &str, capture: &[u8], arguments: &[&str]) -> Vec<
 }
 
 fn case(file: &str) -> Vec<u8> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases").join(file);
+    let path = bundled(file);
     fs::read(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }

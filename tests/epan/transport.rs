@@ -9,7 +9,7 @@ use crate::support::expert_items::connection_rules;
 use kraft::internals::bytes::expert::ExpertGroup;
 
 use crate::support::capture_writer::{CaptureWriter, End, with_ports_mapped};
-use crate::support::corpus::{captures, in_parallel, name, sample};
+use crate::support::corpus::{bundled, captures, in_parallel, name, sample};
 use crate::support::dissection::dissect_capture;
 use crate::support::expert_items::connection_expert_items;
 use crate::support::frames::{frames, pcap};
@@ -243,7 +243,7 @@ fn with_size_prefix(message: &[u8]) -> Vec<u8> {
 #[test]
 fn a_retry_explains_why_the_last_registration_got_no_response() {
     let texts = |file: &str, passes: &[&str]| {
-        let file = tshark().readable_copy(&Path::new("captures/cases").join(file));
+        let file = tshark().readable_copy(&bundled(file));
         let fields = [
             "-r",
             &file,

@@ -8,6 +8,7 @@ use kraft::{Reader, Report, Verdict, report_from};
 
 use crate::support::accidents::{addresses, sender};
 use crate::support::capture_writer::{CaptureWriter, Connection, End, concat_captures, with_ports_mapped};
+use crate::support::corpus::bundled;
 use crate::support::encrypted::{client_hello, exchange, handshake, record};
 use crate::support::frames::{Frame, frames, frames_in, pcap};
 use crate::support::sections::ReportSection::{Notes, Warnings};
@@ -32,7 +33,7 @@ fn report_of(capture: &[u8]) -> Report {
 }
 
 fn recorded(name: &str) -> Vec<u8> {
-    fs::read(format!("captures/cases/{name}.pcap")).expect("the capture is bundled")
+    fs::read(bundled(&format!("{name}.pcap"))).expect("the capture is bundled")
 }
 
 fn written(write_packets: impl FnOnce(&mut CaptureWriter)) -> Vec<u8> {

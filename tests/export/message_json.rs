@@ -10,7 +10,7 @@ use super::records::parse_lines;
 use crate::decode::secret_places;
 use crate::decode::secret_places::find_leak;
 use crate::support::command::{read_line, run, run_with_input, start, wait_for};
-use crate::support::corpus::{captures, in_parallel, name, sample};
+use crate::support::corpus::{captures, in_parallel, is_well_formed, name, sample};
 use crate::support::scenes::producers::producers;
 
 const SHOP: &str = "captures/records/shop.pcap";
@@ -62,7 +62,7 @@ fn assert_contains(json: &Json, field: &DecodedField, context: &str) {
 #[test]
 fn the_lines_are_the_messages_of_the_library() {
     let mut captures = sample(captures(), 0);
-    captures.retain(|capture| capture.parent().is_some_and(|folder| folder.ends_with("ok")));
+    captures.retain(|capture| is_well_formed(capture));
     let compared = in_parallel(&captures, |capture| {
         let mut bodies = 0;
         let messages = Reader::new().file(capture).allow_incomplete().messages();

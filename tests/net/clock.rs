@@ -7,6 +7,7 @@ use kraft::{NotReadReason, Reader, Report, Verdict, report_from};
 
 use crate::support::accidents::{addresses, later, on_two_interfaces, substance, translated};
 use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::corpus::bundled;
 use crate::support::frames::{Frame, frames, frames_in, pcap};
 use crate::support::produce_v3::{request, response};
 
@@ -38,7 +39,7 @@ fn a_response_that_dumpcap_wrote_before_its_request_is_paired() {
 #[test]
 fn each_direction_may_be_written_in_batches() {
     for name in ["slow-sync-send", "report-poison-pill", "slow-receive-buffer"] {
-        let in_order = frames(format!("captures/cases/{name}.pcap"));
+        let in_order = frames(bundled(&format!("{name}.pcap")));
         let expected = substance(&report_of(&in_order));
         for first in [End::Client, End::Server] {
             let report = report_of(&on_two_interfaces(&in_order, first));
@@ -66,7 +67,7 @@ fn a_response_with_an_earlier_timestamp_than_its_request_is_paired() {
 #[test]
 fn a_clock_that_steps_back_is_reported_and_invents_nothing() {
     for name in ["report-poison-pill", "busy-client"] {
-        let whole = frames(format!("captures/cases/{name}.pcap"));
+        let whole = frames(bundled(&format!("{name}.pcap")));
         let was_healthy = report_of(&whole).problems.is_empty();
         for step_at in [whole.len() / 2, whole.len() * 9 / 10] {
             let stepped = [

@@ -16,7 +16,7 @@ use kraft::internals::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HE
 use kraft::internals::schema::{APIS, Api, header};
 
 use crate::support::captured::CapturedPdu;
-use crate::support::corpus::{captures, name};
+use crate::support::corpus::{captures, is_well_formed, name};
 use crate::support::dissection::pdus_of;
 use crate::support::produce;
 use crate::support::protocols::{FirstSegment, PROTOCOLS};
@@ -156,7 +156,7 @@ fn has_client_id(request: &[u8]) -> bool {
 fn a_request_is_found_when_followed_by_part_of_the_next_one() {
     let mut registrations = registrations();
     registrations.retain(|registration| is_claimed(&registration.bytes));
-    let requests: Vec<Vec<u8>> = ok_pdus()
+    let requests: Vec<Vec<u8>> = well_formed_pdus()
         .filter(is_request)
         .map(|pdu| pdu.bytes)
         .filter(|bytes| has_client_id(bytes))
@@ -519,7 +519,7 @@ fn replace(mut bytes: Vec<u8>, ranges: &[(usize, usize)], random: &mut Random, r
 
 /// Every registration in the captures.
 fn registrations() -> Vec<Registration> {
-    let registrations: Vec<_> = ok_pdus()
+    let registrations: Vec<_> = well_formed_pdus()
         .filter(is_request)
         .filter_map(|pdu| registration(pdu.bytes))
         .collect();
@@ -552,7 +552,7 @@ fn registration(bytes: Vec<u8>) -> Option<Registration> {
 /// The first request of every connection whose beginning was captured, each with its capture and frame.
 fn first_requests() -> Vec<(String, Vec<u8>)> {
     let mut requests = Vec::new();
-    for capture in captures().iter().filter(|capture| is_ok(capture)) {
+    for capture in captures().iter().filter(|capture| is_well_formed(capture)) {
         let mut connections = HashSet::new();
         for pdu in pdus(capture).into_iter().filter(is_request) {
             let is_first = connections.insert(pdu.connection);
@@ -565,10 +565,10 @@ fn first_requests() -> Vec<(String, Vec<u8>)> {
     requests
 }
 
-fn ok_pdus() -> impl Iterator<Item = CapturedPdu> {
+fn well_formed_pdus() -> impl Iterator<Item = CapturedPdu> {
     captures()
         .into_iter()
-        .filter(|capture| is_ok(capture))
+        .filter(|capture| is_well_formed(capture))
         .flat_map(|capture| pdus(&capture))
 }
 
@@ -578,10 +578,6 @@ fn pdus(capture: &Path) -> Vec<CapturedPdu> {
         .filter(|pdu| is_request(pdu) || pdu.source.port() == 9093)
         .cloned()
         .collect()
-}
-
-fn is_ok(capture: &Path) -> bool {
-    capture.parent().is_some_and(|folder| folder.ends_with("ok"))
 }
 
 fn is_request(pdu: &CapturedPdu) -> bool {

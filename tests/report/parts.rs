@@ -7,9 +7,10 @@ use kraft::{Report, Verdict, report_from};
 use serde_json::Value;
 
 use crate::support::capture_writer::{CaptureWriter, with_ports_mapped};
+use crate::support::corpus::bundled;
 
 fn report(name: &str) -> Report {
-    kraft::report(format!("captures/ok/{name}")).expect("the bundled capture should be readable")
+    kraft::report(bundled(name)).expect("the bundled capture should be readable")
 }
 
 #[test]

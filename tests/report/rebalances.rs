@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use kraft::{Cell, Cells, report_from};
 
+use crate::support::corpus::bundled;
 use crate::support::frames::{Frame, frames, pcap};
 
 /// The partitions of each member, by client id: `orders-0`.
 type Assignment = BTreeMap<String, Vec<String>>;
 
 fn recording(protocol: &str) -> Vec<Frame> {
-    frames(format!("captures/cases/rebalance-{protocol}.pcap"))
+    frames(bundled(&format!("rebalance-{protocol}.pcap")))
 }
 
 fn rebalances(frames: &[Frame]) -> Vec<Cells> {
@@ -42,7 +43,7 @@ fn assignment_of(row: &Cells) -> Assignment {
 #[test]
 fn each_generation_has_the_assignment_that_the_consumers_have_logged() {
     for protocol in ["classic", "cooperative", "848"] {
-        let log = std::fs::read(format!("captures/cases/rebalance-{protocol}.assignments.json")).expect("it exists");
+        let log = std::fs::read(bundled(&format!("rebalance-{protocol}.assignments.json"))).expect("it exists");
         let logged: BTreeMap<String, Assignment> = serde_json::from_slice(&log).expect("it is JSON");
         let rows = rebalances(&recording(protocol));
         let assignments = rows.iter().map(assignment_of);

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use kraft::{Entry, ProblemUpdate, ReadStep, Reader, Report};
 
-use crate::support::corpus::{captures, name};
+use crate::support::corpus::{bundled, captures, name};
 
 /// The problems whose cause only shows after their updates: the capture, the rule in the updates, and that in the report.
 const EXPLAINED_LATER: [(&str, &str, &str); 3] = [
@@ -110,7 +110,7 @@ fn updates_agree_with_the_report_however_rarely_they_are_polled() {
 #[test]
 fn a_problem_is_followed_once_although_its_words_change() {
     for name in ["slow-request-queue", "report-poison-pill", "report-unknown-magic-byte"] {
-        let (updates, _) = follow(Path::new(&format!("captures/cases/{name}.pcap")), 20);
+        let (updates, _) = follow(&bundled(&format!("{name}.pcap")), 20);
         let ends: Vec<_> = updates
             .iter()
             .map(|update| (&update.problem.rule, update.resolved_at))

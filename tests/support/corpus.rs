@@ -1,5 +1,4 @@
-//! Lists the captures. `captures/ok/` contains valid messages of healthy and unhealthy clusters, `captures/bad/`
-//! contains malformed, unusual or incomplete ones.
+//! Lists the captures, and finds them by name. `captures/README.md` says which tests take which.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,38 +7,75 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::{env, fs, thread};
 
-/// All files in `captures/ok/` and `captures/bad/`, sorted by path.
+/// The folders whose captures the sweeps take. The other folders have tests of their own.
+const FOLDERS: [&str; 4] = ["ok", "bad", "cases", "field"];
+
+/// The folders for captures with irregular messages, or with missing bytes.
+const ABNORMAL_FOLDERS: [&str; 1] = ["bad"];
+
+/// All files in the [`FOLDERS`], sorted by name.
 pub fn files() -> Vec<PathBuf> {
     let captures = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
-    let mut files: Vec<PathBuf> = ["ok", "bad"]
+    let mut files: Vec<PathBuf> = FOLDERS
         .iter()
         .flat_map(|folder| list_folder(&captures.join(folder)))
         .collect();
-    files.sort();
+    files.sort_by(|a, b| name(a).cmp(name(b)));
     files
 }
 
-/// The captures that can be read offline. Those with `tls` or `ssl` in their name are excluded, because only Wireshark
-/// can decrypt them. The exception is a capture in which one broker fails to connect with TLS and the rest is
-/// plaintext.
+/// The path of the file with this name, in whichever of the [`FOLDERS`] it is.
+pub fn bundled(file: &str) -> PathBuf {
+    let captures = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
+    let mut paths = FOLDERS.map(|folder| captures.join(folder).join(file)).to_vec();
+    paths.retain(|path| path.exists());
+    assert_eq!(paths.len(), 1, "{file} should be in exactly one folder");
+    paths.remove(0)
+}
+
+/// The part of [`all_captures`] that can be read offline. Those with `tls` or `ssl` in their name are excluded, because
+/// only Wireshark can decrypt them. The exception is a capture in which one broker fails to connect with TLS and the
+/// rest is plaintext.
 pub fn captures() -> Vec<PathBuf> {
     all_captures().into_iter().filter(|path| !is_encrypted(path)).collect()
 }
 
-/// All captures, including encrypted ones.
+/// All captures with an expected result beside them, including encrypted ones. The abnormal ones come first, so that
+/// each [`sample`] has its share of them.
 pub fn all_captures() -> Vec<PathBuf> {
-    files().into_iter().filter(|path| is_capture(path)).collect()
+    let mut captures = files();
+    captures.retain(|path| is_capture(path) && has_expected_result(path));
+    captures.sort_by_key(|path| is_well_formed(path));
+    captures
 }
 
-/// The captures that once revealed a bug in the plugin. They have no golden text.
+/// The uncompressed captures without an expected result beside them. Each was added for a test that names it.
 pub fn regression_captures() -> Vec<PathBuf> {
-    list_folder(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases"))
-        .into_iter()
-        .filter(|path| is_capture(path))
-        .collect()
+    let mut captures = files();
+    captures.retain(|path| is_capture(path) && !has_expected_result(path));
+    captures
 }
 
-/// Whether a file is a capture, by its extension.
+/// Both [`all_captures`] and the [`regression_captures`].
+#[cfg(feature = "plugin")]
+pub fn every_capture() -> Vec<PathBuf> {
+    let (well_formed, abnormal) = all_captures().into_iter().partition(|path| is_well_formed(path));
+    [abnormal, regression_captures(), well_formed].concat()
+}
+
+/// Whether one of [`all_captures`] has only valid and complete messages. `tests/decode/captures.rs` checks that its
+/// folder tells.
+pub fn is_well_formed(capture: &Path) -> bool {
+    !ABNORMAL_FOLDERS.contains(&capture.parent().map_or("", name))
+}
+
+/// Whether a capture has a golden file, or a description of its PDUs.
+fn has_expected_result(capture: &Path) -> bool {
+    let description = capture.with_file_name(format!("{}.json", name(capture)));
+    capture.with_extension("txt").exists() || description.exists()
+}
+
+/// Whether a file is an uncompressed capture, by its extension.
 pub fn is_capture(path: &Path) -> bool {
     path.extension()
         .is_some_and(|extension| extension == "pcap" || extension == "pcapng")
@@ -122,17 +158,14 @@ fn list_folder(folder: &Path) -> Vec<PathBuf> {
 
 /// The recordings of real clusters that `frames` can read: unencrypted pcap files with Ethernet frames.
 pub fn recordings() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
     let is_recorded = |path: &PathBuf| {
         ["clients-", "cluster-", "problem-", "report-", "healthy-"]
             .iter()
             .any(|start| name(path).starts_with(start))
     };
     let has_ethernet = |path: &PathBuf| fs::read(path).is_ok_and(|file| file.get(20..24) == Some(&[1, 0, 0, 0]));
-    let files = ["ok", "cases"]
+    files()
         .into_iter()
-        .flat_map(|name| list_folder(&folder.join(name)));
-    files
         .filter(|path| is_capture(path) && !is_encrypted(path) && is_recorded(path) && has_ethernet(path))
         .collect()
 }

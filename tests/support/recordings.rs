@@ -9,6 +9,7 @@ use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 use super::accidents::addresses;
 use super::capture_writer::CaptureWriter;
+use super::corpus::bundled;
 use super::frames::{ETHERNET_HEADER_LEN, Frame, frames, pcap};
 use super::sections::{ReportSection, listed_entries, listed_rules};
 
@@ -17,7 +18,7 @@ pub fn report_of_written(writer: CaptureWriter) -> Report {
 }
 
 pub fn recording(name: &str) -> Vec<u8> {
-    let file = File::open(format!("captures/field/{name}.pcap.zst")).expect("the recording should exist");
+    let file = File::open(bundled(&format!("{name}.pcap.zst"))).expect("the recording should exist");
     zstd::decode_all(file).expect("the recording should be compressed with zstd")
 }
 
@@ -56,7 +57,7 @@ pub fn with_snap_length(frames: &[Frame], snap_length: usize) -> Vec<u8> {
 }
 
 pub fn report_of_case(name: &str) -> Report {
-    kraft::report(format!("captures/cases/{name}.pcap")).expect("the bundled capture should be readable")
+    kraft::report(bundled(&format!("{name}.pcap"))).expect("the bundled capture should be readable")
 }
 
 pub fn report_of_frames(frames: &[Frame]) -> Report {
@@ -78,7 +79,7 @@ pub fn rules(report: &Report) -> BTreeSet<&str> {
 
 /// A recording that starts at the time 0, with `offset` added to the third byte of each address.
 pub fn relocated(name: &str, offset: u8) -> Vec<Frame> {
-    let mut frames = frames(format!("captures/cases/{name}.pcap"));
+    let mut frames = frames(bundled(&format!("{name}.pcap")));
     frames.retain(|frame| addresses(frame).is_some());
     let start = frames[0].0;
     for (time, bytes) in &mut frames {
@@ -117,15 +118,14 @@ pub fn clients(entries: &[Entry], rule: &str) -> Vec<String> {
 /// The frames of a recording whose problem is resolved at the end, and the number of frames up to the last one that
 /// shows the problem.
 pub fn frames_until_recovery(name: &str, rule: &str) -> (Vec<Frame>, usize) {
-    let name = format!("ok/{name}");
-    let report = report_of_file(&name);
+    let report = report_of_file(name);
     assert_eq!(ongoing_in(&report, rule), [], "{name}: {report}");
     let resolved = report
         .resolved
         .iter()
         .find(|entry| entry.rule == rule)
         .unwrap_or_else(|| panic!("{rule} should be over in {name}: {report}"));
-    (frames(format!("captures/{name}")), resolved.last_frame as usize)
+    (frames(bundled(name)), resolved.last_frame as usize)
 }
 
 pub fn report_of_sorted(mut packets: Vec<Frame>) -> Report {
@@ -134,7 +134,7 @@ pub fn report_of_sorted(mut packets: Vec<Frame>) -> Report {
 }
 
 pub fn report_of_file(name: &str) -> Report {
-    kraft::report(format!("captures/{name}")).expect("the bundled capture should be readable")
+    kraft::report(bundled(name)).expect("the bundled capture should be readable")
 }
 
 /// The entries of a rule that last until the end.

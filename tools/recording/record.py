@@ -679,7 +679,7 @@ def record(name, scenario, releases, folder, arguments):
     packets = folder / "packets.pcap"
     with capturing(ports_of(run_), packets):
         run_.go()
-    result = arguments.into / f"{name}.pcap"
+    result = (arguments.into or bundled_folder(name)) / f"{name}.pcap"
     if scenario.tls:
         result, plain = result.with_suffix(".pcapng"), packets
         add_secrets(plain, run_.secrets, packets := folder / "packets.pcapng")
@@ -705,6 +705,12 @@ def record(name, scenario, releases, folder, arguments):
     if run_.dumped:
         result.with_name(f"{name}.dump.txt").write_text(run_.dumped)
     say(f"  {result.name}: {size} bytes, {len(log_data['registrations'])} registrations")
+
+
+def bundled_folder(name):
+    """The folder in captures that has the recording of a scenario, or None."""
+    recordings = Path(__file__).resolve().parents[2].glob(f"captures/*/{name}.pcap*")
+    return next((path.parent for path in recordings), None)
 
 
 def ports_of(run_):
@@ -742,8 +748,7 @@ def arguments_of(argv):
     add = parser.add_argument
     add("scenarios", nargs="*", metavar="SCENARIO", help="what to record (default: everything)")
     add("--list", action="store_true", help="list the scenarios")
-    add("--into", type=Path, metavar="DIR", default=Path(__file__).resolve().parents[2] / "captures/ok",
-        help="folder for the results (default: captures/ok)")
+    add("--into", type=Path, metavar="DIR", help="folder for the results (default: replace the recordings in captures)")
     add("--port", type=int, default=9093, help="the controller's port (default: 9093)")
     add("--kafka-home", action="append", default=[], metavar="DIR",
         help="an unpacked Kafka, used instead of Maven for scenarios with its version; can be repeated")
@@ -753,6 +758,10 @@ def arguments_of(argv):
     for name in arguments.scenarios:
         if name not in SCENARIOS:
             parser.error(f"no scenario {name}; see --list")
+    if not arguments.into and not arguments.list:
+        for name in arguments.scenarios or SCENARIOS:
+            if not bundled_folder(name):
+                parser.error(f"{name} has no recording yet; choose its folder with --into")
     return arguments
 
 
@@ -763,7 +772,8 @@ def main(argv=None):
             print(f"{name:24} Kafka {scenario.kafka}: {scenario.about}")
         return
     names = arguments.scenarios or list(SCENARIOS)
-    arguments.into.mkdir(parents=True, exist_ok=True)
+    if arguments.into:
+        arguments.into.mkdir(parents=True, exist_ok=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by SIGTERM"))
     work = Path(tempfile.mkdtemp(prefix="kraft-recording-"))
     try:

@@ -4,6 +4,7 @@
 use kraft::{Certainty, Entry, Report, Verdict, report_from};
 
 use crate::support::accidents::addresses;
+use crate::support::corpus::bundled;
 use crate::support::frames::{Frame, frames, pcap};
 use crate::support::recordings::report_of_case;
 
@@ -91,7 +92,7 @@ fn a_share_group_has_one_account_for_all_its_consumers() {
 }
 
 fn case(name: &str) -> Vec<Frame> {
-    frames(format!("captures/cases/{name}.pcap"))
+    frames(bundled(&format!("{name}.pcap")))
 }
 
 fn report_of(frames: &[Frame]) -> Report {

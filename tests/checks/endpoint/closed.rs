@@ -7,6 +7,7 @@ use kraft::internals::net::tcp::seen;
 use kraft::internals::state::connection::SaslTurn;
 
 use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::corpus::bundled;
 use crate::support::produce_v3::{request, response};
 use crate::support::recordings::{clients, report_of_frames_in, report_of_written};
 use crate::support::scenario::HOST_1;
@@ -198,7 +199,7 @@ fn a_client_that_no_retry_can_help_is_a_problem_at_once() {
         ("clients-old-version", "client_too_old"),
         ("client-without-sasl", "sasl_required"),
     ] {
-        let report = kraft::report(format!("captures/ok/{name}.pcap")).expect("the bundled capture should be readable");
+        let report = kraft::report(bundled(&format!("{name}.pcap"))).expect("the bundled capture should be readable");
         assert!(report.problems.iter().any(|entry| entry.rule == rule), "{report}");
     }
 }

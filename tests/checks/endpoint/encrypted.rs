@@ -6,12 +6,13 @@ use std::time::Duration;
 use kraft::{Certainty, NotReadReason, Report, Verdict, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
+use crate::support::corpus::bundled;
 use crate::support::encrypted::{client_hello, exchange, failed_authentication, handshake, record};
 use crate::support::sections::ReportSection::{Problems, Warnings};
 use crate::support::sections::{listed_entries, listed_rules};
 
 fn recorded_report(name: &str) -> Report {
-    kraft::report(format!("captures/cases/tls-{name}.pcap")).expect("the bundled capture should be readable")
+    kraft::report(bundled(&format!("tls-{name}.pcap"))).expect("the bundled capture should be readable")
 }
 
 fn report(write_packets: impl FnOnce(&mut CaptureWriter)) -> Report {

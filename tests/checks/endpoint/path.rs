@@ -103,19 +103,19 @@ fn a_retransmit_after_an_idle_period_is_attributed_to_a_middlebox() {
 
 #[test]
 fn a_lost_request_is_not_a_problem_if_it_succeeds_on_a_new_connection() {
-    assert_eq!(report_of_file("cases/lost-then-written.pcap").verdict, Verdict::Ok);
+    assert_eq!(report_of_file("lost-then-written.pcap").verdict, Verdict::Ok);
 }
 
 #[test]
 fn a_symptom_is_not_named_beside_its_cause() {
-    let report = report_of_file("ok/clients-idle-for-ever.pcap");
+    let report = report_of_file("clients-idle-for-ever.pcap");
     assert_eq!(problem_rules(&report), ["request_lost"]);
 }
 
 #[test]
 fn a_request_whose_segments_are_all_retransmitted_is_lost_and_the_broker_does_not_hang() {
     assert_eq!(
-        problem_rules(&report_of_file("cases/lost-in-two-segments.pcap")),
+        problem_rules(&report_of_file("lost-in-two-segments.pcap")),
         ["request_lost"]
     );
 }

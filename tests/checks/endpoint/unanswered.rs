@@ -144,7 +144,7 @@ fn a_hang_is_reported_although_another_connection_lacks_a_packet() {
 
 #[test]
 fn an_abandoned_request_that_later_succeeds_is_a_resolved_problem() {
-    let report = report_of_file("cases/report-short-hang.pcap");
+    let report = report_of_file("report-short-hang.pcap");
     assert_eq!(
         (report.verdict, &*report.resolved[0].rule),
         (Verdict::Ok, "request_abandoned")

@@ -3,6 +3,7 @@
 
 use kraft::{Cell, Cells, Report, Verdict, report_from};
 
+use crate::support::corpus::bundled;
 use crate::support::frames::{frames, pcap};
 
 /// Each recording with the rule of its only problem, and part of that problem's text.
@@ -40,7 +41,7 @@ const NOTES: &[(&str, &str, &str)] = &[
 ];
 
 fn report(name: &str) -> Report {
-    kraft::report(format!("captures/cases/{name}.pcap")).expect("the bundled capture should be readable")
+    kraft::report(bundled(&format!("{name}.pcap"))).expect("the bundled capture should be readable")
 }
 
 fn number(row: &Cells, key: &str) -> f64 {
@@ -104,7 +105,7 @@ fn a_large_share_alone_is_not_a_problem() {
 #[test]
 fn the_shares_add_up_even_in_a_capture_that_starts_midstream() {
     for (name, ..) in PROBLEMS {
-        let whole = frames(format!("captures/cases/slow-{name}.pcap"));
+        let whole = frames(bundled(&format!("slow-{name}.pcap")));
         for part in [&whole[..], &whole[whole.len() / 3..]] {
             let report = report_from(&pcap(part)[..]).expect("the capture should be valid");
             let duration = part[part.len() - 1].0 - part[0].0;

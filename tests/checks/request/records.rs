@@ -98,7 +98,7 @@ fn rejected_records_stay_a_problem_if_the_producer_goes_on_without_them() {
 
 #[test]
 fn a_batch_that_the_producer_splits_and_sends_again_is_not_lost() {
-    let report = report_of_file("cases/healthy-batches-split.pcap");
+    let report = report_of_file("healthy-batches-split.pcap");
     assert_eq!(
         (report.verdict, &*report.resolved[0].rule),
         (Verdict::Ok, "request_failed")
