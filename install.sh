@@ -5,7 +5,7 @@ set -euo pipefail
 cd -- "$(dirname -- "$(readlink -f -- "$0")")"
 source scripts/common.sh
 
-readonly CAPTURE=captures/ok/problem-duplicate-id.pcap
+readonly CAPTURE=captures/faults/problem-duplicate-id.pcap
 readonly REGISTRATION_FRAME=92 # the request of the second broker in that capture
 readonly PROFILE=packaging/profile/KRaft
 readonly COMMAND=bin/kraftshark # below the prefix

@@ -26,7 +26,7 @@ WITH_DNS = "clients-unknown-name.pcap"
 CAPTURES = sorted(path for path in Path("captures").glob("*/*")
                   if path.suffix in (".pcap", ".pcapng") and path.name != WITH_DNS
                   and (path.with_suffix(".txt").exists() or Path(f"{path}.json").exists()))
-SOME = [Path("captures", name) for name in ("ok/v4-kafka-3.9.pcap", "ok/failover-kafka-4.4.pcap", "ok/log-kafka-4.4.pcap")]
+SOME = [Path("captures", name) for name in ("healthy/v4-kafka-3.9.pcap", "faults/failover-kafka-4.4.pcap", "versions/log-kafka-4.4.pcap")]
 TREES = ["-n", "-2", "-Y", "kraft", "-O", "kraft", "-r"]
 SNAP_LENGTHS = 90, 120, 200
 TREE_LIMITS = 150, 200, 300

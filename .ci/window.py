@@ -24,10 +24,10 @@ TITLE = "Diagnosis"
 BUTTONS = ["Previous problem", "Next problem", "Show packets", "Refresh", "Mask", "Copy", "Save HTML"]
 TWO_BROKERS = "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094."
 CAPTURES = {
-    "duplicate": "ok/problem-duplicate-id.pcap",
-    "address": "ok/clients-wrong-address.pcap",
-    "stuck": "cases/report-poison-pill.pcap",
-    "formats": "cases/payload-formats.pcap",
+    "duplicate": "faults/problem-duplicate-id.pcap",
+    "address": "faults/clients-wrong-address.pcap",
+    "stuck": "faults/report-poison-pill.pcap",
+    "formats": "healthy/payload-formats.pcap",
 }
 # Five rejected registrations with their requests, and a heartbeat of the broker that has the id.
 DUPLICATE_EVIDENCE = [92, 93, 95, 96, 122, 123, 152, 153, 182, 183, 212, 213]

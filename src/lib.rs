@@ -6,7 +6,7 @@
 //! ```
 //! # fn main() -> std::io::Result<()> { this_capture_has_no_problems() }
 //! fn this_capture_has_no_problems() -> std::io::Result<()> {
-//!     let report = kraft::report("captures/ok/v4-kafka-4.4.pcap")?;
+//!     let report = kraft::report("captures/healthy/v4-kafka-4.4.pcap")?;
 //!     // `Ok` also means that the capture has Kafka traffic, and that none of it is known to be unread.
 //!     assert_eq!(report.verdict, kraft::Verdict::Ok, "{report}");
 //!     assert!(report.resolved.is_empty(), "{report}");
@@ -19,7 +19,7 @@
 //! ```
 //! # fn main() -> std::io::Result<()> { broker_1_registers_with_rack_a() }
 //! fn broker_1_registers_with_rack_a() -> std::io::Result<()> {
-//!     let registration = kraft::messages("captures/ok/v4-kafka-4.4.pcap")?
+//!     let registration = kraft::messages("captures/healthy/v4-kafka-4.4.pcap")?
 //!         .filter(|message| message.is_request_of("BrokerRegistration"))
 //!         .find(|request| request["kraft.broker_id"] == 1)
 //!         .expect("broker 1 registers");

@@ -28,7 +28,15 @@ const PDUS_PER_INPUT: usize = 12;
 
 fn main() {
     let fuzz_dir = Path::new(env!("CARGO_MANIFEST_DIR"));
-    for folder in ["ok", "bad", "cases", "records"] {
+    for folder in [
+        "healthy",
+        "faults",
+        "malformed",
+        "incomplete",
+        "transport",
+        "versions",
+        "records",
+    ] {
         let entries = fs::read_dir(fuzz_dir.join("../captures").join(folder)).expect("the captures should exist");
         for path in entries.map(|entry| entry.expect("a folder can be listed").path()) {
             if path.extension().is_some_and(|end| end == "pcap" || end == "pcapng") {

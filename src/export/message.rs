@@ -195,7 +195,7 @@ impl Message {
     /// The body as nested values, with the names of Kafka's message definitions.
     ///
     /// ```
-    /// let request = kraft::messages("captures/ok/v4-kafka-4.4.pcap")?
+    /// let request = kraft::messages("captures/healthy/v4-kafka-4.4.pcap")?
     ///     .find(|message| message.is_request_of("BrokerRegistration"))
     ///     .expect("a broker registers");
     /// for listener in request.body()["Listeners"].elements() {

@@ -77,7 +77,7 @@ pub fn baseline(path: impl AsRef<Path>) -> io::Result<Baseline> {
 /// A builder for reading several captures as one, or for reading with other than the default settings.
 ///
 /// ```
-/// let reader = kraft::Reader::new().file("captures/ok/v4-kafka-3.9.pcap").port(19092);
+/// let reader = kraft::Reader::new().file("captures/healthy/v4-kafka-3.9.pcap").port(19092);
 /// assert_eq!(reader.report()?.capture.brokers, 2);
 /// # Ok::<(), std::io::Error>(())
 /// ```

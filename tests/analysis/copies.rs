@@ -336,7 +336,7 @@ fn a_program_that_writes_to_two_clusters_on_its_host_is_no_proxy() {
 /// While they start, controllers send each other the same ApiVersions request for SASL, and some are nested by chance.
 #[test]
 fn a_node_that_is_both_server_and_client_is_no_proxy() {
-    let report = kraft::report("captures/ok/cluster-scram-restart.pcap").expect("the capture should be readable");
+    let report = kraft::report("captures/faults/cluster-scram-restart.pcap").expect("the capture should be readable");
     assert_eq!(report.capture.messages, 314);
 }
 

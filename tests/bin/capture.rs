@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::support::command::{Outcome, read_line, send_signal, wait_for};
 
-const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/ok/problem-duplicate-id.pcap");
+const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/faults/problem-duplicate-id.pcap");
 const PROBLEM_TEXT: &str = "Two brokers have node.id 1";
 /// A stand-in for dumpcap. Like the real one, it writes the last packets when it is stopped.
 const DUMPCAP: &str =

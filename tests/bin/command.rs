@@ -8,11 +8,11 @@ use kraft::{NotReadReason, Report, Verdict};
 
 use crate::support::command::{Outcome, read_line, run, send_signal, start, wait_for};
 
-const WITH_PROBLEM: &str = "captures/ok/problem-duplicate-id.pcap";
+const WITH_PROBLEM: &str = "captures/faults/problem-duplicate-id.pcap";
 
-const HEALTHY: &str = "captures/ok/v4-kafka-4.4.pcap";
+const HEALTHY: &str = "captures/healthy/v4-kafka-4.4.pcap";
 
-const WITH_SECRETS: &str = "captures/ok/tls13-kafka-4.4.pcapng";
+const WITH_SECRETS: &str = "captures/healthy/tls13-kafka-4.4.pcapng";
 
 /// Writes the capture at `path` to the command's standard input.
 fn feed(child: &mut Child, path: &str) {
@@ -99,8 +99,8 @@ fn the_exit_status_reflects_the_verdict_only_with_check() {
         HEALTHY,
         WITH_PROBLEM,
         "README.md",
-        "captures/ok/tls-without-secrets.pcap",
-        "captures/cases/http-on-9093.pcap",
+        "captures/transport/tls-without-secrets.pcap",
+        "captures/transport/http-on-9093.pcap",
     ];
     assert_eq!(files.map(|file| run(&["--check", file]).status), [0, 1, 2, 3, 3]);
     assert_eq!(files.map(|file| run(&[file]).status), [0, 0, 2, 0, 0]);
@@ -180,7 +180,7 @@ fn follow_prints_a_problem_during_the_capture_and_ctrl_c_prints_the_report() {
 
 #[test]
 fn the_verdict_covers_the_whole_capture_even_if_nobody_reads_the_updates() {
-    const RECOVERS: &str = "captures/ok/problem-controller-down.pcap";
+    const RECOVERS: &str = "captures/faults/problem-controller-down.pcap";
     let mut child = start(&["--follow", "--check", "--json", "-"]);
     drop(child.stderr.take());
     feed(&mut child, RECOVERS);
@@ -293,7 +293,7 @@ fn a_tshark_that_fails_or_stops_early_does_not_replace_the_report() {
 
 #[test]
 fn a_warning_does_not_pass_the_check_without_kafka_messages() {
-    let outcome = wait_for(start(&["--check", "captures/cases/own-service-not-ready.pcap"]));
+    let outcome = wait_for(start(&["--check", "captures/faults/own-service-not-ready.pcap"]));
     assert!(outcome.stdout.contains("there are warnings"), "{}", outcome.stdout);
     assert_eq!(outcome.status, 3);
 }

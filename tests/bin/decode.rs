@@ -168,7 +168,7 @@ fn input_that_cannot_be_decoded_is_an_error_with_a_remedy() {
             "00000000: 0000\n00000010: 0000",
             "line 2 has the offset 0x10, but 0x2 is next",
         ),
-        (&["captures/ok/v4-kafka-4.4.pcap"], "", "is a capture"),
+        (&["captures/healthy/v4-kafka-4.4.pcap"], "", "is a capture"),
         (
             &["--api", "Nothing", "--api-version", "0"],
             RESPONSE,
@@ -288,7 +288,10 @@ fn no_part_of_a_message_is_valid() {
 #[test]
 fn real_exchanges_are_valid_with_and_without_size_prefixes() {
     let mut checked = 0;
-    for capture in ["captures/ok/v4-kafka-4.4.pcap", "captures/cases/healthy-clients.pcap"] {
+    for capture in [
+        "captures/healthy/v4-kafka-4.4.pcap",
+        "captures/healthy/healthy-clients.pcap",
+    ] {
         let pdus = captured_pdus(Reader::new().file(Path::new(capture)));
         for (index, request) in pdus.iter().enumerate() {
             let mut later = pdus[index + 1..]

@@ -86,7 +86,7 @@ fn no_variant_of_a_recording_invents_or_hides_a_problem() {
 
 #[test]
 fn the_report_says_what_a_busy_capture_lacks_and_nothing_else() {
-    for (reason, report) in damaged_variants(&frames("captures/cases/busy-client.pcap")) {
+    for (reason, report) in damaged_variants(&frames("captures/healthy/busy-client.pcap")) {
         let reasons: Vec<NotReadReason> = report.not_read.iter().map(|entry| entry.reason).collect();
         assert_eq!(
             (reasons, &report.problems),
@@ -128,7 +128,7 @@ fn a_last_response_that_is_only_acknowledged_is_missing() {
 
 #[test]
 fn topics_that_are_only_known_by_their_ids_count() {
-    let report = kraft::report("captures/cases/busy-client.pcap").expect("the bundled capture should be readable");
+    let report = kraft::report("captures/healthy/busy-client.pcap").expect("the bundled capture should be readable");
     let sum = |key: &str| -> i64 {
         report.tables["topics"]
             .iter()
@@ -149,7 +149,7 @@ fn topics_that_are_only_known_by_their_ids_count() {
 
 #[test]
 fn without_responses_the_outcome_of_records_is_unknown_and_not_zero() {
-    let requests = frames("captures/ok/clients-late-poll.pcap")
+    let requests = frames("captures/faults/clients-late-poll.pcap")
         .into_iter()
         .filter(goes_to_server);
     let report = report_of(requests, usize::MAX);

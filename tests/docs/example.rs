@@ -24,7 +24,7 @@ fn the_heartbeat_is_valid_and_names_its_group() {
 
 #[test]
 fn the_captured_test_run_has_no_problems() -> std::io::Result<()> {
-    let report = kraft::report("captures/ok/v4-kafka-4.4.pcap")?;
+    let report = kraft::report("captures/healthy/v4-kafka-4.4.pcap")?;
     assert_eq!(report.verdict, kraft::Verdict::Ok, "{report}");
     Ok(())
 }

@@ -101,7 +101,7 @@ fn links_in_the_pages_work() {
 /// Covers commands with a placeholder file, and inline options such as `-d tcp.port==29093,kraft`.
 #[test]
 fn tshark_accepts_each_command_and_option_in_the_text() {
-    let capture = readable("captures/ok/problem-duplicate-id.pcap");
+    let capture = readable("captures/faults/problem-duplicate-id.pcap");
     let mut arguments_found = BTreeSet::new();
     for page in pages() {
         let page = read(&page);
@@ -647,18 +647,18 @@ fn problems_in(capture: &Path) -> Vec<(String, String)> {
 
 /// Captures in which every coloring rule and every filter button of the profile has something to show.
 const PROFILE_CAPTURES: [&str; 6] = [
-    "ok/errors-v4.pcap",
-    "ok/clients-broker-cut-off.pcap",
-    "ok/clients-deleted-offset.pcap",
-    "ok/problem-no-authority.pcap",
-    "ok/problem-old-broker.pcap",
-    "bad/malformed-null.pcap",
+    "faults/errors-v4.pcap",
+    "faults/clients-broker-cut-off.pcap",
+    "faults/clients-deleted-offset.pcap",
+    "faults/problem-no-authority.pcap",
+    "faults/problem-old-broker.pcap",
+    "malformed/malformed-null.pcap",
 ];
 
 #[test]
 fn the_profile_has_columns_for_client_topic_and_response_time() {
     let text = in_profile(
-        "ok/problem-old-broker.pcap",
+        "faults/problem-old-broker.pcap",
         &["-2", "-Y", "kraft.api_key == 62", "-T", "tabs"],
     );
     let lines: Vec<Vec<&str>> = text
@@ -678,7 +678,7 @@ fn the_profile_has_columns_for_client_topic_and_response_time() {
                     the finalized level is 21 (3.9-IV0)";
     assert_eq!(ours("108"), ["2", "", "3", response]);
     let text = in_profile(
-        "cases/report-poison-pill.pcap",
+        "faults/report-poison-pill.pcap",
         &["-Y", "frame.number == 67", "-T", "tabs"],
     );
     assert!(text.contains("\tconsumer-pill-1\tpill\t"), "{text}");
@@ -687,12 +687,12 @@ fn the_profile_has_columns_for_client_topic_and_response_time() {
 #[test]
 fn the_hidden_columns_of_the_profile_have_ports_broker_and_group() {
     let with_all_columns = |capture, filter| in_profile(capture, &["-o", "gui.column.hidden:", "-Y", filter, "-Ttabs"]);
-    let text = with_all_columns("ok/problem-old-broker.pcap", "frame.number == 107");
+    let text = with_all_columns("faults/problem-old-broker.pcap", "frame.number == 107");
     assert!(
         text.contains(",9093\t2\t2\t\t\t\tBrokerRegistration v3 Request"),
         "{text}"
     );
-    let text = with_all_columns("cases/report-poison-pill.pcap", "frame.number == 67");
+    let text = with_all_columns("faults/report-poison-pill.pcap", "frame.number == 67");
     assert!(text.contains("\tconsumer-pill-1\tpill\tpill\t"), "{text}");
 }
 
@@ -754,7 +754,7 @@ fn the_error_codes_of_a_healthy_cluster_are_not_red() {
         "-Tfields",
         "-eframe.coloring_rule.name",
     ];
-    let used = in_profile("ok/rolling-restart-kafka-4.4.pcap", &options);
+    let used = in_profile("healthy/rolling-restart-kafka-4.4.pcap", &options);
     let used: BTreeSet<&str> = used.lines().collect();
     assert_eq!(used, ["KRaft: error code or finding"].into());
 }
@@ -771,7 +771,7 @@ fn each_filter_button_and_each_graph_of_the_profile_finds_something() {
         };
         // Field references need a selected packet, which only the GUI has.
         let filter = filter.split_once(" == ${").map_or(&**filter, |(field, _)| field);
-        let mut captures = PROFILE_CAPTURES.iter().chain(&["cases/report-poison-pill.pcap"]);
+        let mut captures = PROFILE_CAPTURES.iter().chain(&["faults/report-poison-pill.pcap"]);
         assert!(
             captures.any(|capture| !in_profile(capture, &["-2", "-Y", filter]).is_empty()),
             "{label} finds nothing"

@@ -2,7 +2,7 @@
 
 #[test]
 fn the_cluster_is_healthy_and_broker_1_has_its_rack() -> std::io::Result<()> {
-    let capture = "captures/ok/v4-kafka-4.4.pcap";
+    let capture = "captures/healthy/v4-kafka-4.4.pcap";
     let report = kraft::report(capture)?;
     assert_eq!(report.verdict, kraft::Verdict::Ok, "{report}");
     let registration = kraft::messages(capture)?.find(|message| message.is_request_of("BrokerRegistration"));

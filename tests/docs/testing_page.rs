@@ -94,7 +94,12 @@ fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_change
         ("runs/checkout-2.pcapng", "true", 0, "No problems detected"),
         ("runs/checkout-2.pcapng", "false", 1, "No problems detected"),
         ("runs/checkout-changed.pcapng", "true", 1, "+client checkout: acks 1"),
-        ("ok/problem-duplicate-id.pcap", "true", 1, "Two brokers have node.id 1"),
+        (
+            "faults/problem-duplicate-id.pcap",
+            "true",
+            1,
+            "Two brokers have node.id 1",
+        ),
     ] {
         let folder = empty_folder("shell");
         fs::write(folder.join("check-traffic.sh"), example(REGRESSIONS, "sh")).expect("the folder is writable");

@@ -17,7 +17,7 @@ use crate::support::tshark::{statistics, tshark};
 /// The options for one pass and for two.
 const PASSES: [&str; 2] = ["-n", "-2n"];
 /// A cluster with TLS, and with the secrets in the file.
-const WITH_TLS: &str = "captures/ok/tls13-kafka-4.4.pcapng";
+const WITH_TLS: &str = "captures/healthy/tls13-kafka-4.4.pcapng";
 /// What [`messages`] returns for [`request`] and [`response`]. A response only has an API if it was matched.
 const REGISTRATION: [&str; 2] = ["API 62, 285 bytes", "API 62, 20 bytes"];
 /// The preference that assigns the dissector to the first user DLT.
@@ -43,13 +43,13 @@ fn each_export_of_decrypted_traffic_has_the_messages_of_the_original() {
 fn the_report_of_an_export_draws_no_conclusion_from_missing_tcp_headers() {
     let captures = [
         // A client closes a connection with a request in flight.
-        "captures/cases/healthy-first-use.pcap",
+        "captures/healthy/healthy-first-use.pcap",
         // A member closes its connection without leaving its group.
-        "captures/cases/healthy-streams-restore.pcap",
+        "captures/healthy/healthy-streams-restore.pcap",
         // A client's connections are refused.
-        "captures/ok/clients-wrong-address.pcap",
+        "captures/faults/clients-wrong-address.pcap",
         // The heuristic only recognizes the first request because of the handshake.
-        "captures/ok/clients-old-consumer.pcap",
+        "captures/faults/clients-old-consumer.pcap",
     ];
     for capture in captures {
         let original = kraft::report(capture).expect("the bundled capture should be readable");
@@ -68,7 +68,7 @@ fn the_report_of_an_export_draws_no_conclusion_from_missing_tcp_headers() {
 
 #[test]
 fn an_export_below_tls_has_all_tls_records() {
-    let original = tshark().readable_copy(Path::new("captures/ok/tls-without-secrets.pcap"));
+    let original = tshark().readable_copy(Path::new("captures/transport/tls-without-secrets.pcap"));
     let records = |file: &str| values_of("tls.record.length", &["-r", file]);
     let expected = records(&original);
     assert!(expected.len() > 20);

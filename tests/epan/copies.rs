@@ -25,7 +25,7 @@ fn count_frames(file: &str, filter: &str) -> usize {
 
 #[test]
 fn duplicates_and_nat_change_no_number() {
-    let once = frames("captures/cases/slow-sync-send.pcap");
+    let once = frames("captures/faults/slow-sync-send.pcap");
     let expected = substance(&report_with(&case("slow-sync-send.pcap"), &[]));
     let file = tshark().write("nat-twice.pcap", &pcap(&twice(&through_nat(&once, End::Client))));
     // Without its analysis, Wireshark's TCP dissector passes duplicates on.

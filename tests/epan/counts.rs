@@ -87,7 +87,7 @@ fn each_count_is_what_its_filter_finds_and_what_its_text_says() {
 
 #[test]
 fn a_cause_that_is_only_proven_at_the_second_attempt_counts_the_first_one_too() {
-    let capture = Path::new("captures/ok/problem-duplicate-id.pcap");
+    let capture = Path::new("captures/faults/problem-duplicate-id.pcap");
     let entry = &report_of(capture).problems[0];
     assert!(entry.count == Some(5) && entry.values["times"] == 5, "{entry:?}");
     assert_counts_agree(capture);
@@ -95,7 +95,7 @@ fn a_cause_that_is_only_proven_at_the_second_attempt_counts_the_first_one_too() 
 
 #[test]
 fn a_state_has_no_count_and_its_filter_shows_the_component() {
-    let capture = Path::new("captures/cases/report-poison-pill.pcap");
+    let capture = Path::new("captures/faults/report-poison-pill.pcap");
     let entry = &report_of(capture).problems[0];
     assert!(
         entry.count.is_none() && entry.filter.starts_with("kraft.group_id == "),

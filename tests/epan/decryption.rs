@@ -13,7 +13,7 @@ use crate::support::produce_v3::{request, response};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::json_of;
 
-const ENCRYPTED: &str = "captures/ok/tls13-kafka-4.4.pcapng";
+const ENCRYPTED: &str = "captures/healthy/tls13-kafka-4.4.pcapng";
 const TOPIC_AUTHORIZATION_FAILED: u8 = 29;
 
 /// A producer on `port` that is not authorized. Its connection has 20 messages.

@@ -39,13 +39,16 @@ fn decryption_that_stops_at_a_gap_is_not_read() {
             .find(|entry| entry.reason == NotReadReason::DecryptionStopped)
             .map(|entry| entry.count)
     };
-    assert_eq!(stopped_count("captures/cases/tls-keys-packet-missing.pcapng"), Some(1));
-    assert_eq!(stopped_count("captures/ok/tls13-kafka-4.4.pcapng"), None);
+    assert_eq!(
+        stopped_count("captures/incomplete/tls-keys-packet-missing.pcapng"),
+        Some(1)
+    );
+    assert_eq!(stopped_count("captures/healthy/tls13-kafka-4.4.pcapng"), None);
 }
 
 #[test]
 fn a_repeated_nonce_is_blamed_instead_of_the_password_and_is_not_shown() {
-    let json = json_of(Path::new("captures/cases/tls-keys-old-librdkafka.pcapng"));
+    let json = json_of(Path::new("captures/faults/tls-keys-old-librdkafka.pcapng"));
     let problem = &report(json).problems[0];
     assert!(
         problem.headline().contains("librdkafka repeats the SCRAM nonce") && problem.remedy.contains("2.6.1"),

@@ -157,7 +157,7 @@ fn both_hosts_agree_on_failing_connections() {
 /// The frame numbers in the report show that both hosts put a message into the same fragment.
 #[test]
 fn both_hosts_read_the_same_tunnels_and_fragments() {
-    let plain = Path::new("captures/ok/problem-duplicate-id.pcap");
+    let plain = Path::new("captures/faults/problem-duplicate-id.pcap");
     let frames = replace_frames(&frames(plain), |frame, index| {
         let (_, encapsulation) = ENCAPSULATIONS[usize::from(index) % ENCAPSULATIONS.len()];
         match index % 5 {
@@ -180,7 +180,7 @@ fn command_report(arguments: &[&str]) -> Report {
 
 #[test]
 fn the_command_runs_tshark_for_a_file_with_secrets() {
-    let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
+    let capture = Path::new("captures/healthy/tls13-kafka-4.4.pcapng");
     let whole = fs::read(capture).expect("the bundled capture should be readable");
     let expected = report_of_tshark(capture);
     assert!(expected.capture.messages > 300);
@@ -218,7 +218,7 @@ fn split_off_secrets(capture: &Path, name: &str) -> (String, String) {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_recording_contains_the_keys_of_its_program() {
-    let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
+    let capture = Path::new("captures/healthy/tls13-kafka-4.4.pcapng");
     let (packets, keys) = split_off_secrets(capture, "to-record");
     let folder = tshark().folder("record");
     let script = format!(
@@ -240,7 +240,7 @@ fn a_recording_contains_the_keys_of_its_program() {
 
 #[test]
 fn the_command_passes_a_key_log_on() {
-    let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
+    let capture = Path::new("captures/healthy/tls13-kafka-4.4.pcapng");
     let (file, keys) = split_off_secrets(capture, "apart");
     assert_eq!(command_report(&[&file]).capture.messages, 0);
     assert_eq!(
@@ -251,7 +251,7 @@ fn the_command_passes_a_key_log_on() {
 
 #[test]
 fn both_hosts_give_the_same_page() {
-    let capture = Path::new("captures/ok/failover-kafka-4.4.pcap");
+    let capture = Path::new("captures/faults/failover-kafka-4.4.pcap");
     let mut page = Vec::new();
     kraft::report(capture)
         .and_then(|report| report.write_html(&mut page))
@@ -268,7 +268,7 @@ fn both_hosts_give_the_same_page() {
 
 #[test]
 fn what_tshark_decrypts_for_the_command_is_masked_too() {
-    let file = tshark().readable_copy(Path::new("captures/ok/tls13-kafka-4.4.pcapng"));
+    let file = tshark().readable_copy(Path::new("captures/healthy/tls13-kafka-4.4.pcapng"));
     let report = command_report(&["--mask", &file]);
     assert!(report.masked && report.capture.messages > 0, "{report}");
     assert!(json(&command_report(&[&file])).contains("127.0.0.1") && !json(&report).contains("127.0.0.1"));

@@ -138,7 +138,7 @@ fn the_plugin_decodes_all_messages_on_port_9092() {
 
 #[test]
 fn a_password_on_port_9092_is_not_shown() {
-    let capture = fs::read("captures/ok/sasl-kafka-4.4.pcap").expect("the capture should exist");
+    let capture = fs::read("captures/healthy/sasl-kafka-4.4.pcap").expect("the capture should exist");
     let file = tshark().write("sasl-on-9092.pcap", &with_broker_on_port(&capture, 9093, BROKER_PORT));
     let sasl_options = ["-r", &file, "-Y", "kafka.request_key == 36", "-O", "kraft,kafka"];
     let details = |arguments: &[&str]| tshark().run(&[&sasl_options, arguments].concat());

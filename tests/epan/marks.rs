@@ -11,9 +11,9 @@ use crate::support::corpus::{all_captures, in_parallel, name, sample};
 use crate::support::produce;
 use crate::support::tshark::tshark;
 
-const DUPLICATE_ID: &str = "captures/ok/problem-duplicate-id.pcap";
+const DUPLICATE_ID: &str = "captures/faults/problem-duplicate-id.pcap";
 /// A consumer is stuck. No single message shows that, so the first pass has no expert item for it.
-const POISON_PILL: &str = "captures/cases/report-poison-pill.pcap";
+const POISON_PILL: &str = "captures/faults/report-poison-pill.pcap";
 
 fn readable(path: &str) -> String {
     tshark().readable_copy(Path::new(path))
@@ -118,7 +118,7 @@ fn frames_without_a_kafka_message_are_marked_unless_the_protocol_is_disabled() {
 
 #[test]
 fn a_dns_response_that_proves_the_cause_is_marked() {
-    let file = readable("captures/cases/tls-advertised-name.pcap");
+    let file = readable("captures/faults/tls-advertised-name.pcap");
     let marked = tshark().run(&["-2nr", &file, "-Y", "dns and kraft.problem == 1", "-Ttabs"]);
     let is_nxdomain = |line: &str| line.contains("\t[Problem 1] ") && line.contains("No such name");
     assert!(!marked.is_empty() && marked.lines().all(is_nxdomain), "{marked}");

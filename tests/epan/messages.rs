@@ -49,8 +49,8 @@ fn first_pass_messages_have_the_on_demand_fields() {
     for capture in [
         "kafka/all-4.4.pcap",
         "kafka/old-3.9.pcap",
-        "ok/codecs-kafka-4.4.pcap",
-        "ok/log-kafka-3.9.pcap",
+        "versions/codecs-kafka-4.4.pcap",
+        "versions/log-kafka-3.9.pcap",
         "records/coordinators.pcap",
     ] {
         let file = tshark().readable_copy(&Path::new("captures").join(capture));
@@ -62,7 +62,7 @@ fn first_pass_messages_have_the_on_demand_fields() {
 
 #[test]
 fn messages_know_every_name_of_the_plugin() {
-    let message = messages("ok/errors-v4.pcap")
+    let message = messages("faults/errors-v4.pcap")
         .next()
         .expect("the capture should have messages");
     let fields = tshark().run(&["-G", "fields"]);

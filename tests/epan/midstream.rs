@@ -87,7 +87,7 @@ fn with_snap_length(capture: &[u8], length: usize) -> Vec<u8> {
 
 #[test]
 fn a_real_producer_is_found_on_another_port() {
-    let report = tshark_report(Path::new("captures/cases/producer-midstream.pcap"));
+    let report = tshark_report(Path::new("captures/incomplete/producer-midstream.pcap"));
     assert_eq!((report.verdict, report.capture.messages), (Verdict::Ok, 8));
 }
 

@@ -84,7 +84,7 @@ fn the_export_stops_at_its_limit_and_says_so() {
 
 #[test]
 fn an_empty_export_says_that_the_traffic_is_encrypted() {
-    let file = tshark().readable_copy(Path::new("captures/ok/tls-without-secrets.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/transport/tls-without-secrets.pcap"));
     let (files, stderr) = export(&file, "objects-encrypted", "-q");
     assert!(
         files.is_empty() && stderr.contains("3 connections are encrypted"),

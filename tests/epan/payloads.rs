@@ -13,9 +13,9 @@ use crate::support::produce;
 use crate::support::tshark::tshark;
 
 /// Two records in each of the topics text, json, avro (schema 1), proto (2), jsonschema (3) and guid (the id is in a header).
-const FORMATS: &str = "captures/cases/payload-formats.pcap";
+const FORMATS: &str = "captures/healthy/payload-formats.pcap";
 /// kcat reads `__consumer_offsets` and `__transaction_state`.
-const INTERNAL: &str = "captures/cases/payload-internal-topics.pcap";
+const INTERNAL: &str = "captures/healthy/payload-internal-topics.pcap";
 
 /// Returns the values of a field in the messages that match a filter.
 fn values(file: &str, filter: &str, field: &str, options: &[&str]) -> Vec<String> {

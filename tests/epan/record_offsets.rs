@@ -226,7 +226,7 @@ fn headings_have_topic_names_and_sum_up_batches() {
 
 #[test]
 fn a_filter_for_a_group_finds_its_errors() {
-    let file = tshark().readable_copy(Path::new("captures/ok/clients-late-poll.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/faults/clients-late-poll.pcap"));
     let frames = |filter| values(&file, "-n", filter, "frame.number");
     let errors = frames(r#"kraft.group_id == "billing" and kraft.error"#);
     assert!(!errors.is_empty());

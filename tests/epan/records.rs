@@ -21,8 +21,8 @@ fn readable(capture: &str) -> String {
 fn tshark_prints_the_lines_of_the_command_in_one_pass_and_in_two() {
     for capture in [
         "records/shop.pcap",
-        "ok/codecs-kafka-0.10.pcap",
-        "cases/haproxy-both-legs.pcap",
+        "versions/codecs-kafka-0.10.pcap",
+        "transport/haproxy-both-legs.pcap",
     ] {
         let file = readable(capture);
         let expected = tshark().run_command(&["records", &file]);
@@ -81,11 +81,12 @@ fn a_filter_selects_requests_whose_responses_still_count() {
 
 #[test]
 fn records_are_decrypted_with_keys_and_reported_as_missing_without() {
-    let with_keys = readable("cases/tls-keys-packet-missing.pcapng");
+    let with_keys = readable("incomplete/tls-keys-packet-missing.pcapng");
     let printed = tshark().run(&["-q", "-r", &with_keys, "-z", "kraft,records"]);
     assert!(printed.contains(r#""direction":"produce""#), "{printed}");
 
-    let (printed, errors) = tshark().output(&["-q", "-r", &readable("cases/tls-healthy.pcap"), "-z", "kraft,records"]);
+    let (printed, errors) =
+        tshark().output(&["-q", "-r", &readable("healthy/tls-healthy.pcap"), "-z", "kraft,records"]);
     assert_eq!(printed, "");
     assert!(errors.contains("are encrypted"), "{errors}");
 }
@@ -183,7 +184,7 @@ fn both_passes_stop_at_the_same_record() {
 
 #[test]
 fn the_command_says_where_decryption_has_stopped() {
-    let (status, lines, messages) = run_records(&[&readable("cases/tls-keys-packet-missing.pcapng")]);
+    let (status, lines, messages) = run_records(&[&readable("incomplete/tls-keys-packet-missing.pcapng")]);
     assert_eq!((status, lines.is_empty()), (Some(3), false));
     assert!(
         messages.contains("kraftshark: Decryption stopped at a gap"),

@@ -90,7 +90,7 @@ fn the_verdict_follows_from_the_lists() {
             .all(|verdict| verdicts.contains(verdict))
     );
     assert_eq!(
-        report(Path::new("captures/cases/http-on-9093.pcap"))["verdict"],
+        report(Path::new("captures/transport/http-on-9093.pcap"))["verdict"],
         "no_kafka"
     );
 }
@@ -201,7 +201,7 @@ fn a_report_that_is_read_back_gives_the_same_json() {
 
 #[test]
 fn a_filter_restricts_the_report() {
-    let file = tshark().readable_copy(Path::new("captures/ok/problem-old-broker.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/faults/problem-old-broker.pcap"));
     let verdicts = [
         "kraft.broker_id == 2",
         "kraft.broker_id == 1 and kraft.api_key == 63",
@@ -213,7 +213,7 @@ fn a_filter_restricts_the_report() {
 
 #[test]
 fn repeated_handshake_failures_are_one_event() {
-    let events = list(&report(Path::new("captures/ok/tls-expired-certificate.pcap"))["events"]);
+    let events = list(&report(Path::new("captures/faults/tls-expired-certificate.pcap"))["events"]);
     let expired = events
         .iter()
         .filter(|event| text(&event["text"]).contains("expired on"));

@@ -217,7 +217,7 @@ fn tables_include_messages_whose_tree_fails() {
 
 #[test]
 fn the_tables_are_empty_without_kafka_traffic() {
-    let recording = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases/http-on-9093.pcap");
+    let recording = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/transport/http-on-9093.pcap");
     let text = text_of_tables(&recording, &[], "");
     assert!(tables_in(&text).iter().all(|table| rows(table).is_empty()), "{text}");
     assert!(
@@ -277,7 +277,7 @@ pub fn window_columns(file: &str, name: &str) -> BTreeMap<String, Vec<String>> {
 
 #[test]
 fn each_table_of_the_json_has_a_window_with_its_rows_and_only_its_columns() {
-    let file = tshark().readable_copy(Path::new("captures/cases/report-poison-pill.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/faults/report-poison-pill.pcap"));
     for (name, rows) in read(&["-r", &file, "-z", "kraft,json"]).tables {
         let columns = window_columns(&file, &name);
         assert!(columns.values().all(|cells| cells.len() == rows.len()), "{name}");
@@ -304,7 +304,7 @@ fn the_timeline_window_has_the_events_of_the_report() {
 /// A window compares the bytes of its cells.
 #[test]
 fn latencies_sort_as_numbers_in_a_window() {
-    let file = tshark().readable_copy(Path::new("captures/cases/healthy-clients.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/healthy/healthy-clients.pcap"));
     let mut cells = window_columns(&file, "latency_by_api")["p99 (ms)"].clone();
     cells.sort();
     let millis: Vec<f64> = cells.iter().filter_map(|cell| cell.trim().parse().ok()).collect();

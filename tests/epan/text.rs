@@ -23,7 +23,7 @@ const SCREEN: Style = Style {
 };
 
 /// A capture with one problem, two notes and 16 events.
-const OLD_BROKER: &str = "captures/ok/problem-old-broker.pcap";
+const OLD_BROKER: &str = "captures/faults/problem-old-broker.pcap";
 
 #[test]
 fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
@@ -154,7 +154,7 @@ fn thousands_of_problems_and_events_are_counted_but_not_printed() {
 
 #[test]
 fn times_have_a_date_if_the_capture_goes_past_midnight() {
-    let mut report = tshark_report(Path::new("captures/ok/problem-duplicate-id.pcap"));
+    let mut report = tshark_report(Path::new("captures/faults/problem-duplicate-id.pcap"));
     assert!(
         report
             .to_string()
@@ -172,7 +172,7 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
 
 #[test]
 fn updates_show_when_a_problem_begins_and_is_resolved() {
-    let problem = tshark_report(Path::new("captures/ok/problem-duplicate-id.pcap"))
+    let problem = tshark_report(Path::new("captures/faults/problem-duplicate-id.pcap"))
         .problems
         .remove(0);
     let problem = Entry {
@@ -296,7 +296,7 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
 
 #[test]
 fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
-    let report = tshark_report(Path::new("captures/ok/problem-duplicate-id.pcap"));
+    let report = tshark_report(Path::new("captures/faults/problem-duplicate-id.pcap"));
     expect![[r#"
         Quorum nodes
         Node  Status  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes requested  Pre-votes granted  Cluster  Problem
@@ -332,7 +332,7 @@ fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
 #[test]
 fn a_table_lists_what_was_not_read() {
     let text = table_of(
-        &tshark_report(Path::new("captures/ok/tls-without-secrets.pcap")),
+        &tshark_report(Path::new("captures/transport/tls-without-secrets.pcap")),
         "topics",
     );
     assert!(text.contains("\n\nNot read\n  3 connections are encrypted"), "{text}");

@@ -8,7 +8,7 @@ use crate::support::produce;
 use crate::support::tshark::tshark;
 
 /// A producer and a consumer with one topic per codec. The records contain JSON, text and binary data.
-const CODECS: &str = "captures/ok/codecs-kafka-4.4.pcap";
+const CODECS: &str = "captures/versions/codecs-kafka-4.4.pcap";
 
 /// The protocol column and the lines of text in each frame for which the dissector of plain text was called.
 fn lines_of_text(arguments: &[&str]) -> Vec<String> {
@@ -148,7 +148,7 @@ fn text_is_shown_as_text_and_stays_bytes_for_filters() {
 
 #[test]
 fn batches_and_records_of_the_metadata_log_have_descriptive_labels() {
-    let capture = tshark().readable_copy(Path::new("captures/ok/log-kafka-4.4.pcap"));
+    let capture = tshark().readable_copy(Path::new("captures/versions/log-kafka-4.4.pcap"));
     let shown = tshark().run(&["-r", &capture, "-O", "kraft", "-Y", "kraft.record_batch"]);
     for label in [
         "Fetch v18 Response, __cluster_metadata-0 from 9: 5 records (Topic, Config, 3 Partition)\n",

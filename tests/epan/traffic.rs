@@ -253,7 +253,7 @@ fn port_9092_needs_neither_a_handshake_nor_the_heuristic() {
 
 #[test]
 fn tls_on_port_9092_is_decrypted_as_on_any_other_port() {
-    let capture = fs::read("captures/ok/tls13-kafka-4.4.pcapng").expect("the capture should exist");
+    let capture = fs::read("captures/healthy/tls13-kafka-4.4.pcapng").expect("the capture should exist");
     let protocols = |port: u16, passes: &[&str]| {
         let remapped = with_ports_mapped(&capture, |old| if old == CONTROLLER_PORT { port } else { old });
         let rows = rows(tshark(), &format!("tls-{port}.pcapng"), &remapped, passes);
@@ -272,7 +272,7 @@ fn tls_on_port_9092_is_decrypted_as_on_any_other_port() {
 #[test]
 fn a_broker_port_that_is_used_as_controller_port_is_reported() {
     const BROKER: u16 = 19_092;
-    let capture = fs::read("captures/ok/problem-broker-port.pcap").expect("the capture should exist");
+    let capture = fs::read("captures/faults/problem-broker-port.pcap").expect("the capture should exist");
     let remapped = with_ports_mapped(&capture, |old| if old == BROKER { BROKER_PORT } else { old });
     for passes in [&[][..], &["-2"]] {
         let rows = rows(tshark(), "raft-client-on-9092.pcap", &remapped, passes);

@@ -110,7 +110,7 @@ fn findings_about_connections_are_the_same_in_wireshark() {
 
 #[test]
 fn findings_about_connections_are_expert_information() {
-    let file = tshark().readable_copy(Path::new("captures/ok/problem-dead-port.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/faults/problem-dead-port.pcap"));
     let list = tshark().run(&["-2", "-q", "-r", &file, "-z", "expert,warn,kraft"]);
     let is_listed = |line: &str| line.contains("KRaft  127.0.0.1:9099 refuses all connections");
     assert!(list.lines().any(is_listed), "{list}");
@@ -118,7 +118,7 @@ fn findings_about_connections_are_expert_information() {
 
 #[test]
 fn disabled_findings_about_connections_disappear() {
-    let file = tshark().readable_copy(Path::new("captures/ok/problem-controller-down.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/faults/problem-controller-down.pcap"));
     assert!(!finding_rows(&file, &[]).is_empty());
     assert!(finding_rows(&file, &["--disable-protocol", "kraft"]).is_empty());
 }
@@ -128,7 +128,7 @@ fn a_port_that_was_given_back_has_no_findings() {
     // These frames are only refused connection attempts, twenty per second.
     let refused = tshark().write(
         "refused.pcap",
-        &pcap(&frames("captures/ok/problem-controller-down.pcap")[106..400]),
+        &pcap(&frames("captures/faults/problem-controller-down.pcap")[106..400]),
     );
     let rules = |arguments: &[&str]| finding_rows(&refused, arguments).len();
     assert_eq!((rules(&[]), rules(&["-2"])), (1, 1));
@@ -137,7 +137,7 @@ fn a_port_that_was_given_back_has_no_findings() {
 
 #[test]
 fn tls_on_a_plaintext_listener_is_reported() {
-    let file = tshark().readable_copy(Path::new("captures/cases/tls-against-plaintext.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/faults/tls-against-plaintext.pcap"));
     let finding_rows = finding_rows(&file, &["-2"]);
     let [first] = &finding_rows[..] else {
         panic!("{finding_rows:?}")
@@ -148,7 +148,7 @@ fn tls_on_a_plaintext_listener_is_reported() {
 
 #[test]
 fn tls_to_a_plaintext_broker_is_only_reported_on_ports_of_kafka() {
-    let capture = fs::read("captures/ok/clients-tls-to-plaintext.pcap").expect("the capture should exist");
+    let capture = fs::read("captures/faults/clients-tls-to-plaintext.pcap").expect("the capture should exist");
     let findings = |port| {
         let moved = with_ports_mapped(&capture, |old| if old == 9192 { port } else { old });
         finding_rows(&tshark().write(&format!("tls-to-{port}.pcap"), &moved), &[]).len()
@@ -158,7 +158,7 @@ fn tls_to_a_plaintext_broker_is_only_reported_on_ports_of_kafka() {
 
 #[test]
 fn a_listener_that_requires_sasl_closes_plain_connections() {
-    let file = tshark().readable_copy(Path::new("captures/cases/no-sasl-on-sasl-listener.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/faults/no-sasl-on-sasl-listener.pcap"));
     let finding_rows: Vec<String> = finding_rows(&file, &["-2"])
         .into_iter()
         .map(|row| row[2].clone())
@@ -278,7 +278,7 @@ fn a_retry_explains_why_the_last_registration_got_no_response() {
 
 #[test]
 fn where_reassembly_is_off_nothing_is_malformed() {
-    let file = tshark().readable_copy(Path::new("captures/cases/tcp-reassembly-off.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/transport/tcp-reassembly-off.pcap"));
     for preference in ["kraft.desegment:FALSE", "tcp.desegment_tcp_streams:FALSE"] {
         for passes in [&[][..], &["-2"]] {
             let shown = tshark().run(&[passes, &["-r", &file, "-o", preference, "-V"]].concat());
@@ -294,7 +294,7 @@ fn where_reassembly_is_off_nothing_is_malformed() {
 
 #[test]
 fn responses_are_not_reported_missing_if_the_server_was_not_captured() {
-    let file = tshark().readable_copy(Path::new("captures/cases/only-requests.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/incomplete/only-requests.pcap"));
     for passes in [&[][..], &["-2"]] {
         let tree = tshark().run(&[passes, &["-q", "-r", &file, "-z", "kraft,tree"]].concat());
         let row = |name: &str| {
@@ -319,7 +319,7 @@ fn responses_are_not_reported_missing_if_the_server_was_not_captured() {
 #[test]
 fn every_server_that_uses_kafka_is_watched() {
     const BROKER: u16 = 9292;
-    let capture = fs::read("captures/cases/no-sasl-on-sasl-listener.pcap").expect("the capture should exist");
+    let capture = fs::read("captures/faults/no-sasl-on-sasl-listener.pcap").expect("the capture should exist");
     let renamed = with_ports_mapped(&capture, |port| if port == 9093 { BROKER } else { port });
     let texts = |name, capture: &[u8]| {
         let file = tshark().write(name, capture);

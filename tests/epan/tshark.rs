@@ -124,7 +124,7 @@ fn one_pass_shows_the_same_trees_as_two() {
 
 #[test]
 fn a_tshark_that_fails_is_noticed() {
-    let file = tshark().readable_copy(Path::new("captures/ok/errors-v4.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/faults/errors-v4.pcap"));
     let output = tshark().try_run(&["-r", &file, "-Y", "kraft.no_such_field"]);
     assert!(
         String::from_utf8_lossy(&output.stderr).contains("kraft.no_such_field"),

@@ -16,7 +16,7 @@ use crate::support::sections::listed_rules;
 use crate::support::tshark::tshark;
 use crate::support::{produce_v3, registration};
 
-const WEB: &str = "captures/cases/https-and-search-list.pcap";
+const WEB: &str = "captures/transport/https-and-search-list.pcap";
 
 /// The report of a capture, which must be the same in both hosts.
 fn report_of(capture: &[u8]) -> Report {

@@ -61,7 +61,7 @@ fn five_runs_of_an_application_with_a_group_have_one_baseline() {
 
 #[test]
 fn the_registrations_of_two_releases_differ_in_their_features() {
-    let mut differences = differences("ok/v4-kafka-3.9.pcap", "ok/v4-kafka-4.4.pcap");
+    let mut differences = differences("healthy/v4-kafka-3.9.pcap", "healthy/v4-kafka-4.4.pcap");
     differences.retain(|line| !line.contains("broker 2"));
     assert_eq!(
         differences,
@@ -108,10 +108,10 @@ fn requests_between_brokers_are_no_clients() {
 fn what_a_capture_shows_only_in_part_has_a_line() {
     let mut text = String::new();
     for (capture, wanted) in [
-        ("cases/healthy-share-workers.pcap", "consumes"),
-        ("cases/healthy-share-workers.pcap", "authentication"),
-        ("cases/other-user-logs-in.pcap", "authentication"),
-        ("cases/symptom-added-partitions.pcap", "authentication"),
+        ("healthy/healthy-share-workers.pcap", "consumes"),
+        ("healthy/healthy-share-workers.pcap", "authentication"),
+        ("faults/other-user-logs-in.pcap", "authentication"),
+        ("faults/symptom-added-partitions.pcap", "authentication"),
         ("protocol/version-too-new.pcap", "Metadata"),
     ] {
         text += &format!("{:?}\n", command_lines(capture, wanted));
@@ -157,7 +157,7 @@ fn a_name_cannot_add_a_line() {
 #[test]
 fn a_baseline_that_may_lack_lines_is_an_error() {
     const GZIP: i16 = 1;
-    let encrypted = std::fs::read("captures/cases/tls-healthy.pcap").expect("the capture is bundled");
+    let encrypted = std::fs::read("captures/healthy/tls-healthy.pcap").expect("the capture is bundled");
     for (capture, reason) in [
         (encrypted, "are encrypted"),
         (

@@ -12,7 +12,7 @@ fn first_message(capture: &str, predicate: impl Fn(&Message) -> bool) -> Message
 }
 
 fn registration() -> Message {
-    first_message("ok/v4-kafka-3.9.pcap", |message| {
+    first_message("healthy/v4-kafka-3.9.pcap", |message| {
         message.is_request_of("BrokerRegistration")
     })
 }
@@ -20,7 +20,7 @@ fn registration() -> Message {
 #[test]
 fn a_message_knows_its_place_in_the_capture() {
     let request = registration();
-    let response = first_message("ok/v4-kafka-3.9.pcap", |message| {
+    let response = first_message("healthy/v4-kafka-3.9.pcap", |message| {
         message.is_response_of("BrokerRegistration")
     });
     assert_eq!(
@@ -68,7 +68,7 @@ fn values_are_compared_as_in_a_filter() {
 
 #[test]
 fn an_error_response_has_its_error_and_its_finding() {
-    let response = first_message("ok/errors-v4.pcap", |message| message.has("kraft.error"));
+    let response = first_message("faults/errors-v4.pcap", |message| message.has("kraft.error"));
     assert_eq!(response["kraft.error"].name(), Some("DUPLICATE_BROKER_REGISTRATION"));
     assert_eq!(response["kraft.broker_id"], 4);
     let mut findings = response.fields().filter(|(name, _)| name.starts_with("kraft.expert."));
@@ -80,7 +80,7 @@ fn an_error_response_has_its_error_and_its_finding() {
 
 #[test]
 fn sasl_authenticate_has_the_user_but_not_the_token() {
-    let request = first_message("ok/sasl-kafka-4.4.pcap", |message| {
+    let request = first_message("healthy/sasl-kafka-4.4.pcap", |message| {
         message.is_request_of("SaslAuthenticate")
     });
     assert_eq!(request["kraft.auth_bytes"], Value::Hidden);
@@ -130,7 +130,7 @@ fn panic_of<T>(test: impl FnOnce() -> T + std::panic::UnwindSafe) -> String {
 
 #[test]
 fn a_request_and_its_response_lead_to_each_other() {
-    let messages: Vec<Message> = kraft::messages("captures/ok/v4-kafka-3.9.pcap")
+    let messages: Vec<Message> = kraft::messages("captures/healthy/v4-kafka-3.9.pcap")
         .expect("readable")
         .collect();
     assert!(messages.is_sorted_by_key(Message::frame));
@@ -176,7 +176,7 @@ fn a_body_is_walked_as_nested_values() {
     assert!(panic_of(|| body["Listeners"][2] == 0).starts_with("There is no element 2"));
     assert!(panic_of(|| body["BrokerId"].elements().count()).contains("is no array"));
 
-    let old = first_message("ok/v0-kafka-3.3.pcap", |message| {
+    let old = first_message("healthy/v0-kafka-3.3.pcap", |message| {
         message.is_request_of("BrokerRegistration")
     });
     assert_eq!(old.body().get("LogDirs"), None);
@@ -184,7 +184,9 @@ fn a_body_is_walked_as_nested_values() {
 
 #[test]
 fn a_tagged_field_is_found_like_any_other() {
-    let response = first_message("ok/v4-kafka-3.9.pcap", |message| message.is_response_of("ApiVersions"));
+    let response = first_message("healthy/v4-kafka-3.9.pcap", |message| {
+        message.is_response_of("ApiVersions")
+    });
     assert!(
         response.body()["SupportedFeatures"]
             .elements()
@@ -195,7 +197,7 @@ fn a_tagged_field_is_found_like_any_other() {
 #[test]
 fn the_body_of_a_cut_message_cannot_be_walked() {
     let mut messages = Reader::new()
-        .file("captures/bad/snaplen-96.pcap")
+        .file("captures/incomplete/snaplen-96.pcap")
         .allow_incomplete()
         .messages()
         .expect("readable");
@@ -205,15 +207,15 @@ fn the_body_of_a_cut_message_cannot_be_walked() {
 
 #[test]
 fn encrypted_messages_are_not_skipped_silently() {
-    let error = kraft::messages("captures/cases/tls-healthy.pcap")
+    let error = kraft::messages("captures/healthy/tls-healthy.pcap")
         .err()
         .expect("nothing is readable");
     assert!(error.to_string().contains("are encrypted"), "{error}");
 
     let mixed = || {
         Reader::new()
-            .file("captures/cases/tls-healthy.pcap")
-            .file("captures/ok/v4-kafka-3.9.pcap")
+            .file("captures/healthy/tls-healthy.pcap")
+            .file("captures/healthy/v4-kafka-3.9.pcap")
     };
     let has_error = || {
         mixed()
@@ -227,12 +229,12 @@ fn encrypted_messages_are_not_skipped_silently() {
 
 #[test]
 fn a_misspelled_error_or_rule_panics() {
-    let response = first_message("ok/errors-v4.pcap", |message| message.has("kraft.error"));
+    let response = first_message("faults/errors-v4.pcap", |message| message.has("kraft.error"));
     assert!(response["kraft.error"] != "NOT_CONTROLLER");
     assert!(panic_of(|| response["kraft.error"] != "NO_CONTROLLER").contains("\"NO_CONTROLLER\", which is no name"));
     assert!(panic_of(|| Value::Hidden != "hunter2").starts_with("A secret"));
 
-    let report = kraft::report("captures/ok/problem-duplicate-id.pcap").expect("readable");
+    let report = kraft::report("captures/faults/problem-duplicate-id.pcap").expect("readable");
     let rule = &report.problems[0].rule;
     assert!(*rule == "duplicate_registration" && *rule != "packet_loss");
     assert!(panic_of(|| *rule != "duplicate_register").starts_with("No entry of a report has the rule"));
@@ -248,7 +250,7 @@ fn a_misspelled_error_or_rule_panics() {
 
 #[test]
 fn a_failed_assertion_prints_readable_values() {
-    let response = first_message("ok/errors-v4.pcap", |message| message.has("kraft.error"));
+    let response = first_message("faults/errors-v4.pcap", |message| message.has("kraft.error"));
     assert_eq!(
         format!("{:?}", response["kraft.error"]),
         "DUPLICATE_BROKER_REGISTRATION (101)"

@@ -85,7 +85,7 @@ fn the_lines_are_the_messages_of_the_library() {
 
 #[test]
 fn a_known_tagged_field_is_a_field_of_its_struct() {
-    let response = &lines_of("captures/ok/v4-kafka-3.9.pcap", &["ApiVersions"])[1];
+    let response = &lines_of("captures/healthy/v4-kafka-3.9.pcap", &["ApiVersions"])[1];
     let body = response["body"].as_object().expect("the body is an object");
     let mut keys = Vec::from_iter(body.keys());
     keys.sort();
@@ -141,7 +141,7 @@ fn apis_are_selected_by_name_or_key() {
 
 #[test]
 fn a_malformed_message_has_its_fault_and_gives_status_3() {
-    let outcome = run(&["messages", "captures/bad/malformed-array-count.pcap"]);
+    let outcome = run(&["messages", "captures/malformed/malformed-array-count.pcap"]);
     assert!(
         outcome.status == 3 && outcome.stderr.contains("fields may be missing"),
         "{outcome:?}"
@@ -162,8 +162,8 @@ fn an_unknown_version_and_unreadable_records_give_status_3() {
     }
     for capture in [
         SHOP,
-        "captures/ok/sasl-kafka-4.4.pcap",
-        "captures/ok/codecs-kafka-4.4.pcap",
+        "captures/healthy/sasl-kafka-4.4.pcap",
+        "captures/versions/codecs-kafka-4.4.pcap",
     ] {
         assert_eq!(run(&["messages", capture]).stderr, "", "{capture}");
     }

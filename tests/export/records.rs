@@ -499,7 +499,7 @@ fn secrets_stay_hidden_and_do_not_look_like_tombstones() {
 
 #[test]
 fn the_records_of_a_proxied_client_are_exported_once() {
-    let capture = "captures/cases/haproxy-both-legs.pcap";
+    let capture = "captures/transport/haproxy-both-legs.pcap";
     let counts = kraft::report(capture).expect("readable").capture;
     let count = |direction| {
         let export = Export::of(Reader::new().file(capture).direction(direction));
@@ -512,7 +512,7 @@ fn the_records_of_a_proxied_client_are_exported_once() {
 
 #[test]
 fn a_test_cannot_miss_records_by_mistake() {
-    let error = kraft::records("captures/cases/tls-healthy.pcap")
+    let error = kraft::records("captures/healthy/tls-healthy.pcap")
         .err()
         .expect("nothing is readable");
     assert_eq!(error.kind(), ErrorKind::InvalidData);
@@ -531,7 +531,7 @@ fn a_test_cannot_miss_records_by_mistake() {
 
 #[test]
 fn unread_traffic_is_explained_on_standard_error_with_status_3() {
-    let outcome = wait_for(start(&["records", "captures/cases/tls-healthy.pcap"]));
+    let outcome = wait_for(start(&["records", "captures/healthy/tls-healthy.pcap"]));
     assert_eq!((outcome.status, &*outcome.stdout), (3, ""));
     assert!(
         outcome.stderr.contains("are encrypted") && outcome.stderr.contains("TLS key logging"),

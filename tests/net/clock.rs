@@ -31,7 +31,7 @@ fn reasons(report: &Report) -> Vec<NotReadReason> {
 
 #[test]
 fn a_response_that_dumpcap_wrote_before_its_request_is_paired() {
-    let report = kraft::report("captures/cases/response-first.pcap").expect("the capture should be readable");
+    let report = kraft::report("captures/transport/response-first.pcap").expect("the capture should be readable");
     let rules: Vec<&str> = report.problems.iter().map(|entry| entry.rule.as_str()).collect();
     assert_eq!((rules, reasons(&report)), (vec!["access_denied"], vec![]), "{report}");
 }
@@ -91,7 +91,7 @@ fn a_clock_that_steps_back_is_reported_and_invents_nothing() {
 
 #[test]
 fn two_clocks_are_reported_with_their_offset() {
-    let one = frames("captures/cases/busy-far.pcap");
+    let one = frames("captures/healthy/busy-far.pcap");
     let expected = report_of(&one);
     for (millis, text) in [(50, "by about 50 ms"), (3000, "by about 3 s")] {
         let other = later(&one, Duration::from_millis(millis));
@@ -110,7 +110,7 @@ fn two_clocks_are_reported_with_their_offset() {
 
 #[test]
 fn two_clocks_are_reported_if_there_is_a_nat_between_the_machines() {
-    let one = frames("captures/cases/slow-sync-send.pcap");
+    let one = frames("captures/faults/slow-sync-send.pcap");
     let behind_nat: Vec<Frame> = one.iter().map(|frame| translated(frame, End::Client)).collect();
     let other = later(&behind_nat, Duration::from_millis(1500));
     let report = report_of_files(&[("one", &one), ("other", &other)]);
@@ -120,7 +120,7 @@ fn two_clocks_are_reported_if_there_is_a_nat_between_the_machines() {
 
 #[test]
 fn connections_with_the_same_sequence_numbers_do_not_show_two_clocks() {
-    let report = report_of(&frames("captures/cases/nat-same-sequence-numbers.pcap"));
+    let report = report_of(&frames("captures/transport/nat-same-sequence-numbers.pcap"));
     assert_eq!(
         (report.verdict, reasons(&report)),
         (Verdict::Problems, vec![]),
@@ -131,7 +131,7 @@ fn connections_with_the_same_sequence_numbers_do_not_show_two_clocks() {
 /// After an election, a node fetches from the new leader. With two clocks, it seems to use both leaders for a while.
 #[test]
 fn two_clocks_do_not_make_one_node_into_two() {
-    let cluster = frames("captures/ok/failover-kafka-4.4.pcap");
+    let cluster = frames("captures/faults/failover-kafka-4.4.pcap");
     let at_ports = |ports: [u16; 2]| -> Vec<Frame> {
         let has_port = |frame: &&Frame| {
             addresses(frame)
@@ -202,7 +202,7 @@ fn the_numbers_in_the_names_of_dumpcap_show_whether_a_file_is_missing() {
 
 #[test]
 fn heartbeats_that_only_the_capture_has_missed_are_no_problem() {
-    let whole = frames("captures/ok/log-kafka-4.4.pcap");
+    let whole = frames("captures/versions/log-kafka-4.4.pcap");
     let (start, _) = whole[0];
     let missing = start + Duration::from_secs(10)..start + Duration::from_secs(25);
 

@@ -115,7 +115,7 @@ fn a_connection_that_names_the_topic_ids_of_a_client_is_kept() {
 #[test]
 fn a_difference_from_the_source_is_reported() {
     let (extract, _, written) = extract(
-        "captures/cases/tls-advertised-localhost.pcap",
+        "captures/faults/tls-advertised-localhost.pcap",
         &ExtractTarget::Problem(1),
     );
     let differences = extract.differences(&written);

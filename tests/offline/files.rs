@@ -14,8 +14,8 @@ use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::floods::with_size_prefix;
 use crate::support::frames::{ETHERNET_HEADER_LEN, Frame, frames, pcap, pcap_with_link_type};
 
-const WITH_PROBLEM: &str = "captures/ok/problem-duplicate-id.pcap";
-const HEALTHY: &str = "captures/ok/typical-v4.pcap";
+const WITH_PROBLEM: &str = "captures/faults/problem-duplicate-id.pcap";
+const HEALTHY: &str = "captures/versions/typical-v4.pcap";
 
 fn report_of(capture: &[u8]) -> Report {
     report_from(capture).expect("the capture should be valid")
@@ -91,7 +91,7 @@ fn gzip_is_read_even_with_several_members_or_truncated() {
 
 #[test]
 fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
-    for path in [HEALTHY, "captures/ok/pcapng-interfaces.pcapng"] {
+    for path in [HEALTHY, "captures/transport/pcapng-interfaces.pcapng"] {
         let whole = fs::read(path).expect("the bundled capture should be readable");
         let mut frames = 0;
         let mut clean_ends = 0;

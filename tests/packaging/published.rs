@@ -22,7 +22,7 @@ fn wireshark_rejects_a_plugin_for_another_version() {
     ] {
         let wanted = format!("{}.{}", other[0], other[1]);
         let tshark = Tshark::with_plugin(&wanted, &compiled_for(other));
-        let capture = tshark.readable_copy(&root().join("captures/ok/v4-kafka-3.9.pcap"));
+        let capture = tshark.readable_copy(&root().join("captures/healthy/v4-kafka-3.9.pcap"));
 
         let (frames, stderr) = tshark.output(&["-r", &capture, "-T", "fields", "-e", "frame.number"]);
 

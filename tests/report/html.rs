@@ -29,8 +29,9 @@ fn page_with(name: &str) -> String {
 
 #[test]
 fn the_page_has_the_verdict_the_charts_and_the_tables_in_order() {
-    let page =
-        page(&kraft::report("captures/cases/report-poison-pill.pcap").expect("the bundled capture should be readable"));
+    let page = page(
+        &kraft::report("captures/faults/report-poison-pill.pcap").expect("the bundled capture should be readable"),
+    );
     let parts = [
         "<h1>1 problem found",
         "Group pill is stuck at offset 3 of pill-0, while at least 64 records wait",
@@ -109,7 +110,7 @@ fn first_cell<'a>(page: &'a str, title: &str, column: &str) -> Option<&'a str> {
 #[test]
 fn the_tables_show_the_lag_of_a_partition_unless_its_log_end_is_out_of_date() {
     const COLUMNS: [&str; 3] = ["Committed", "Log end", "Lag"];
-    let fetching = page(&report_of("cases/report-open-transaction"));
+    let fetching = page(&report_of("faults/report-open-transaction"));
     assert_eq!(
         first_cell(&fetching, "Groups", "Lag by partition"),
         Some("payments-0: 66")
@@ -120,7 +121,7 @@ fn the_tables_show_the_lag_of_a_partition_unless_its_log_end_is_out_of_date() {
     );
 
     // The last Fetch request is almost a minute old.
-    let stuck = page(&report_of("cases/report-poison-pill"));
+    let stuck = page(&report_of("faults/report-poison-pill"));
     assert_eq!(first_cell(&stuck, "Groups", "Lag by partition"), None);
     assert_eq!(
         COLUMNS.map(|column| first_cell(&stuck, "Group offsets", column)),
@@ -130,7 +131,7 @@ fn the_tables_show_the_lag_of_a_partition_unless_its_log_end_is_out_of_date() {
 
 #[test]
 fn the_table_of_contents_links_to_each_section() {
-    let text = page(&report_of("cases/report-poison-pill"));
+    let text = page(&report_of("faults/report-poison-pill"));
     let contents = between(&text, "<nav", "</nav>");
     let sections: Vec<&str> = text.split("<section").skip(1).collect();
     assert_eq!(contents.matches("<a ").count(), sections.len());
@@ -152,7 +153,7 @@ fn the_page_names_its_file_without_the_folder_unless_it_is_masked() {
             .expect("writing to a Vec should not fail");
         String::from_utf8(page).expect("the text should be UTF-8")
     };
-    let mut report = report_of("ok/clients-old-version");
+    let mut report = report_of("faults/clients-old-version");
     let text = named_page(&report);
     assert!(between(&text, "<header", "</header>").contains("acme&lt;1&gt;.pcap and 1 more file"));
     assert!(!text.contains("customers"));
@@ -163,7 +164,7 @@ fn the_page_names_its_file_without_the_folder_unless_it_is_masked() {
 
 #[test]
 fn a_resolved_problem_looks_different_from_an_open_one() {
-    let mut report = report_of("cases/report-poison-pill");
+    let mut report = report_of("faults/report-poison-pill");
     let mut ended = report.problems[0].clone();
     ended.ongoing = false;
     report.resolved = vec![ended.clone()];
@@ -179,7 +180,7 @@ fn a_resolved_problem_looks_different_from_an_open_one() {
 
 #[test]
 fn the_bars_of_idle_clients_are_folded() {
-    let mut report = report_of("cases/slow-sync-send");
+    let mut report = report_of("faults/slow-sync-send");
     let rows = report.tables.get_mut("latency").expect("the table exists");
     let idle = serde_json::from_str(r#"{"idle_percent": 100}"#).expect("it is a row");
     *rows = vec![idle, rows[0].clone()];
@@ -355,10 +356,10 @@ fn in_a_browser_no_request_leaves_and_no_script_from_a_name_runs() {
 #[ignore = "needs Chromium; .ci/run all runs it"]
 fn in_a_browser_no_page_is_wider_than_a_phone() {
     let pages = [
-        page(&report_of("cases/report-poison-pill")),
+        page(&report_of("faults/report-poison-pill")),
         // The last mark of its time axis is near the right edge.
-        page(&report_of("cases/slow-broker")),
-        page(&report_of("ok/problem-no-commit-3.3")),
+        page(&report_of("faults/slow-broker")),
+        page(&report_of("faults/problem-no-commit-3.3")),
         page_with(&"x".repeat(200)),
     ];
     // Chromium's window cannot be that narrow, so each page is in a frame.

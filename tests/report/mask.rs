@@ -118,7 +118,7 @@ fn no_word_and_no_address_of_a_recording_is_left() {
 
 #[test]
 fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
-    let report = masked("captures/cases/report-poison-pill.pcap");
+    let report = masked("captures/faults/report-poison-pill.pcap");
     let problem = &report.problems[0];
     let group = &report.tables["groups"][0];
     assert!(
@@ -152,7 +152,7 @@ fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
 #[test]
 fn problem_updates_use_the_same_masked_names_as_the_final_report() {
     let mut reading = Reader::new()
-        .file("captures/ok/problem-duplicate-id.pcap")
+        .file("captures/faults/problem-duplicate-id.pcap")
         .mask()
         .start()
         .expect("the bundled capture should be readable");

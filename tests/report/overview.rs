@@ -8,7 +8,7 @@ use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
 use crate::support::produce;
 
-const LATE_POLL: &str = "ok/clients-late-poll.pcap";
+const LATE_POLL: &str = "faults/clients-late-poll.pcap";
 
 fn report(capture: &str) -> Report {
     kraft::report(format!("captures/{capture}")).expect("the bundled capture should be readable")
@@ -147,8 +147,8 @@ fn a_group_that_never_commits_has_no_lag() {
 #[test]
 fn lag_needs_a_recent_log_end() {
     for (capture, partition, expected) in [
-        ("cases/slow-lag.pcap", "busy-0", "problem | 66 | 399 | 333"),
-        ("cases/report-poison-pill.pcap", "pill-0", "problem | 3 | 67 | "),
+        ("faults/slow-lag.pcap", "busy-0", "problem | 66 | 399 | 333"),
+        ("faults/report-poison-pill.pcap", "pill-0", "problem | 3 | 67 | "),
     ] {
         let report = report(capture);
         let partition = row(&report, "offsets", "partition", partition);
@@ -158,14 +158,14 @@ fn lag_needs_a_recent_log_end() {
 
 #[test]
 fn records_behind_an_open_transaction_are_unfetched() {
-    let report = report("cases/report-open-transaction.pcap");
+    let report = report("faults/report-open-transaction.pcap");
     let consumer = row(&report, "consumers", "topic", "payments");
     assert_eq!(cells(consumer, &["isolation", "unfetched"]), "read_committed | 66");
 }
 
 #[test]
 fn partitions_that_nobody_fetches_are_listed_and_are_missing_from_the_lag_of_the_group() {
-    let report = report("cases/symptom-added-partitions.pcap");
+    let report = report("faults/symptom-added-partitions.pcap");
     let unassigned = row(&report, "offsets", "partition", "tasks-2");
     assert_eq!(cells(unassigned, &["owner", "committed", "lag"]), " |  | ");
     let group = row(&report, "groups", "group", "runners");
@@ -187,7 +187,7 @@ fn a_consumer_that_processes_its_records_is_not_idle() {
 
 #[test]
 fn the_inventory_has_the_settings_of_a_producer() {
-    let report = report("ok/codecs-kafka-4.4.pcap");
+    let report = report("versions/codecs-kafka-4.4.pcap");
     for codec in ["gzip", "snappy", "lz4", "zstd"] {
         let client = row(&report, "clients", "client", &format!("producer-{codec}"));
         let settings = cells(client, &["role", "authentication", "acks", "idempotent", "codec"]);
@@ -205,7 +205,7 @@ fn the_inventory_has_the_settings_of_a_producer() {
 
 #[test]
 fn an_error_is_shown_even_if_it_is_no_problem() {
-    let report = report("cases/symptom-empty-assignment.pcap");
+    let report = report("faults/symptom-empty-assignment.pcap");
     let error = row(&report, "errors", "error", "UNKNOWN_TOPIC_OR_PARTITION");
     assert_eq!(
         cells(error, &["api", "resource", "responses", "status"]),
@@ -219,7 +219,7 @@ fn an_error_is_shown_even_if_it_is_no_problem() {
 
 #[test]
 fn an_error_inside_an_envelope_belongs_to_the_forwarded_request() {
-    let report = report("cases/report-old-broker-blocks-upgrade.pcap");
+    let report = report("faults/report-old-broker-blocks-upgrade.pcap");
     let error = row(&report, "errors", "error", "INVALID_UPDATE_VERSION");
     assert_eq!(
         cells(error, &["client", "status", "api", "responses"]),
@@ -233,21 +233,21 @@ fn an_error_inside_an_envelope_belongs_to_the_forwarded_request() {
 
 #[test]
 fn the_metadata_topic_has_its_name_in_an_error() {
-    let report = report("cases/report-old-broker-blocks-upgrade.pcap");
+    let report = report("faults/report-old-broker-blocks-upgrade.pcap");
     let error = row(&report, "errors", "error", "FENCED_LEADER_EPOCH");
     assert_eq!(error["resource"], "__cluster_metadata-0");
 }
 
 #[test]
 fn the_filter_of_a_server_has_its_address() {
-    let report = report("cases/report-old-broker-blocks-upgrade.pcap");
+    let report = report("faults/report-old-broker-blocks-upgrade.pcap");
     let server = row(&report, "servers", "address", "10.9.0.11:9093");
     assert_eq!(server["filter"], "ip.addr == 10.9.0.11 and tcp.port == 9093");
 }
 
 #[test]
 fn lag_includes_the_records_of_an_open_transaction() {
-    let report = report("cases/report-open-transaction.pcap");
+    let report = report("faults/report-open-transaction.pcap");
     let partition = row(&report, "offsets", "partition", "payments-0");
     assert_eq!(cells(partition, &["committed", "log_end", "lag"]), "20 | 86 | 66");
     assert_eq!(row(&report, "groups", "group", "billing")["lag"], 66);
@@ -255,14 +255,14 @@ fn lag_includes_the_records_of_an_open_transaction() {
 
 #[test]
 fn the_error_that_keeps_a_broker_out_is_a_problem() {
-    let report = report("ok/problem-duplicate-id.pcap");
+    let report = report("faults/problem-duplicate-id.pcap");
     assert_eq!(row(&report, "errors", "api", "BrokerRegistration")["status"], "problem");
     assert_eq!(row(&report, "errors", "api", "Fetch")["status"], Cell::Unknown);
 }
 
 #[test]
 fn a_leader_is_seen_as_long_as_it_serves_the_log() {
-    let report = report("ok/problem-duplicate-id.pcap");
+    let report = report("faults/problem-duplicate-id.pcap");
     assert!(
         matches!(report.tables["leaders"][0]["last_seen"], Cell::Float(12.0..)),
         "{report}"

@@ -87,7 +87,8 @@ fn refused_connections_are_counted() {
 
 #[test]
 fn the_report_names_a_bootstrap_server_that_refuses_connections() {
-    let capture = fs::read("captures/ok/problem-no-controller.pcap").expect("the bundled capture should be readable");
+    let capture =
+        fs::read("captures/faults/problem-no-controller.pcap").expect("the bundled capture should be readable");
     let [kafka_port, other_port] = [9092, 8080].map(|port| {
         let moved = with_ports_mapped(&capture, |old| if old == 39093 { port } else { old });
         report_from(&moved[..]).expect("the capture should be valid")

@@ -105,7 +105,7 @@ fn the_generation_at_the_start_of_a_capture_is_not_a_rebalance() {
 
 #[test]
 fn a_rebalance_goes_on_if_the_last_member_leaves_while_a_new_one_waits() {
-    let rows = rebalances(&frames("captures/ok/clients-late-poll.pcap"));
+    let rows = rebalances(&frames("captures/faults/clients-late-poll.pcap"));
     assert_eq!(column(&rows, "generation"), ["1", "2", "3", "4"]);
     assert_eq!(rows[1]["trigger"], "worker-1 joined");
     assert_eq!(column(&rows[1..2], "duration"), ["1.527 s"]);
@@ -113,7 +113,7 @@ fn a_rebalance_goes_on_if_the_last_member_leaves_while_a_new_one_waits() {
 
 #[test]
 fn a_rebalance_starts_at_the_request_to_join_even_if_the_member_gives_up() {
-    let rows = rebalances(&frames("captures/cases/lookalike-gives-up-before-join.pcap"));
+    let rows = rebalances(&frames("captures/faults/lookalike-gives-up-before-join.pcap"));
     let first = rows.iter().position(|row| row["group"] == "import");
     assert_eq!(column(&rows, "start")[first.expect("the group has a row")], "0.440 s");
 }

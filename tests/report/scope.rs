@@ -115,7 +115,7 @@ fn clients_with_one_id_are_told_apart_by_their_addresses() {
 fn a_group_has_its_members_and_their_topics_but_not_the_producers() {
     let mut narrowing = Narrowing::default();
     narrowing.groups.push("pill".to_owned());
-    let reader = Reader::new().file("captures/cases/report-poison-pill.pcap");
+    let reader = Reader::new().file("captures/faults/report-poison-pill.pcap");
     let report = reader.file("captures/records/shop.pcap").narrowed_report(&narrowing);
     let report = report.expect("the group exists");
     assert_eq!(column(&report.tables["clients"], "client"), ["consumer-pill-1"]);
@@ -164,13 +164,13 @@ fn options_that_have_nothing_in_common_are_an_error() {
 fn a_problem_stays_if_the_capture_links_it_to_the_name_only_indirectly() {
     for (capture, option, name) in [
         // The group has subscribed to the topic, but has no member yet.
-        ("field/join-read-timeout.pcap.zst", "--topic", "jobs"),
+        ("faults/join-read-timeout.pcap.zst", "--topic", "jobs"),
         // The partition is only known by its topic id, and the topic only by its name.
-        ("field/unclean-election-by-id.pcap.zst", "--topic", "trades"),
-        ("field/unclean-election-by-id.pcap.zst", "--client", "desk-writer"),
+        ("faults/unclean-election-by-id.pcap.zst", "--topic", "trades"),
+        ("faults/unclean-election-by-id.pcap.zst", "--client", "desk-writer"),
         // A broker has forwarded the request of this client.
         (
-            "cases/report-old-broker-blocks-upgrade.pcap",
+            "faults/report-old-broker-blocks-upgrade.pcap",
             "--client",
             "adminclient-1",
         ),

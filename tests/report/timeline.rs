@@ -32,7 +32,7 @@ fn proof(entry: &Entry) -> String {
 #[test]
 fn a_leader_that_was_killed_does_not_lead_until_the_next_one_does() {
     use LaneState::*;
-    let report = report("ok/failover-kafka-4.4");
+    let report = report("faults/failover-kafka-4.4");
     let [old, _, new, broker] = &lanes(&report)[..] else {
         panic!("{:?}", lanes(&report))
     };
@@ -52,7 +52,7 @@ fn a_leader_that_was_killed_does_not_lead_until_the_next_one_does() {
 #[test]
 fn a_leader_without_a_majority_resigns() {
     assert!(
-        lanes(&report("ok/problem-no-majority"))[0]
+        lanes(&report("faults/problem-no-majority"))[0]
             .1
             .ends_with(&[LaneState::Leader, LaneState::Resigned])
     );
@@ -60,13 +60,13 @@ fn a_leader_without_a_majority_resigns() {
 
 #[test]
 fn a_problem_that_names_the_address_of_a_controller_is_in_its_lane() {
-    let lane = &report("ok/problem-controller-down").timeline.lanes[0];
+    let lane = &report("faults/problem-controller-down").timeline.lanes[0];
     assert!(lane.name == "Controller 3000" && lane.resolved == [0], "{lane:?}");
 }
 
 #[test]
 fn two_brokers_with_one_id_have_a_lane_each_and_both_are_in_the_proof() {
-    let report = report("ok/problem-duplicate-id");
+    let report = report("faults/problem-duplicate-id");
     assert_eq!(
         lanes(&report)[2],
         ("Broker 1 at 127.0.0.1:19094", vec![LaneState::Rejected])
@@ -92,7 +92,7 @@ fn two_brokers_with_one_id_have_a_lane_each_and_both_are_in_the_proof() {
 
 #[test]
 fn a_stuck_group_has_its_problem_its_lag_and_the_waiting_records() {
-    let report = report("cases/report-poison-pill");
+    let report = report("faults/report-poison-pill");
     let lane = report.timeline.lanes.last().expect("groups come last");
     assert_eq!(
         lanes(&report).last(),
@@ -122,7 +122,7 @@ fn a_refused_address_is_shown_with_the_response_that_advertised_it() {
         12 orders-app (127.0.0.1) <- 127.0.0.1:9192 Metadata v13 response
         29 orders-app (127.0.0.1) <- 127.0.0.1:9999 TCP: refuses the connection
     "#]]
-    .assert_eq(&proof(&report("ok/clients-wrong-address").problems[0]));
+    .assert_eq(&proof(&report("faults/clients-wrong-address").problems[0]));
 }
 
 /// The groups whose lag in the table is not the last one in the chart: the capture, the group, the lag in the chart, and

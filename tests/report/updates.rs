@@ -28,7 +28,7 @@ const EXPLAINED_LATER: [(&str, &str, &str); 3] = [
 #[test]
 fn a_problem_has_an_update_each_time_it_begins_or_is_resolved() {
     for frames in [1, 20] {
-        let (updates, _) = follow(Path::new("captures/cases/down-twice.pcap"), frames);
+        let (updates, _) = follow(Path::new("captures/faults/down-twice.pcap"), frames);
         let updated_rules: Vec<_> = updates
             .iter()
             .map(|update| (&*update.problem.rule, update.resolved_at.is_some()))
@@ -45,7 +45,7 @@ fn a_problem_has_an_update_each_time_it_begins_or_is_resolved() {
 /// As in the report, the episode that goes on stands for a symptom, so the earlier one has no update.
 #[test]
 fn a_problem_that_has_returned_before_the_first_poll_has_one_update() {
-    let (updates, report) = follow(Path::new("captures/cases/down-twice.pcap"), usize::MAX);
+    let (updates, report) = follow(Path::new("captures/faults/down-twice.pcap"), usize::MAX);
     let [update] = &updates[..] else { panic!("{updates:#?}") };
     assert_eq!(update.resolved_at, None);
     for entry in [&update.problem, &report.problems[0]] {
@@ -55,7 +55,7 @@ fn a_problem_that_has_returned_before_the_first_poll_has_one_update() {
 
 #[test]
 fn a_long_episode_that_has_ended_between_two_polls_has_an_update() {
-    let (updates, report) = follow(Path::new("captures/cases/tls-hangs-sarama.pcap"), usize::MAX);
+    let (updates, report) = follow(Path::new("captures/faults/tls-hangs-sarama.pcap"), usize::MAX);
     assert!(report.problems.is_empty() && !report.warnings.is_empty(), "{report}");
     let recoveries: Vec<bool> = updates.iter().map(|update| update.has_recovered).collect();
     assert_eq!(recoveries, [true]);

@@ -8,10 +8,10 @@ use std::sync::{Mutex, OnceLock};
 use std::{env, fs, thread};
 
 /// The folders whose captures the sweeps take. The other folders have tests of their own.
-const FOLDERS: [&str; 4] = ["ok", "bad", "cases", "field"];
+const FOLDERS: [&str; 6] = ["healthy", "faults", "malformed", "incomplete", "transport", "versions"];
 
 /// The folders for captures with irregular messages, or with missing bytes.
-const ABNORMAL_FOLDERS: [&str; 1] = ["bad"];
+const ABNORMAL_FOLDERS: [&str; 2] = ["malformed", "incomplete"];
 
 /// All files in the [`FOLDERS`], sorted by name.
 pub fn files() -> Vec<PathBuf> {

@@ -18,7 +18,7 @@ import job
 COMMAND = Path(sys.argv[1]).resolve()
 ROOT = Path(__file__).resolve().parents[2]
 RUN, VENV, CAPTURES = ROOT / "tools/fleet/run", ROOT / "target/fleet", ROOT / "captures"
-DUPLICATE = CAPTURES / "ok/problem-duplicate-id.pcap"
+DUPLICATE = CAPTURES / "faults/problem-duplicate-id.pcap"
 ODD_NAMES = "-a b,c:d #1 100%20 [x]*{y}'\".pcap", "_hidden for Hadoop", "Jörg\n\x1b[31m.pcap", os.fsdecode(b"latin-\xff.pcap")
 
 # Hadoop's own command, from the libraries of PySpark. It needs a core-site.xml beside it.
@@ -130,10 +130,10 @@ class WithSpark(InFolder):
         fleet = self.folder / "fleet"
         (fleet / "deep").mkdir(parents=True)
         good = {shutil.copy(DUPLICATE, str(fleet / name)): DUPLICATE for name in ODD_NAMES}
-        healthy, with_warning = CAPTURES / "ok/v4-kafka-3.9.pcap", CAPTURES / "ok/clients-producer-per-record.pcap"
+        healthy, with_warning = CAPTURES / "healthy/v4-kafka-3.9.pcap", CAPTURES / "faults/clients-producer-per-record.pcap"
         good |= {str(capture): capture for capture in (healthy, with_warning, *CAPTURES.glob("*/clients-wrong-*.pcap"))}
         (fleet / "deep/packed.gz").write_bytes(gzip.compress(DUPLICATE.read_bytes()))
-        (fleet / "cut.pcap").write_bytes((CAPTURES / "ok/v4-kafka-3.9.pcap").read_bytes()[:-1])
+        (fleet / "cut.pcap").write_bytes((CAPTURES / "healthy/v4-kafka-3.9.pcap").read_bytes()[:-1])
         shutil.copy(DUPLICATE, self.folder / "a [1].pcap")
         script(self.bin / "hadoop", HADOOP)
         (self.bin / "core-site.xml").write_text("<configuration/>")

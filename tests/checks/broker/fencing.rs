@@ -399,7 +399,7 @@ fn a_wrong_setting_does_not_hide_that_a_broker_is_dead() {
 
 #[test]
 fn a_broker_that_hangs_until_the_end_is_a_problem() {
-    let fenced = frames("captures/ok/problem-stopped-process.pcap")[..329].to_vec();
+    let fenced = frames("captures/faults/problem-stopped-process.pcap")[..329].to_vec();
     let report = report_of_sorted(fenced);
     assert_eq!(problem_rules(&report), ["heartbeats_stopped"]);
     assert_eq!(report.problems[0].certainty, Certainty::Symptom);

@@ -93,7 +93,7 @@ fn the_controller_shows_a_new_acl_and_the_isrs_that_shrink_after_it() {
 
 #[test]
 fn an_unclean_election_stays_a_problem_when_everything_works_again() {
-    let report = kraft::report("captures/ok/log-kafka-4.4.pcap").expect("the bundled capture should be readable");
+    let report = kraft::report("captures/versions/log-kafka-4.4.pcap").expect("the bundled capture should be readable");
     assert_eq!(report.problems[0].rule, "unclean_election", "{report}");
     assert_eq!(report.components[&ComponentKind::Partition][&Status::Failing], 1);
 }

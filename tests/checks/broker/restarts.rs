@@ -28,7 +28,7 @@ fn a_restart_loop_has_the_stage_of_each_start() {
 fn a_broker_that_stops_right_after_its_start_has_not_recovered() {
     assert_eq!(report_of_case("symptom-crash-loop").verdict, Verdict::Problems);
 
-    let last_start = pcap(&frames("captures/cases/symptom-crash-loop.pcap")[976..]);
+    let last_start = pcap(&frames("captures/faults/symptom-crash-loop.pcap")[976..]);
     let report = report_from(&last_start[..]).expect("the capture should be valid");
     assert!(report.resolved.is_empty(), "{report}");
     assert_eq!(report.warnings[0].rule, "broker_stops_after_start");

@@ -206,12 +206,12 @@ fn a_client_that_no_retry_can_help_is_a_problem_at_once() {
 
 #[test]
 fn one_request_in_a_version_that_the_server_has_removed_is_a_problem() {
-    let report = report_of_frames_in("ok/clients-old-version.pcap");
+    let report = report_of_frames_in("faults/clients-old-version.pcap");
     assert_eq!(clients(&report.problems, "client_too_old"), ["legacy-app"]);
 }
 
 #[test]
 fn a_removed_version_is_not_blamed_on_a_proxy() {
-    let report = report_of_frames_in("cases/old-clients-4.2.pcap").to_string();
+    let report = report_of_frames_in("versions/old-clients-4.2.pcap").to_string();
     assert!(!report.contains("proxies"), "{report}");
 }

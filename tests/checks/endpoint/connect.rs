@@ -285,7 +285,7 @@ fn later_connections_over_ipv4_do_not_hide_a_client_that_only_tries_ipv6() {
     writer.send(&mut connection, End::Client, &request(1));
     writer.send(&mut connection, End::Server, &response(1, 0));
 
-    let mut all = frames("captures/cases/report-localhost-ipv6.pcap");
+    let mut all = frames("captures/faults/report-localhost-ipv6.pcap");
     let mut time = all[all.len() - 1].0;
     for (_, mut bytes) in frames_in(&writer.finish()) {
         time += Duration::from_millis(100);
@@ -301,7 +301,7 @@ fn later_connections_over_ipv4_do_not_hide_a_client_that_only_tries_ipv6() {
 
 #[test]
 fn port_9093_gets_no_patience_if_a_broker_advertises_it() {
-    let report = kraft::report("captures/cases/advertised-9093.pcap").expect("the capture is bundled");
+    let report = kraft::report("captures/faults/advertised-9093.pcap").expect("the capture is bundled");
     assert!(
         report.problems.iter().any(|entry| entry.rule == "advertised_address"),
         "{report}"

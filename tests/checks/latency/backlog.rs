@@ -30,6 +30,6 @@ fn a_slow_consumer_is_found_although_its_neighbor_lacks_packets() {
 
 #[test]
 fn lag_goes_on_growing_when_the_name_of_its_topic_is_inferred() {
-    let report = report_of_frames(&frames("captures/cases/slow-lag.pcap")[16..]);
+    let report = report_of_frames(&frames("captures/faults/slow-lag.pcap")[16..]);
     assert!(report.problems[0].text.contains("from 147 to 326"), "{report}");
 }

@@ -148,7 +148,7 @@ fn latencies_match_the_request_log_and_the_client_metrics() {
 
 #[test]
 fn duplicate_packets_are_not_retransmits() {
-    let twice: Vec<_> = frames("captures/cases/busy-far.pcap")
+    let twice: Vec<_> = frames("captures/healthy/busy-far.pcap")
         .into_iter()
         .flat_map(|frame| [frame.clone(), frame])
         .collect();
@@ -173,7 +173,7 @@ fn two_causes_are_both_named() {
 
 #[test]
 fn a_producer_that_sends_by_a_timer_does_not_wait_for_its_records() {
-    let whole = frames("captures/cases/busy-timer.pcap");
+    let whole = frames("captures/healthy/busy-timer.pcap");
     for part in [&whole[..], &whole[whole.len() / 4..]] {
         let report = report_from(&pcap(part)[..]).expect("the capture should be valid");
         assert_eq!(report.verdict, Verdict::Ok, "{report}");

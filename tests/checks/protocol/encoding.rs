@@ -122,7 +122,10 @@ fn a_wrong_size_of_a_known_tag_is_only_a_note() {
 
 #[test]
 fn check_fails_for_malformed_messages() {
-    let outcome = run(&["--check", "captures/bad/malformed-truncated-response.pcap"], &[]);
+    let outcome = run(
+        &["--check", "captures/malformed/malformed-truncated-response.pcap"],
+        &[],
+    );
     assert_eq!(outcome.status, 1, "{outcome:?}");
     assert!(outcome.stdout.contains("malformed BrokerRegistration"), "{outcome:?}");
 }

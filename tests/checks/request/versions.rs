@@ -32,13 +32,13 @@ const NOTE: &str = "client_blocks_upgrade";
 
 #[test]
 fn exactly_the_clients_that_kafka_4_rejects_get_a_note_before_the_upgrade() {
-    let before = report_of_frames_in("cases/old-clients-3.9.pcap");
+    let before = report_of_frames_in("versions/old-clients-3.9.pcap");
     assert_eq!(before.verdict, Verdict::Ok);
     assert_eq!(clients(&before.notes, NOTE), ["invoices", "mailer", "reports"]);
     let text = "Client mailer sends Produce v2, Fetch v2 and ListOffsets v0, which Kafka 4 would reject";
     assert!(before.to_string().contains(text), "{before}");
 
-    let after = report_of_frames_in("cases/old-clients-4.2.pcap");
+    let after = report_of_frames_in("versions/old-clients-4.2.pcap");
     assert_eq!(
         clients(&after.problems, "client_too_old"),
         ["invoices", "mailer", "reports"]
@@ -48,7 +48,7 @@ fn exactly_the_clients_that_kafka_4_rejects_get_a_note_before_the_upgrade() {
 
 #[test]
 fn the_nodes_of_an_old_cluster_are_not_old_clients() {
-    for name in ["ok/log-kafka-3.3.pcap", "ok/problem-controller-down-3.3.pcap"] {
+    for name in ["versions/log-kafka-3.3.pcap", "faults/problem-controller-down-3.3.pcap"] {
         assert!(clients(&report_of_frames_in(name).notes, NOTE).is_empty(), "{name}");
     }
 }
