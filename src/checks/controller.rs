@@ -92,7 +92,7 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
         .map(|(id, _)| Detail::Voter(context.kind.key, id));
     if code == 0 {
         for detail in voter.into_iter().chain([context.api()]) {
-            out.recovery_of(component.as_node(), detail, |failure| failure.is_in_scope(cluster));
+            out.recovery(component.as_node(), detail, |failure| failure.is_in_scope(cluster));
         }
         return;
     }
@@ -107,7 +107,7 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
         _ => context.api(),
     };
     let cause = own_cause(context).or_else(|| common_cause(context, code, range));
-    out.failure(component.as_node(), failure).maybe_because(cause);
+    out.failure(component.as_node(), failure).because(cause);
 }
 
 fn failure(context: &Context, sender: Component, code: i64) -> Failure {
@@ -136,7 +136,7 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
         None => failure.lasting(Persistence::Final),
         // The reader of the metadata log and the life cycle of a broker have symptoms of their own for these.
         Some(_) if [FETCH_RESPONSE.id, BROKER_REGISTRATION_RESPONSE.id].contains(&context.kind.id) => {
-            failure.only_for_cause()
+            failure.normal_for(TimeDelta::MAX)
         }
         Some(grace) => failure.normal_for(grace),
     }
@@ -218,7 +218,7 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
         RequestInfo::Registration(registration) => Some(registration.cluster),
         other => other.quorum_request().and_then(|request| request.cluster),
     };
-    let accepted = context.state.servers.get(server).cluster;
+    let accepted = context.state.endpoints.servers.get(server).cluster;
 
     let (cause, remedy) = match (requested, accepted) {
         (Some(cluster), Some((known, _))) if cluster == known => (
@@ -256,7 +256,14 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
 fn not_controller(context: &Context, range: ByteRange) -> Finding {
     let server = context.server;
     let cluster = context.subject.map(|(cluster, _)| cluster);
-    let rejecting = cluster.and_then(|cluster| context.state.controllers.get(&cluster)?.all_not_controller(server));
+    let rejecting = cluster.and_then(|cluster| {
+        context
+            .state
+            .cluster
+            .controllers
+            .get(&cluster)?
+            .all_not_controller(server)
+    });
     if let Some((nodes, first)) = rejecting {
         let cause = say!(
             "There is likely no active controller: all {nodes} controllers in the capture responded with NOT_CONTROLLER",

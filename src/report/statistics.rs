@@ -206,7 +206,7 @@ impl PduStats {
             direction: summary.direction,
             kind: summary.kind,
             api: summary.api,
-            broker: summary.id.and_then(|id| analysis.state.pdus.named_broker(id)),
+            broker: summary.id.and_then(|id| analysis.state.capture.pdus.named_broker(id)),
             request,
             response_time: summary.response_time.map(|time| time + timing.sending),
             long_poll_time: timing.long_poll,
@@ -429,12 +429,12 @@ impl UnansweredRequests {
         let (Some(id), Some(request)) = (stats.id, CountedRequest::new(stats)) else {
             return;
         };
-        let is_one_sided = analysis.state.connection(stats.connection).is_one_sided();
+        let is_one_sided = analysis.state.connection(stats.connection).transport.is_one_sided();
         if !is_one_sided {
             self.on_server_data(stats.connection, set_row);
         }
 
-        let has_response = analysis.state.pdus.counterpart_id(id).is_some();
+        let has_response = analysis.state.capture.pdus.counterpart_id(id).is_some();
         let mut change = 0;
         if has_response {
             let was_counted = self.requests.remove(&id);
@@ -493,6 +493,7 @@ mod tests {
     use crate::analysis::{Pass, Pdu};
     use crate::net::gaps::StreamGaps;
     use crate::net::recognize::Side;
+    use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQUEST};
     use crate::util::pdu::FrameRef;
 
     /// A connection and its statistics tree.
@@ -598,7 +599,10 @@ mod tests {
         for stats in &pdus {
             peer.count(stats);
         }
-        assert_eq!(pdus[1].response_to(), Some((63, Timestamp(1000))));
+        assert_eq!(
+            pdus[1].response_to(),
+            Some((BROKER_HEARTBEAT_REQUEST.key, Timestamp(1000)))
+        );
         assert_eq!(
             peer.rows(MESSAGES),
             [
@@ -726,7 +730,12 @@ mod tests {
                 ..StreamGaps::default()
             })
         };
-        peer.analysis.state.connection_mut(peer.connection).gaps.stream = captured([true, false]);
+        peer.analysis
+            .state
+            .connection_mut(peer.connection)
+            .transport
+            .gaps
+            .stream = captured([true, false]);
         let request = peer.heartbeat(1, 3);
         peer.count(&request);
         let one_sided =
@@ -735,7 +744,12 @@ mod tests {
             (peer.rows(UNANSWERED), peer.rows(ONE_SIDED)),
             (vec![], one_sided(1).to_vec())
         );
-        peer.analysis.state.connection_mut(peer.connection).gaps.stream = captured([true, true]);
+        peer.analysis
+            .state
+            .connection_mut(peer.connection)
+            .transport
+            .gaps
+            .stream = captured([true, true]);
         let request = peer.heartbeat(2, 3);
         peer.count(&request);
         let two_pending = ONE_PENDING.map(|row| row.replace(" 1", " 2"));
@@ -780,7 +794,9 @@ mod tests {
     fn the_number_of_rows_is_limited() {
         let all = || i16::MIN..=i16::MAX;
         let apis: HashSet<RowLabel> = all().map(RowLabel::api).collect();
-        let versions: HashSet<RowLabel> = all().map(|version| RowLabel::version(62, version)).collect();
+        let versions: HashSet<RowLabel> = all()
+            .map(|version| RowLabel::version(BROKER_REGISTRATION_REQUEST.key, version))
+            .collect();
         let errors: HashSet<RowLabel> = all().map(RowLabel::error).collect();
         assert_eq!(
             (apis.len(), versions.len(), errors.len()),

@@ -12,7 +12,7 @@ use kafka_protocol::protocol::StrBytes;
 use kraft::internals::analysis::Analysis;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::report::taps::{REPORT_TAP, Tap};
-use kraft::internals::state::changes::Change;
+use kraft::internals::state::timeline::changes::Change;
 use kraft::internals::util::pdu::PduId;
 use uuid::Uuid;
 
@@ -466,9 +466,10 @@ fn the_report_says_how_many_changes_are_missing() {
     for node in 0.. {
         analysis
             .state
+            .timeline
             .changes
             .record(PduId(node as u32), Change::FetchStarted { node, offset: 0 });
-        if analysis.state.changes.evicted() == 3 {
+        if analysis.state.timeline.changes.evicted() == 3 {
             break;
         }
     }

@@ -3,8 +3,8 @@
 use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
 use crate::bytes::expert::Severity;
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
 use crate::state::State;
@@ -22,7 +22,7 @@ rules! {
 pub(super) fn on_steps(broker: Component, id: i32, steps: &LifeCycleSteps, out: &mut Recorder) {
     let at = out.occasion().location;
     if steps.completed_start.is_some() {
-        out.recovery(broker, &[&BROKER_STOPS_AFTER_START]);
+        out.recovery(broker, Detail::Whole, any_of(&[&BROKER_STOPS_AFTER_START]));
     }
     if let Some(start) = steps.aborted_start {
         // A broker that is told to stop while it starts completes its start first, so once may be intended. It is worth
@@ -60,11 +60,15 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let Component::Broker { cluster, id } = episode.component else {
             return false;
         };
-        let start = state.life_cycles.get(&(cluster, id)).and_then(|life| life.fresh_start);
+        let start = state
+            .cluster
+            .life_cycles
+            .get(&(cluster, id))
+            .and_then(|life| life.fresh_start);
         start.is_some_and(|start| state.now - start.at.time >= FAILED_START)
     });
 
-    for ((cluster, id), broker) in state.brokers.iter() {
+    for ((cluster, id), broker) in state.cluster.brokers.iter() {
         let Some(starts) = broker.starts.as_deref() else {
             continue;
         };

@@ -5,7 +5,7 @@ use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
 use crate::facts::group::{GroupResponse, PendingGroupRequest};
@@ -45,7 +45,7 @@ pub(super) fn on_success(
     let assigned = response.assigned_partitions(context.kind, &context.state.names);
     let new_count = assigned.map(|partitions| partitions.len() as u32);
     if new_count > Some(0) {
-        out.recovery_of(Component::Group(group), Detail::Whole, |failure| {
+        out.recovery(Component::Group(group), Detail::Whole, |failure| {
             *failure.symptom == MEMBER_WITHOUT_PARTITION && failure.involved.client == Some(context.client)
         });
     } else if new_count.or(member.assigned.map(|(count, _)| count)) == Some(0) {
@@ -67,12 +67,13 @@ pub(super) fn on_success(
 /// Adds the first idle member of each stable group.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&SOURCE_TOPICS_MISSING], is_settled);
-    for (name, group) in state.groups.iter().filter(|(_, group)| group.rebalance.is_none()) {
+    for (name, group) in state.groups.all.iter().filter(|(_, group)| group.rebalance.is_none()) {
         for member in group.live_members(state.now) {
             if let Some(failure) = idle_member(name, member, state) {
                 let heartbeats = Component::Client(member.client, Some(HEARTBEAT_REQUEST.key));
-                if let Some(mut episode) = out.silence(Component::Group(name), failure) {
-                    episode.inherit(heartbeats, Detail::Whole, &[&NO_COMMON_VERSION]);
+                if let Some(failure) = failure.after_last_gap(member.client, state) {
+                    let mut episode = out.failure(Component::Group(name), failure);
+                    episode.inherit(heartbeats, Detail::Whole, any_of(&[&NO_COMMON_VERSION]));
                 }
                 break;
             }
@@ -99,7 +100,7 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     let may_be_fetching = state.connections_of(member.client).any(|connection| {
         let is_fetch = |request: &Exchange<_>| request.api.0 == FETCH_REQUEST.key;
         let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
-        !connection.is_closed() && (has_open_fetch || connection.gaps.may_hide_response())
+        !connection.is_closed() && (has_open_fetch || connection.transport.gaps.may_hide_response())
     });
     if is_usual || !has_partitions || may_be_fetching {
         return None;
@@ -169,8 +170,9 @@ pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
         let is_idle = context.state.silence_since(work.last_request_at) >= BRIEF && !connection.is_closed();
         work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
     });
-    let never_fetches =
-        || work().all(|(it, work)| work.api.0 != FETCH_REQUEST.key && it.is_complete() && it.gaps.missing() == 0);
+    let never_fetches = || {
+        work().all(|(it, work)| work.api.0 != FETCH_REQUEST.key && it.is_complete() && it.transport.gaps.missing() == 0)
+    };
     if has_stopped && never_fetches() {
         let cause = say!(
             "{client} is likely too old for {server}: it never fetches records",

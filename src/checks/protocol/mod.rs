@@ -78,14 +78,14 @@ pub(crate) fn report(violation: Finding, pdu: &CheckedPdu, at: PduRef, engine: &
 /// A response shows that a server accepts the version of its request.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     if context.direction == Direction::Response {
-        out.recovery_of(context.requests(), Detail::Version(context.version), |_| true);
+        out.recovery(context.requests(), Detail::Version(context.version), |_| true);
     }
 }
 
 /// Ends the violations that have passed, and lets invalid responses explain the readers that make no progress.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     metadata::at_end(out);
-    let named = |target| state.inferred_topics.latest_name(target, &state.names);
+    let named = |target| state.partitions.inferred_topics.latest_name(target, &state.names);
     let mut invalid: HashMap<TopicPartition, Rc<Episode>> = HashMap::default();
     for episode in out.episodes().filter(|episode| episode.is_open()) {
         let reaction = episode.symptom.violation;

@@ -10,11 +10,12 @@ use crate::diagnosis::sentence::{Argument, say};
 use crate::facts::quorum::QuorumContent;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
 use crate::state::State;
+use crate::state::capture::gaps::Senders;
 use crate::state::cluster::quorum::{NodeState, Quorum, SnapshotFetch};
 use crate::state::cluster::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
-use crate::state::gaps::Senders;
 use crate::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
 use crate::util::name::Endpoint;
+use crate::util::pdu::PduId;
 
 rules! {
     symptom DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
@@ -255,13 +256,10 @@ fn fetch_gap(context: &Context, out: &mut Recorder) {
         return;
     };
     let silent = context.state.silence_since(answered);
-    if silent >= LONG_FETCH_PAUSE {
+    if silent >= LONG_FETCH_PAUSE && would_show_next_fetch(context.client.into(), reading.last, context.state) {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
         let remedy = "See its log and its GC log for a pause at that time";
-        out.report_absence(
-            context.client.into(),
-            FETCH_GAP.says(cause, remedy).citing(reading.last),
-        );
+        out.report(FETCH_GAP.says(cause, remedy).citing(reading.last));
     }
 }
 
@@ -298,7 +296,7 @@ fn majority_silent(context: &Context, out: &mut Recorder) {
     let Some((silent, last)) = silent else { return };
     // The voters may have changed in a gap of the capture.
     let listed_in = quorum_case.quorum.and_then(|quorum| quorum.voters().1);
-    let listed_at = listed_in.and_then(|pdu| context.state.pdus.frame_ref(pdu));
+    let listed_at = listed_in.and_then(|pdu| context.state.capture.pdus.frame_ref(pdu));
     if listed_at.is_some_and(|since| context.state.gap_after(Senders::Nodes, since).is_some()) {
         return;
     }
@@ -310,7 +308,15 @@ fn majority_silent(context: &Context, out: &mut Recorder) {
         .citing(last.last)
         .of(quorum_of(context))
         .once_per(last.last);
-    out.report_absence(Senders::Nodes, finding);
+    if would_show_next_fetch(Senders::Nodes, last.last, context.state) {
+        out.report(finding);
+    }
+}
+
+/// Whether the capture would have any Fetch request of `senders` after the `last` one that it has.
+fn would_show_next_fetch(senders: Senders, last: PduId, state: &State) -> bool {
+    let since = state.capture.pdus.frame_ref(last);
+    since.is_none_or(|since| state.would_show(senders, since))
 }
 
 /// Reported once per snapshot.
@@ -359,6 +365,7 @@ fn has_majority(episode: &Episode, state: &State) -> bool {
     let leader = quorum.leader();
     let has_fetched = |voter: &&i32| {
         state
+            .cluster
             .quorums
             .node(cluster, **voter)
             .and_then(|node| node.progress)

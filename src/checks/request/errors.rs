@@ -7,7 +7,7 @@ use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::{Finding, Location};
-use crate::diagnosis::recorder::{OpenEpisode, Recorder};
+use crate::diagnosis::recorder::{OpenEpisode, Recorder, any_of};
 use crate::diagnosis::rule::{PeerReaction, rules};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::{ResponseError, TopicPartition};
@@ -23,7 +23,8 @@ use crate::schema::messages::{
     SHARE_FETCH_REQUEST,
 };
 use crate::state::State;
-use crate::state::connection::{Connection, is_regular_api};
+use crate::state::connection::Connection;
+use crate::state::connection::usage::is_regular_api;
 use crate::state::partition::topic::UNKNOWN_TOPIC;
 use crate::thresholds::STALE;
 use crate::thresholds::{BRIEF, GIVING_UP, LONG, REPEATED};
@@ -113,13 +114,13 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
         episode.explained_by(violation.into_iter().chain(known_cause));
         if known_cause.is_none() {
             let cause = cause(context, &error, &episode);
-            episode.maybe_because(cause);
+            episode.because(cause);
         }
         if error.code == NOT_LEADER {
             episode.inherit(
                 context.requests(),
                 episode.detail,
-                &[&misdirected::ADDRESS_OF_OTHER_BROKER],
+                any_of(&[&misdirected::ADDRESS_OF_OTHER_BROKER]),
             );
         }
     }
@@ -184,7 +185,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         .fading();
 
     if reaction == ClientReaction::Expected {
-        return failure.only_for_cause();
+        return failure.normal_for(TimeDelta::MAX);
     }
     // Brokers get retriable errors whenever a partition moves. They retry at once, and mostly succeed at another broker.
     if is_node(context.client, context.state) {
@@ -228,16 +229,16 @@ fn on_successes(context: &Context, out: &mut Recorder) {
         MessageContent::Sasl(SaslStep::Response { is_challenge: true, .. })
     );
     if is_success && !is_challenge {
-        out.recovery_of(context.requests(), context.api(), is_over);
+        out.recovery(context.requests(), context.api(), is_over);
         if let Some(key) = context.group_or_transaction() {
-            out.recovery_of(context.requests(), Detail::Key(key), is_over);
+            out.recovery(context.requests(), Detail::Key(key), is_over);
         }
     }
 
     // A tool that cannot describe a group as a classic one goes on to the consumer protocol (KIP-848).
     if is_success && context.kind.key == CONSUMER_GROUP_DESCRIBE_REQUEST.key {
         let classic = DESCRIBE_GROUPS_REQUEST.key;
-        out.recovery_of(
+        out.recovery(
             Component::Client(context.client, Some(classic)),
             Detail::Api(classic),
             |failure| failure.involved.error == Some(const { code("GROUP_ID_NOT_FOUND") }),
@@ -257,7 +258,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
                 .errors
                 .successful_targets(context.kind, &context.message, &context.state.names)
             {
-                out.recovery_of(requests, Detail::Target(target), is_over);
+                out.recovery(requests, Detail::Target(target), is_over);
             }
         }
     }
@@ -287,7 +288,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             let was_consumed = episode
                 .involved
                 .target
-                .is_some_and(|target| state.consumed_topics.get(&target.topic).is_some());
+                .is_some_and(|target| state.partitions.consumed_topics.get(&target.topic).is_some());
             episode.failure.is_uncertain = code == UNKNOWN_TOPIC
                 && was_consumed
                 && episode.is_open()
@@ -317,6 +318,7 @@ fn has_given_up(client: ClientKey, episode: &Failure, state: &State) -> bool {
     }
     let has_ended = |connection: &Connection| {
         let has_gone_on = connection
+            .usage
             .activity
             .is_some_and(|work| work.last_request_at - last_error_at > BRIEF);
         connection.closed_by() == Some(Direction::Request) && !has_gone_on

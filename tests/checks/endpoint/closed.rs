@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::{ApiVersionsRequest, ListOffsetsRequest, MetadataRequest, SaslHandshakeRequest};
 use kraft::internals::net::tcp::seen;
-use kraft::internals::state::connection::SaslTurn;
+use kraft::internals::state::connection::session::SaslTurn;
 
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::bundled;
