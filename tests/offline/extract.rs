@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use kraft::{Extract, ExtractTarget, Narrowing, Reader, Report, report_from};
 
-use super::command::{run, run_with_input};
-use super::narrowing::three_producers;
-use super::testing_page::empty_folder;
+use crate::docs::testing_page::empty_folder;
+use crate::support::command::{run, run_with_input};
 use crate::support::corpus::{captures, in_parallel, name, regression_captures, sample};
+use crate::support::scenes::producers::three_producers;
 
 const SHOP: &str = "captures/records/shop.pcap";
 
@@ -115,7 +115,7 @@ fn a_connection_that_names_the_topic_ids_of_a_client_is_kept() {
 #[test]
 fn a_difference_from_the_source_is_reported() {
     let (extract, _, written) = extract(
-        "captures/cases/tls-advertised-localhost.pcap",
+        "captures/faults/tls-advertised-localhost.pcap",
         &ExtractTarget::Problem(1),
     );
     let differences = extract.differences(&written);

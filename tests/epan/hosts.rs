@@ -1,0 +1,275 @@
+//! Tests that the Wireshark plugin and the offline reader produce the same report.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use kraft::{NotReadReason, Report, Verdict};
+
+use super::report::read;
+use crate::support::batches::{METADATA_TOPIC, batch_with_payload};
+use crate::support::bombs;
+use crate::support::capture_writer::{CaptureWriter, Connection, End};
+use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
+use crate::support::encapsulation::{ENCAPSULATIONS, fragments, vxlan};
+use crate::support::frames::{frames, pcap, replace_frames};
+use crate::support::registration::{request, response};
+use crate::support::tshark::tshark;
+use crate::support::tshark_output::json_of;
+use crate::support::worst_cases::TrafficWriter;
+
+/// Captures in which the offline reader finds more messages, because tshark drops those with gaps, overlaps or reordered
+/// segments. It reports that under *Not read*, and finds the same problems.
+const MORE_MESSAGES_OFFLINE: [&str; 5] = [
+    "slow-loss-and-sync.pcap",
+    "slow-packet-loss.pcap",
+    "tcp-lost-segment.pcap",
+    "tcp-out-of-order.pcap",
+    "tcp-overlap.pcap",
+];
+
+fn report_of_tshark(capture: &Path) -> Report {
+    Report::from_json(json_of(capture).as_bytes()).expect("tshark prints a report")
+}
+
+fn json(report: &Report) -> String {
+    serde_json::to_string_pretty(report).expect("a report should serialize")
+}
+
+#[test]
+fn both_hosts_give_the_same_report_unless_there_are_secrets() {
+    let compared = in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
+        let mut reading = kraft::Reader::new()
+            .file(capture)
+            .start()
+            .expect("the bundled capture should be readable");
+        while reading.step() != kraft::ReadStep::End {}
+        let has_secrets = reading.has_secrets();
+        let offline = reading.report();
+        let plugin = report_of_tshark(capture);
+        if name(capture) == "response-first.pcap" {
+            assert_eq!(
+                (offline.verdict, plugin.verdict),
+                (Verdict::Problems, Verdict::Incomplete)
+            );
+        } else if MORE_MESSAGES_OFFLINE.contains(&name(capture)) {
+            assert!(offline.capture.messages > plugin.capture.messages);
+            assert!(!plugin.not_read.is_empty());
+            let verdict = if offline.verdict == Verdict::Ok {
+                Verdict::Incomplete
+            } else {
+                offline.verdict
+            };
+            assert_eq!(
+                (verdict, offline.problems.len()),
+                (plugin.verdict, plugin.problems.len())
+            );
+        } else if !has_secrets {
+            let offline = json(&offline);
+            let plugin = json(&plugin);
+            assert_eq!(
+                offline
+                    .lines()
+                    .zip(plugin.lines())
+                    .find(|(offline, plugin)| offline != plugin),
+                None
+            );
+        }
+        !has_secrets
+    });
+    assert!(compared.into_iter().filter(|is_compared| *is_compared).count() > 190);
+}
+
+#[test]
+fn a_batch_that_is_needed_but_too_large_is_listed_as_not_read() {
+    let bomb = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(2 << 20));
+    let capture = TrafficWriter::capture(|traffic| {
+        traffic.fetch("orders", &bomb);
+        traffic.fetch(METADATA_TOPIC, &bomb.repeat(2));
+    });
+    let file = tshark().write("oversized-batches.pcap", &capture);
+
+    let offline = kraft::report_from(&capture[..]).expect("it is a capture");
+    for report in [offline, report_of_tshark(Path::new(&file))] {
+        let entry = &report.not_read[0];
+        assert_eq!((entry.reason, entry.count), (NotReadReason::Limit, 1), "{report}");
+    }
+
+    // The report does not need the records of other topics, even if they are shown.
+    let printed = tshark().run(&["-r", &file, "-O", "kraft", "-z", "kraft,report"]);
+    assert!(printed.contains("A message in frame 7 exceeded"), "{printed}");
+}
+
+/// The connection rules depend on sent, retransmitted and lost bytes, and on how each host reassembles messages.
+#[test]
+fn both_hosts_agree_on_failing_connections() {
+    type Scenario = fn(&mut CaptureWriter, u16);
+    fn send_request(writer: &mut CaptureWriter, client: u16) -> Connection {
+        let mut connection = writer.open(client, 9093);
+        writer.send(&mut connection, End::Client, &request());
+        connection
+    }
+    let scenarios: [(&str, Scenario); 5] = [
+        ("refused", |writer, client| writer.refuse(client, 9093)),
+        ("reset", |writer, client| {
+            let connection = send_request(writer, client);
+            writer.reset(&connection, End::Server);
+        }),
+        ("closed", |writer, client| {
+            let connection = send_request(writer, client);
+            writer.close(&connection, End::Server);
+        }),
+        ("repeated", |writer, client| {
+            let mut connection = send_request(writer, client);
+            let request = request();
+            for seconds in [1, 2, 4, 8] {
+                writer.pause(Duration::from_secs(seconds));
+                writer.retransmit(&mut connection, End::Client, request.len() as u32, &request);
+            }
+            writer.close(&connection, End::Client);
+        }),
+        ("gap", |writer, client| {
+            let mut connection = send_request(writer, client);
+            connection.lose(End::Server, response().len());
+            writer.send(&mut connection, End::Client, &request());
+            writer.send(&mut connection, End::Server, &response());
+            writer.close(&connection, End::Client);
+        }),
+    ];
+    for (name, scenario) in scenarios {
+        let mut writer = CaptureWriter::new();
+        for client in 40_000..40_080 {
+            scenario(&mut writer, client);
+            writer.pause(Duration::from_millis(500));
+        }
+        let file = tshark().write(&format!("scene-{name}.pcap"), &writer.finish());
+        let offline = kraft::report(&file).expect("the capture should be readable");
+        // A response that is missing only from the capture is not a problem.
+        assert_eq!(offline.problems.is_empty(), name == "gap", "{name}: {offline}");
+        assert_eq!(
+            json(&offline),
+            json(&read(&["-r", &file, "-z", "kraft,json"])),
+            "{name}"
+        );
+    }
+}
+
+/// The frame numbers in the report show that both hosts put a message into the same fragment.
+#[test]
+fn both_hosts_read_the_same_tunnels_and_fragments() {
+    let plain = Path::new("captures/faults/problem-duplicate-id.pcap");
+    let frames = replace_frames(&frames(plain), |frame, index| {
+        let (_, encapsulation) = ENCAPSULATIONS[usize::from(index) % ENCAPSULATIONS.len()];
+        match index % 5 {
+            0 => fragments(frame, 64, index),
+            1 => fragments(&vxlan(frame), 64, index).into_iter().rev().collect(),
+            _ => vec![encapsulation(frame)],
+        }
+    });
+    let file = tshark().write("encapsulated.pcap", &pcap(&frames));
+    let offline = kraft::report(&file).expect("the capture should be readable");
+    assert_eq!(offline.capture.messages, report_of_tshark(plain).capture.messages);
+    assert_eq!(json(&offline), json(&read(&["-r", &file, "-z", "kraft,json"])));
+}
+
+/// Runs the command with the plugin installed, and returns its report.
+fn command_report(arguments: &[&str]) -> Report {
+    let json = tshark().run_command(&[&["--json"], arguments].concat());
+    Report::from_json(json.as_bytes()).expect("the output should be a JSON report")
+}
+
+#[test]
+fn the_command_runs_tshark_for_a_file_with_secrets() {
+    let capture = Path::new("captures/healthy/tls13-kafka-4.4.pcapng");
+    let whole = fs::read(capture).expect("the bundled capture should be readable");
+    let expected = report_of_tshark(capture);
+    assert!(expected.capture.messages > 300);
+    assert_eq!(command_report(&[&tshark().readable_copy(capture)]), expected);
+    let cut = command_report(&[&tshark().write("cut-with-secrets.pcapng", &whole[..whole.len() * 3 / 4 + 1])]);
+    assert!(
+        cut.capture.messages > 100
+            && cut
+                .not_read
+                .iter()
+                .any(|entry| entry.reason == NotReadReason::FileDamaged),
+        "{cut}"
+    );
+}
+
+/// Writes a capture without its secrets, and the secrets as a key log. Returns both paths.
+fn split_off_secrets(capture: &Path, name: &str) -> (String, String) {
+    let mut bytes = fs::read(capture).expect("the bundled capture should be readable");
+    // A Decryption Secrets Block has a block type, a block size, a secrets type, a secrets length, and the key log.
+    let at = bytes
+        .windows(4)
+        .position(|kind| kind == b"KSLT")
+        .expect("the capture should have TLS secrets");
+    let length = u32::from_le_bytes(
+        *bytes[at + 4..]
+            .first_chunk()
+            .expect("the block should have a secrets length"),
+    );
+    let keys = tshark().write(&format!("{name}.keys"), &bytes[at + 8..][..length as usize]);
+    let size = u32::from_le_bytes(*bytes[..at].last_chunk().expect("the block should have a size"));
+    bytes.drain(at - 8..at - 8 + size as usize);
+    (tshark().write(&format!("{name}.pcapng"), &bytes), keys)
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_recording_contains_the_keys_of_its_program() {
+    let capture = Path::new("captures/healthy/tls13-kafka-4.4.pcapng");
+    let (packets, keys) = split_off_secrets(capture, "to-record");
+    let folder = tshark().folder("record");
+    let script = format!(
+        r#"cd '{}' && rm -f out* && printf '#!/bin/sh\ncat "{packets}"; exec sleep 60\n' >dumpcap && chmod +x dumpcap &&
+        PATH=$PWD:'{}':$PATH kraftshark capture --json out -- sh -c 'cat "{keys}" >>"$SSLKEYLOGFILE"' && stat -c '%n %a' out* >&2"#,
+        folder.display(),
+        tshark().commands().display()
+    );
+    let (json, stderr) = tshark().output_under(&["sh", "-c", &script], &[]);
+    assert_eq!(
+        Report::from_json(json.as_bytes()).expect("the output should be a JSON report"),
+        report_of_tshark(capture)
+    );
+    assert!(
+        stderr.ends_with("\nout 600\n") && !stderr.contains("out.keys"),
+        "{stderr}"
+    );
+}
+
+#[test]
+fn the_command_passes_a_key_log_on() {
+    let capture = Path::new("captures/healthy/tls13-kafka-4.4.pcapng");
+    let (file, keys) = split_off_secrets(capture, "apart");
+    assert_eq!(command_report(&[&file]).capture.messages, 0);
+    assert_eq!(
+        command_report(&["--keys", &keys, "--controller-port", "7000", "--port", "7001", &file]),
+        report_of_tshark(capture)
+    );
+}
+
+#[test]
+fn both_hosts_give_the_same_page() {
+    let capture = Path::new("captures/faults/failover-kafka-4.4.pcap");
+    let mut page = Vec::new();
+    kraft::report(capture)
+        .and_then(|report| report.write_html(&mut page))
+        .expect("the bundled capture should be readable");
+    for passes in ["-n", "-2"] {
+        assert!(
+            tshark()
+                .run(&["-q", passes, "-r", &tshark().readable_copy(capture), "-z", "kraft,html"])
+                .as_bytes()
+                == page
+        );
+    }
+}
+
+#[test]
+fn what_tshark_decrypts_for_the_command_is_masked_too() {
+    let file = tshark().readable_copy(Path::new("captures/healthy/tls13-kafka-4.4.pcapng"));
+    let report = command_report(&["--mask", &file]);
+    assert!(report.masked && report.capture.messages > 0, "{report}");
+    assert!(json(&command_report(&[&file])).contains("127.0.0.1") && !json(&report).contains("127.0.0.1"));
+}

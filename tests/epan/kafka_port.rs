@@ -1,0 +1,411 @@
+//! Port 9092, which the plugin takes from Wireshark's own Kafka dissector, and the names of that dissector's fields.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use expect_test::expect;
+use kraft::{Entry, Report};
+use serde_json::json;
+
+use super::report::read;
+use super::tables::window_columns;
+use crate::support::capture_writer::{syn_destination_ports, with_broker_on_port};
+use crate::support::corpus::{all_captures, bundled, in_parallel, name};
+use crate::support::tshark::{Tshark, tshark};
+
+/// The default port of brokers.
+const BROKER_PORT: u16 = 9092;
+/// A port that has no registered dissector and occurs in no capture.
+const UNASSIGNED_PORT: u16 = 39_092;
+
+/// Kafka 4.2 with clients in C, Python, Go and JavaScript. 527 of 907 messages are on port 9092.
+const CLIENTS: &str = "healthy-clients.pcap";
+/// Matches the frames that Wireshark's built-in Kafka dissector decoded.
+const BUILTIN_DISSECTOR_FILTER: &str = "frame.protocols contains \"tcp:kafka\"";
+
+#[test]
+fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
+    let mut captures: Vec<_> = all_captures()
+        .into_iter()
+        .filter(|path| name(path).starts_with("client"))
+        .collect();
+    captures.extend([CLIENTS, "plaintext-to-tls-broker.pcap"].map(bundled));
+    let reports = in_parallel(&captures, |path| {
+        let capture = fs::read(path).expect("the capture should exist");
+        // The first port like 9092 or 9192.
+        let recorded = syn_destination_ports(&capture)
+            .find(|port| port % 100 == 92)
+            .expect("a client connects");
+        let [on_9092, on_other] = [BROKER_PORT, UNASSIGNED_PORT].map(|port| {
+            let file = tshark().write(
+                &format!("{port}-{}", name(path)),
+                &with_broker_on_port(&capture, recorded, port),
+            );
+            let report = read(&["-r", &file, "-z", "kraft,json"]);
+            let events: Vec<&str> = report.events.iter().map(|event| &*event.text).collect();
+            assert_eq!(
+                window_columns(&file, "events")["Description"],
+                events,
+                "{file}: window and tshark"
+            );
+            assert_window_marks_the_entries(&file, &report);
+            let mut verdict = Vec::new();
+            report
+                .write_verdict(kraft::Style::PLAIN, &mut verdict)
+                .expect("a vector can be written");
+            let report = String::from_utf8_lossy(&verdict).into_owned() + &events.join("\n");
+            // Run without taps, as when a user applies a filter from the report.
+            let packets = tshark().run(&["-n", "-r", &file, "-Y", "kraft", "-T", "fields", "-e", "frame.number"]);
+            (without_ports(&report, [recorded, port]), packets)
+        });
+        assert_eq!(
+            on_9092,
+            on_other,
+            "{}: port {BROKER_PORT} and port {UNASSIGNED_PORT}",
+            name(path)
+        );
+        on_9092.0
+    });
+    let different: BTreeSet<_> = reports.into_iter().collect();
+    assert!(
+        different.len() > 25,
+        "each problem should have a distinct report: {different:#?}"
+    );
+}
+
+/// Asserts that the first frame of each problem and warning has its sentences in sharkd, which reads a file as the GUI does.
+fn assert_window_marks_the_entries(file: &str, report: &Report) {
+    let entries: Vec<&Entry> = report.problems.iter().chain(&report.warnings).collect();
+    let beyond = format!(
+        "kraft.problem > {} or kraft.warning > {}",
+        report.problems.len(),
+        report.warnings.len()
+    );
+    let mut requests = vec![("load", json!({"file": file})), ("frames", json!({"filter": beyond}))];
+    for entry in &entries {
+        requests.push(("frame", json!({"frame": entry.first_frame, "proto": true})));
+    }
+    let (results, _) = tshark().sharkd_results(&[], &requests);
+    assert_eq!(results[1], json!([]), "{file}: the window has more entries");
+    for (entry, frame) in entries.iter().zip(&results[2..]) {
+        let mut sentences = Vec::new();
+        for mark in frame["tree"].as_array().expect("a frame has a tree") {
+            let filters = mark["n"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|item| item["f"].as_str());
+            let values = filters.filter_map(|filter| filter.strip_prefix("kraft.diagnosis == "));
+            sentences.extend(values.map(|value| value.trim_matches('"').replace('\\', "")));
+        }
+        assert!(
+            sentences.join(" ").contains(&entry.to_string()),
+            "{file}: {entry}\n{sentences:?}"
+        );
+    }
+}
+
+fn without_ports(text: &str, ports: [u16; 2]) -> String {
+    let parts = text.split_inclusive(|c: char| !c.is_ascii_digit()).map(|part| {
+        let (number, rest) = part.split_at(part.find(|c: char| !c.is_ascii_digit()).unwrap_or(part.len()));
+        if number.parse().is_ok_and(|number| ports.contains(&number)) {
+            format!("PORT{rest}")
+        } else {
+            part.into()
+        }
+    });
+    parts.collect()
+}
+
+#[test]
+fn the_plugin_decodes_all_messages_on_port_9092() {
+    let file = tshark().readable_copy(&bundled(CLIENTS));
+    for arguments in [
+        &[][..],
+        &["-2"],
+        &["--disable-protocol", "kafka"],
+        &["-o", "kafka.show_string_bytes_lengths:TRUE"],
+    ] {
+        let count = |filter| frames(tshark(), &file, &[arguments, &["-Y", filter]].concat()).len();
+        assert_eq!(
+            ["kraft", BUILTIN_DISSECTOR_FILTER, "_ws.malformed"].map(count),
+            [907, 0, 0],
+            "{arguments:?}"
+        );
+    }
+}
+
+#[test]
+fn a_password_on_port_9092_is_not_shown() {
+    let capture = fs::read("captures/healthy/sasl-kafka-4.4.pcap").expect("the capture should exist");
+    let file = tshark().write("sasl-on-9092.pcap", &with_broker_on_port(&capture, 9093, BROKER_PORT));
+    let sasl_options = ["-r", &file, "-Y", "kafka.request_key == 36", "-O", "kraft,kafka"];
+    let details = |arguments: &[&str]| tshark().run(&[&sasl_options, arguments].concat());
+    let text = "not-a-secret";
+    let hex = "6e6f742d612d736563726574";
+    let is_shown = |details: &str| details.contains(text) || details.contains(hex);
+    assert!(
+        is_shown(&details(&["--disable-protocol", "kraft"])),
+        "Wireshark's own dissector shows it"
+    );
+    let ours = details(&[]);
+    assert!(ours.contains("SaslAuthenticate") && !is_shown(&ours), "{ours}");
+}
+
+#[test]
+fn decode_as_gives_port_9092_back() {
+    let shown = |tshark: &Tshark, arguments: &[&str]| {
+        let on_port = [
+            "-Y",
+            "tcp.port == 9092",
+            "-T",
+            "fields",
+            "-e",
+            "_ws.col.Protocol",
+            "-e",
+            "_ws.col.Info",
+        ];
+        tshark.run(
+            &[
+                &["-n", "-r", &tshark.readable_copy(&bundled(CLIENTS))],
+                arguments,
+                &on_port[..],
+            ]
+            .concat(),
+        )
+    };
+    let without = shown(&Tshark::with_plugin("absent-clients", b""), &[]);
+    // The Decode As dialog saves this entry.
+    let entry = "decode_as_entry: tcp.port,9092,KRaft instead of Kafka,Kafka\n";
+    let profile = tshark().folder(".config/wireshark/profiles/given-back");
+    fs::write(profile.join("decode_as_entries"), entry).expect("a profile can be written");
+    for arguments in [
+        ["-d", "tcp.port==9092,kafka"],
+        ["-C", "given-back"],
+        ["--disable-protocol", "kraft"],
+    ] {
+        assert!(shown(tshark(), &arguments) == without, "{arguments:?}");
+    }
+    assert!(shown(tshark(), &[]) != without);
+}
+
+/// Returns the `kafka.*` field names in the table of docs/built-in.md.
+fn legacy_names() -> BTreeSet<String> {
+    let page = fs::read_to_string("docs/built-in.md").expect("the page should exist");
+    let rows = page.lines().filter(|line| line.starts_with("| `kafka."));
+    let names = rows
+        .flat_map(|row| row.split('`'))
+        .filter(|part| part.starts_with("kafka."));
+    names.map(str::to_owned).collect()
+}
+
+#[test]
+fn the_page_lists_the_old_filter_names_that_work() {
+    let registered = tshark().run(&["-G", "fields"]);
+    let names: BTreeSet<&str> = registered
+        .lines()
+        .filter_map(|line| line.split('\t').nth(2))
+        .filter(|name| name.starts_with("kafka."))
+        .collect();
+    let file = tshark().readable_copy(Path::new("captures/kafka/all-4.4.pcap"));
+    let any = Vec::from_iter(names.clone()).join(" or ");
+    let fields = names.iter().flat_map(|name| ["-e", name]);
+    let arguments: Vec<&str> = ["-2r", &file, "-Y", &any, "-T", "fields"]
+        .into_iter()
+        .chain(fields)
+        .collect();
+    let printed = tshark().run(&arguments);
+    let values = printed.lines().flat_map(|line| names.iter().zip(line.split('\t')));
+    let working: BTreeSet<String> = values
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(name, _)| name.to_string())
+        .collect();
+    assert!(!working.is_empty());
+    assert_eq!(working, legacy_names());
+}
+
+/// A name only has values while it is referenced, so each one is the only filter of its run.
+#[test]
+fn each_old_filter_name_works_alone_and_in_one_pass_on_real_clients() {
+    let file = tshark().readable_copy(&bundled(CLIENTS));
+    let names = Vec::from_iter(legacy_names());
+    let mut arguments = vec!["-2r", &file, "-Tfields", "-eframe.number"];
+    arguments.extend(names.iter().flat_map(|name| ["-e", name]));
+    let together = tshark().run(&arguments);
+
+    let mut unmatched = Vec::new();
+    for (index, name) in names.iter().enumerate() {
+        let mut expected = String::new();
+        for line in together.lines() {
+            let columns: Vec<&str> = line.split('\t').collect();
+            if !columns[index + 1].is_empty() {
+                expected += &format!("{}\t{}\n", columns[0], columns[index + 1]);
+            }
+        }
+        let alone = tshark().run(&["-r", &file, "-Y", name, "-Tfields", "-eframe.number", "-e", name]);
+        let with_value = alone.split_inclusive('\n').filter(|line| !line.ends_with("\t\n"));
+        // These two need the response.
+        if name != "kafka.response_frame" && name != "kafka.offset" {
+            assert_eq!(with_value.collect::<String>(), expected, "{name}");
+        }
+        if alone.is_empty() {
+            unmatched.push(&**name);
+        }
+    }
+    // These clients do not send the fields, and a single pass does not know the frame of a response.
+    expect![[r#"
+        kafka.consumer_group_instance
+        kafka.header_key
+        kafka.header_value
+        kafka.response_frame
+        kafka.sasl_mechanism
+        kafka.transactional_id"#]]
+    .assert_eq(&unmatched.join("\n"));
+}
+
+/// Users have filters and columns that were written for the built-in dissector.
+#[test]
+fn old_filter_names_find_our_messages_with_the_same_values() {
+    let without_plugin = Tshark::with_plugin("absent-names", b"");
+    let capture = bundled("produce-ids-65536.pcap");
+    let names = legacy_names();
+    let [expected, actual] = [&without_plugin, tshark()].map(|tshark| {
+        let file = tshark.readable_copy(&capture);
+        let mut arguments = vec!["-2r", &file, "-Tfields"];
+        arguments.extend(names.iter().flat_map(|name| ["-e", name]));
+        // The other dissector has a text for null, where ours has no field.
+        tshark.run(&arguments).replace("[ Null ]", "")
+    });
+    let mut without_value = Vec::new();
+    for (index, name) in names.iter().enumerate() {
+        let [expected, actual] = [&expected, &actual]
+            .map(|printed| Vec::from_iter(printed.lines().filter_map(|line| line.split('\t').nth(index))));
+        // For a produced record, the other dissector has the offset delta instead of the offset. In version 4.0, it
+        // never links to the response.
+        if name != "kafka.offset" && name != "kafka.response_frame" {
+            assert_eq!(actual, expected, "{name}");
+        }
+        if actual.concat().is_empty() {
+            without_value.push(&**name);
+        }
+    }
+    // The capture has only Produce messages.
+    expect![[r#"
+        kafka.client_software_name
+        kafka.client_software_version
+        kafka.cluster_id
+        kafka.consumer_group
+        kafka.consumer_group_instance
+        kafka.error_message
+        kafka.generation_id
+        kafka.header_key
+        kafka.header_value
+        kafka.host
+        kafka.isolation_level
+        kafka.last_stable_offset
+        kafka.max_bytes
+        kafka.max_wait_time
+        kafka.member_id
+        kafka.message_key
+        kafka.message_value
+        kafka.min_bytes
+        kafka.node_id
+        kafka.port
+        kafka.rebalance_timeout
+        kafka.sasl_mechanism
+        kafka.session_timeout
+        kafka.transactional_id"#]]
+    .assert_eq(&without_value.join("\n"));
+    let file = tshark().readable_copy(&capture);
+    let found = |arguments: &[&str]| frames(tshark(), &file, arguments).len();
+    assert_eq!(found(&["-Y", "kafka and kraft"]), 40);
+    assert_eq!(
+        found(&["-Y", "kafka", "--disable-protocol", "kafka"]),
+        0,
+        "disabling the built-in protocol should disable its names"
+    );
+    let details = tshark().run(&["-r", &file, "-Y", "kafka.topic_name", "-V"]);
+    assert!(!details.contains("Kafka (Topic"), "the legacy fields should be hidden");
+}
+
+#[test]
+fn an_alias_finds_the_same_frames_as_the_name_that_it_stands_for() {
+    let file = tshark().readable_copy(Path::new("captures/records/shop.pcap"));
+    for (alias, filter) in [
+        ("kraft.request", "kraft.client_id and not kraft.response_to"),
+        ("kraft.response", "kraft.correlation_id and not kraft.request"),
+        ("kafka.response_frame > 100", "kraft.response_in > 100"),
+        (r#"kraft.topic_name == "orders""#, r#"kraft.topic.name == "orders""#),
+        (
+            r#"kafka.message_key contains "zstd""#,
+            r#"kraft.record.key contains "zstd""#,
+        ),
+        (
+            r#"kafka.message_value contains "pallet""#,
+            r#"kraft.record.value contains "pallet""#,
+        ),
+        ("kafka.member_id", "kraft.member_id and not kraft.api_key == \"Fetch\""),
+        ("kafka.throttle_time == 0", "kraft.throttle_time_ms == 0"),
+    ] {
+        let expected = frames(tshark(), &file, &["-2Y", filter]);
+        assert!(!expected.is_empty(), "{filter}");
+        assert_eq!(frames(tshark(), &file, &["-2Y", alias]), expected, "{alias}");
+    }
+}
+
+#[test]
+fn an_old_name_that_stays_empty_gives_one_warning() {
+    let file = tshark().readable_copy(&bundled(CLIENTS));
+    let warnings = |options: &[&str]| tshark().output(&[&["-r", &file], options].concat()).1;
+    let column = r#"gui.column.format:"Rack","%Cus:kafka.rack""#;
+    for (options, words) in [
+        (["-2Y", "kafka.rack or kafka.len"], "does not fill kafka.rack. Use"),
+        (["-Tfields", "-ekafka.rack"], "does not fill kafka.rack. Use"),
+        (["-2o", column], "does not fill kafka.rack. Use"),
+        (["-O", "tcp,kafka"], "as in -O kraft"),
+    ] {
+        let printed = warnings(&options);
+        assert!(
+            printed.lines().count() == 1 && printed.contains(words),
+            "{options:?}: {printed}"
+        );
+    }
+    assert_eq!(warnings(&["-Y", "kafka and kafka.required_acks"]), "");
+    assert_eq!(warnings(&["-Y", "kafka.rack", "--disable-protocol", "kraft"]), "");
+}
+
+#[test]
+fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
+    let file = tshark().readable_copy(&bundled(CLIENTS));
+    // Avoid `-T fields`, which makes Wireshark 4.0 build the whole tree.
+    let count = |filter| tshark().run(&["-r", &file, "-Y", filter]).lines().count();
+    assert_eq!(count("kraft.api_key == 0 and not kraft.topic.name"), 0);
+    assert_eq!(count("kraft.api_key == 0 and not kraft.partition_id"), 0);
+    assert_eq!(count("kraft.response_to and not kraft.client_id"), 0);
+    let partitions = count("kraft.response_to and kraft.api_key == 1 and kraft.partition.high_watermark");
+    assert!(count("kraft.lag") == partitions && partitions > 100, "{partitions}");
+    // In LeaveGroup, each member has its own error.
+    let file = tshark().readable_copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka/all-4.4.pcap"));
+    let count = |filter| frames(tshark(), &file, &["-Y", filter]).len();
+    assert!(count("kraft.member.error_code !== 0") > 0);
+    assert_eq!(count("kraft.member.error_code !== 0 and not kraft.error"), 0);
+}
+
+#[test]
+fn all_partition_ids_are_added_only_if_the_field_is_referenced() {
+    let file = tshark().readable_copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka/all-4.4.pcap"));
+    let fetches = |arguments: &[&str]| tshark().run(&[&["-r", &file, "-Y", "kraft.api_key == 1"], arguments].concat());
+    let requested = fetches(&["-T", "fields", "-e", "kraft.partition_id"]);
+    let requested = requested.split([',', '\n']).filter(|value| !value.is_empty()).count();
+    let shown = fetches(&["-T", "pdml"]).matches("name=\"kraft.partition_id\"").count();
+    assert!(
+        0 < shown && shown < requested,
+        "{shown} of {requested}: a message shows only the first"
+    );
+}
+
+fn frames(tshark: &Tshark, file: &str, arguments: &[&str]) -> BTreeSet<u32> {
+    let printed = tshark.run(&[&["-r", file], arguments, &["-T", "fields", "-e", "frame.number"]].concat());
+    printed.lines().filter_map(|line| line.parse().ok()).collect()
+}

@@ -1,0 +1,249 @@
+//! Tests `tshark -z kraft,records`, and its relatives `kraft,messages` and `kraft,baseline`.
+
+use std::fs;
+use std::path::Path;
+
+use crate::support::batches::{batch, record};
+use crate::support::bombs::log_batch;
+use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::produce;
+use crate::support::tshark::tshark;
+use crate::support::worst_cases::TrafficWriter;
+
+/// From `kraftshark capture`: a Java client produces 50 records, and consumes them.
+const WITH_SECRETS: &str = "records/tls-java-with-keys.pcapng";
+
+fn readable(capture: &str) -> String {
+    tshark().readable_copy(&Path::new("captures").join(capture))
+}
+
+#[test]
+fn tshark_prints_the_lines_of_the_command_in_one_pass_and_in_two() {
+    for capture in [
+        "records/shop.pcap",
+        "versions/codecs-kafka-0.10.pcap",
+        "transport/haproxy-both-legs.pcap",
+    ] {
+        let file = readable(capture);
+        let expected = tshark().run_command(&["records", &file]);
+        assert!(expected.lines().count() > 10, "{capture}");
+        for passes in ["-n", "-2"] {
+            let printed = tshark().run(&[passes, "-q", "-r", &file, "-z", "kraft,records"]);
+            assert!(printed == expected, "{capture} {passes}:\n{printed}");
+        }
+    }
+}
+
+#[test]
+fn tshark_prints_the_messages_and_the_baseline_of_the_command() {
+    let file = readable("records/shop.pcap");
+    for (arguments, option) in [
+        (&["messages"][..], "kraft,messages"),
+        (&["messages", "--api", "Fetch"], "kraft,messages,api=Fetch"),
+        (&["baseline"], "kraft,baseline"),
+    ] {
+        let expected = tshark().run_command(&[arguments, &[&file]].concat());
+        for passes in [&[][..], &["-2"]] {
+            let printed = tshark().run(&[&["-q", "-r", &file, "-z", option], passes].concat());
+            assert!(printed == expected, "{option} {passes:?}");
+        }
+    }
+}
+
+#[test]
+fn the_command_decrypts_for_messages_and_for_the_baseline() {
+    let file = readable(WITH_SECRETS);
+    let messages = tshark().run_command(&["messages", "--api", "Produce", &file]);
+    assert!(
+        messages.contains(r#""topic_name":"tj""#) && !messages.contains(r#""api":"Fetch""#),
+        "{messages}"
+    );
+    let baseline = tshark().run_command(&["baseline", &file]);
+    assert!(
+        baseline.contains(": authentication TLS, SASL/PLAIN\n") && baseline.contains(": produces tj\n"),
+        "{baseline}"
+    );
+}
+
+#[test]
+fn a_filter_selects_requests_whose_responses_still_count() {
+    let file = readable("records/shop.pcap");
+    let option = "kraft,records,kraft.record.key contains \"java-none-1\" and tcp.dstport == 9092";
+    let printed = tshark().run(&["-q", "-r", &file, "-z", option]);
+    assert!(printed.contains(r#""key":"java-none-1""#), "{printed}");
+    for line in printed.lines() {
+        assert!(
+            line.ends_with(r#""client_id":"shop-java-none","client_address":"10.73.0.100:44550","status":"ok"}"#),
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn records_are_decrypted_with_keys_and_reported_as_missing_without() {
+    let with_keys = readable("incomplete/tls-keys-packet-missing.pcapng");
+    let printed = tshark().run(&["-q", "-r", &with_keys, "-z", "kraft,records"]);
+    assert!(printed.contains(r#""direction":"produce""#), "{printed}");
+
+    let (printed, errors) =
+        tshark().output(&["-q", "-r", &readable("healthy/tls-healthy.pcap"), "-z", "kraft,records"]);
+    assert_eq!(printed, "");
+    assert!(errors.contains("are encrypted"), "{errors}");
+}
+
+/// The exit status, the output and the messages of `kraftshark records`.
+fn run_records(arguments: &[&str]) -> (Option<i32>, String, String) {
+    let output = tshark().try_run_command(&[&["records"], arguments].concat());
+    let text = |bytes| String::from_utf8(bytes).expect("the output is text");
+    (output.status.code(), text(output.stdout), text(output.stderr))
+}
+
+#[test]
+fn the_command_decrypts_with_the_secrets_in_the_file_or_with_a_key_log() {
+    let with_secrets = readable(WITH_SECRETS);
+    let (status, lines, messages) = run_records(&[&with_secrets]);
+    assert_eq!((status, lines.lines().count(), &*messages), (Some(0), 100, ""));
+
+    let capture = fs::read(Path::new("captures").join(WITH_SECRETS)).expect("the capture is readable");
+    let (stripped, key_log) = split_off_secrets(&capture);
+    let file = tshark().write("records-without-secrets.pcapng", &stripped);
+    let keys = tshark().write("records.keys", &key_log);
+    assert_eq!(run_records(&["--keys", &keys, &file]), (Some(0), lines, String::new()));
+
+    let key_log = String::from_utf8(key_log).expect("a key log is text");
+    let last_line = key_log.lines().last().expect("there are secrets");
+    let last_session = last_line.split(' ').nth(1).expect("a line has the client random");
+    for left_out in ["", "SERVER_TRAFFIC_SECRET_0", last_session] {
+        let kept: Vec<&str> = key_log.lines().filter(|line| !line.contains(left_out)).collect();
+        let keys = tshark().write("records-wrong.keys", (kept.join("\n") + "\n").as_bytes());
+        let (status, _, messages) = run_records(&["--keys", &keys, &file]);
+        assert_eq!(status, Some(3), "{left_out}");
+        assert!(messages.contains("The secrets do not match"), "{left_out}: {messages}");
+    }
+    assert_eq!(run_records(&["--keys", "/dev/null", &file]).0, Some(2));
+}
+
+/// A little-endian pcapng file without its Decryption Secrets Blocks, and their key log.
+fn split_off_secrets(mut capture: &[u8]) -> (Vec<u8>, Vec<u8>) {
+    const SECRETS_BLOCK: usize = 10;
+    let number = |bytes: &[u8]| u32::from_le_bytes(*bytes.first_chunk().expect("a whole block")) as usize;
+    let mut stripped = Vec::new();
+    let mut key_log = Vec::new();
+    while !capture.is_empty() {
+        let (block, rest) = capture.split_at(number(&capture[4..]));
+        if number(block) == SECRETS_BLOCK {
+            key_log.extend(&block[16..][..number(&block[12..])]);
+        } else {
+            stripped.extend(block);
+        }
+        capture = rest;
+    }
+    (stripped, key_log)
+}
+
+#[test]
+fn the_command_says_that_it_cannot_use_the_secrets_of_several_files() {
+    let (status, _, messages) = run_records(&[&readable(WITH_SECRETS), &readable("records/shop.pcap")]);
+    assert_eq!(status, Some(3));
+    assert!(messages.contains("which reads one file"), "{messages}");
+}
+
+#[test]
+fn both_passes_stop_at_the_same_record() {
+    let records: Vec<Vec<u8>> = (0..95_000).map(|delta| record(delta, b"")).collect();
+    let request = produce::request_with_batches(9, 1, "app", batch(0, 0, &records));
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    for segment in request.chunks(60_000) {
+        writer.send(&mut connection, End::Client, segment);
+    }
+    writer.send(&mut connection, End::Server, &produce::result(9, 1, 0, 7));
+    let file = tshark().write("records-in-both-passes.pcap", &writer.finish());
+
+    let [first, second] = ["-n", "-2"].map(|passes| {
+        let options = [
+            passes,
+            "-r",
+            &file,
+            "-Tfields",
+            "-Eoccurrence=l",
+            "-ekraft.record.offset_delta",
+        ];
+        tshark()
+            .output(&options)
+            .0
+            .trim()
+            .parse::<u32>()
+            .expect("one frame has records")
+    });
+    assert!(
+        first == second && (80_000..94_999).contains(&first),
+        "{first} and {second}"
+    );
+}
+
+#[test]
+fn the_command_says_where_decryption_has_stopped() {
+    let (status, lines, messages) = run_records(&[&readable("incomplete/tls-keys-packet-missing.pcapng")]);
+    assert_eq!((status, lines.is_empty()), (Some(3), false));
+    assert!(
+        messages.contains("kraftshark: Decryption stopped at a gap"),
+        "{messages}"
+    );
+}
+
+#[test]
+fn topic_and_direction_select_the_same_records_as_in_the_command() {
+    let file = readable("records/shop.pcap");
+    let expected = tshark().run_command(&["records", "--topic=stock,prices", "--direction=produce", &file]);
+    let option = "kraft,records,topic=stock,direction=produce,topic=prices,tcp";
+    assert_eq!(tshark().run(&["-q", "-r", &file, "-z", option]), expected);
+    for wrong in [
+        "kraft,records,direction=up",
+        "kraft,records,direction=produce,direction=fetch",
+    ] {
+        assert!(!tshark().try_run(&["-q", "-r", &file, "-z", wrong]).status.success());
+    }
+
+    let (_, lines, messages) = run_records(&["--topic=other", &readable(WITH_SECRETS)]);
+    assert!(lines.is_empty() && messages.contains("No record matches"), "{messages}");
+}
+
+#[test]
+fn a_filter_finds_the_last_record_of_a_large_response_or_tshark_warns() {
+    let search = |batches: i64| {
+        let records: Vec<u8> = (0..batches)
+            .flat_map(|number| log_batch(number * 5000, 5000, 5000))
+            .collect();
+        let capture = TrafficWriter::capture(|traffic| traffic.consume("logs", 1, &records));
+        let file = tshark().write(&format!("logs-{batches}.pcap"), &capture);
+        let filter = format!("kraft.record.offset == {}", batches * 5000 - 1);
+        let (frames, errors) = tshark().output(&["-r", &file, "-Y", &filter]);
+        (frames.lines().count(), errors.contains("filters and -e miss some"))
+    };
+    assert_eq!(search(8), (1, false));
+    assert_eq!(search(20), (0, true));
+}
+
+#[test]
+fn records_cannot_be_masked() {
+    let output = tshark().try_run(&["-q", "-r", &readable("records/shop.pcap"), "-z", "kraft,records,mask"]);
+    assert!(!output.status.success() && output.stdout.is_empty(), "{output:?}");
+}
+
+#[test]
+fn a_response_after_the_close_counts_in_neither_pass() {
+    let mut capture = CaptureWriter::new();
+    let mut connection = capture.open(40_000, 9092);
+    capture.send(&mut connection, End::Client, &produce::request(9, 1, "app", 1));
+    capture.close(&connection, End::Client);
+    capture.send(&mut connection, End::Server, &produce::result(9, 1, 0, 7));
+    let file = tshark().write("late-response.pcap", &capture.finish());
+    for passes in ["-n", "-2"] {
+        let printed = tshark().run(&[passes, "-q", "-r", &file, "-z", "kraft,records"]);
+        assert!(
+            printed.ends_with("\"status\":\"unacknowledged\"}\n"),
+            "{passes}: {printed}"
+        );
+    }
+}

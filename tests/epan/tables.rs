@@ -1,0 +1,313 @@
+//! Tests tshark's tables and report (`-z kraft,brokers`, `kraft,quorum`, `kraft,report`) with every capture. The golden
+//! files cover their contents.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::report::{read, tshark_report};
+use crate::support::corpus::{all_captures, bundled, in_parallel, name, sample};
+use crate::support::marks::ExpertTable;
+use crate::support::pdml::is_malformed;
+use crate::support::tshark::tshark;
+use crate::support::tshark_output::{Totals, table, totals, two_pass_output, with_totals};
+
+/// Recordings that are tested with filters.
+const FILTERED: [&str; 2] = ["problem-duplicate-id.pcap", "failover-kafka-4.4.pcap"];
+
+/// tshark prints the last one first.
+const TABLES: [&str; 4] = ["events", "report", "brokers", "quorum"];
+
+/// These runs are not shared with other tests, so only some captures have one.
+#[test]
+fn two_passes_without_protocol_trees_print_the_same_totals_as_one() {
+    in_parallel(&sample(all_captures(), 1), |capture| {
+        let one = totals(capture);
+        let two = Totals::parse(&with_totals(capture, &["-2", "-q"]));
+        assert_eq!(one.statistics, two.statistics, "{}", name(capture));
+        let [one, two] = [one, &two].map(|totals| ExpertTable::parse(&totals.findings));
+        assert_eq!(one, two.without_marks(), "{}", name(capture));
+    });
+}
+
+/// Also covers the stats tree, the response times and the findings. Only the second run has protocol trees.
+#[test]
+fn tables_are_the_same_in_one_pass_and_two() {
+    in_parallel(&all_captures(), |capture| {
+        let [one, two] = [totals(capture), &two_pass_output(capture).totals];
+        assert_eq!(one.statistics, two.statistics, "{}", name(capture));
+        let [mut one, mut two] = [one, two].map(|totals| ExpertTable::parse(&totals.findings));
+        // In a tree, findings are in the order of their bytes.
+        one.rows.sort_unstable();
+        two.rows.sort_unstable();
+        assert_eq!(one, two.without_marks(), "{}", name(capture));
+    });
+}
+
+#[test]
+fn filtered_tables_are_the_same_in_one_pass_and_two() {
+    for recording in FILTERED.map(bundled) {
+        for filter in [
+            "kraft.broker_id",
+            "kraft.error_code",
+            "kraft.api_key == 63",
+            "frame.number > 60",
+            "tcp.stream > 1",
+        ] {
+            let passes = [&[][..], &["-2"]].map(|passes| text_of_tables(&recording, passes, filter));
+            assert_eq!(passes[0], passes[1], "{} {filter}", name(&recording));
+        }
+    }
+}
+
+#[test]
+fn a_filter_chooses_which_repetitions_are_counted() {
+    let recording = bundled("problem-broker-port.pcap");
+    for (filter, expected) in [
+        ("", (127, 380, 900)),
+        ("frame.number<=200", (127, 37, 200)),
+        ("frame.number>200", (202, 343, 900)),
+    ] {
+        for passes in [&[][..], &["-2"]] {
+            let file = tshark().readable_copy(&recording);
+            let json = option("json", filter);
+            let report = read(&[passes, &["-r", &file, "-z", &json]].concat());
+            let is_wanted = |text: &str| text.contains("Node 2 is connected to a broker");
+            let events = report.events.iter().filter(|entry| is_wanted(&entry.text));
+            assert_eq!(
+                events
+                    .map(|entry| (entry.frame, entry.count, entry.last_frame))
+                    .collect::<Vec<_>>(),
+                [expected],
+                "{filter}"
+            );
+            // The problem reflects the state at the end of the capture, regardless of the filter.
+            let problems = report.problems.iter().filter(|entry| is_wanted(entry.headline()));
+            assert!(
+                problems
+                    .map(|entry| (entry.first_frame, entry.count, entry.last_frame))
+                    .eq([(127, Some(380), 900)]),
+                "{report}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_brokers_table_agrees_with_the_protocol_tree() {
+    let in_table = in_parallel(&all_captures(), |capture| {
+        let mut in_tree: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
+        for pdus in two_pass_output(capture).pdus.values() {
+            for items in pdus {
+                let value = |filter| items.iter().find(|item| item.filter == filter).map(|item| &*item.show);
+                let is_request = value("kraft.response_to").is_none() && !is_malformed(items);
+                let number = |filter| value(filter).and_then(|value| value.parse::<i32>().ok());
+                match (number("kraft.api_key"), number("kraft.broker_id")) {
+                    (Some(62), Some(id)) if is_request => in_tree.entry(id).or_default()[0] += 1,
+                    (Some(63), Some(id)) if is_request => in_tree.entry(id).or_default()[1] += 1,
+                    _ => {}
+                }
+            }
+        }
+        let [brokers, ..] = tables_in(&totals(capture).statistics);
+        let mut in_table: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
+        // The rows of failed connections have no broker.
+        for row in rows(&brokers).iter().filter(|row| !row["Broker"].is_empty()) {
+            let count = |column: &str| row[column].parse::<u32>().expect("a count is a number");
+            let counts = in_table
+                .entry(row["Broker"].parse().expect("an id is a number"))
+                .or_default();
+            *counts = [counts[0] + count("Attempts"), counts[1] + count("Heartbeats")];
+        }
+        // Drop the brokers that appear only in the metadata log.
+        in_table.retain(|_, counts| *counts != [0, 0]);
+        assert_eq!(in_table, in_tree, "{}", name(capture));
+        in_table.len()
+    });
+    let total: usize = in_table.into_iter().sum();
+    assert!(total > 20, "only {total} brokers were seen");
+}
+
+#[test]
+fn a_filter_for_requests_keeps_their_responses_in_the_table() {
+    let recording = bundled("problem-old-broker.pcap");
+    let broker_row = |filter: &str, id: &str| {
+        let [brokers, ..] = tables(&recording, &[], filter);
+        let all = rows(&brokers);
+        let row = all
+            .iter()
+            .find(|row| row["Broker"] == id)
+            .unwrap_or_else(|| panic!("{filter}: {brokers:#?}"));
+        [
+            "Broker",
+            "State",
+            "Address",
+            "Process",
+            "Registered",
+            "Attempts",
+            "Unfenced",
+            "Heartbeats",
+            "Longest gap",
+        ]
+        .map(|column| row[column].clone())
+    };
+    for id in ["1", "2"] {
+        let [all, filtered] = [
+            broker_row("", id),
+            broker_row(&format!("kraft.broker_id == {id} and kraft.client_id"), id),
+        ];
+        assert_eq!(all, filtered);
+        // The filter that the row names does the same.
+        let [brokers, ..] = tables_in(&totals(&recording).statistics);
+        let named = rows(&brokers)
+            .into_iter()
+            .find(|row| row["Broker"] == id)
+            .expect("the broker should have a row")["Filter"]
+            .clone();
+        assert_eq!(broker_row(&named, id), all);
+    }
+    assert_eq!(rows(&tables(&recording, &[], "kraft.broker_id == 2")[0]).len(), 1);
+}
+
+#[test]
+fn every_filter_of_a_row_finds_something() {
+    for recording in ["failover-kafka-4.4.pcap", "failover-kafka-3.3.pcap"].map(bundled) {
+        let [brokers, quorum] = tables_in(&totals(&recording).statistics);
+        let filters: BTreeSet<String> = [&brokers, &quorum]
+            .into_iter()
+            .flat_map(|table| rows(table))
+            .map(|row| row["Filter"].clone())
+            .collect();
+        assert!(filters.len() > 4, "{filters:?}");
+        for filter in filters {
+            assert!(!filter.is_empty(), "{}: a row has no filter", name(&recording));
+            let found = tshark().run(&["-r", &tshark().readable_copy(&recording), "-Y", &filter]);
+            assert!(!found.is_empty(), "{}: {filter}", name(&recording));
+        }
+    }
+}
+
+/// tshark skips the health of components unless an option needs it.
+#[test]
+fn a_table_is_the_same_without_a_report() {
+    let recording = bundled("clients-late-poll.pcap");
+    let file = tshark().readable_copy(&recording);
+    let alone = tshark().run(&["-q", "-z", "kraft,consumers", "-r", &file]);
+    let [alone, with_report] =
+        [&alone, &totals(&recording).statistics].map(|text| table(text, "Kafka KRaft Consumers"));
+    assert_eq!(alone, with_report);
+}
+
+#[test]
+fn a_table_that_is_requested_twice_counts_once() {
+    let file = tshark().readable_copy(&bundled("problem-old-broker.pcap"));
+    let once = tshark().run(&["-q", "-z", "kraft,brokers", "-r", &file]);
+    let twice = tshark().run(&["-q", "-z", "kraft,brokers", "-z", "kraft,brokers", "-r", &file]);
+    assert_eq!(twice, once.repeat(2));
+}
+
+#[test]
+fn tables_include_messages_whose_tree_fails() {
+    let recording = bundled("v4-kafka-3.9.pcap");
+    let [cut, whole] =
+        [&["-o", "gui.max_tree_items:200"][..], &[]].map(|options| text_of_tables(&recording, options, "frame"));
+    assert_eq!(cut, whole);
+}
+
+#[test]
+fn the_tables_are_empty_without_kafka_traffic() {
+    let recording = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/transport/http-on-9093.pcap");
+    let text = text_of_tables(&recording, &[], "");
+    assert!(tables_in(&text).iter().all(|table| rows(table).is_empty()), "{text}");
+    assert!(
+        text.contains("\nNo Kafka messages found") && text.ends_with("Timeline: none in this capture\n"),
+        "{text}"
+    );
+}
+
+/// Returns the lines of the brokers table and the quorum table.
+fn tables(capture: &Path, options: &[&str], filter: &str) -> [Vec<String>; 2] {
+    tables_in(&text_of_tables(capture, options, filter))
+}
+
+/// Returns tshark's output for the tables, the report and the events.
+fn text_of_tables(capture: &Path, options: &[&str], filter: &str) -> String {
+    let file = tshark().readable_copy(capture);
+    let taps = TABLES.map(|table| option(table, filter));
+    let taps: Vec<&str> = taps.iter().flat_map(|taps| ["-z", taps]).collect();
+    tshark().run(&[options, &["-q", "-r", &file], &taps].concat())
+}
+
+fn option(name: &str, filter: &str) -> String {
+    format!("kraft,{name}{}{filter}", if filter.is_empty() { "" } else { "," })
+}
+
+fn tables_in(statistics: &str) -> [Vec<String>; 2] {
+    ["Brokers", "Quorum"].map(|title| table(statistics, &format!("Kafka KRaft {title}")))
+}
+
+/// Parses the rows of a table into maps from column name to cell.
+fn rows(table: &[String]) -> Vec<BTreeMap<String, String>> {
+    let cells = |line: &String| line.split(" |").map(|cell| cell.trim().to_owned()).collect::<Vec<_>>();
+    let head = cells(table.first().expect("a table has a head"));
+    let rows = table[1..].iter().filter(|line| line.ends_with('|'));
+    rows.map(|line| head.iter().cloned().zip(cells(line)).collect())
+        .collect()
+}
+
+/// The cells of a table's window by their headings. Like the GUI, sharkd reads the whole file before it opens one.
+pub fn window_columns(file: &str, name: &str) -> BTreeMap<String, Vec<String>> {
+    let [_, result] = tshark().sharkd([
+        ("load", json!({"file": file})),
+        ("tap", json!({"tap0": format!("nstat:kraft,{name}")})),
+    ]);
+    let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{result}")).clone();
+    let text = |value: &Value| value.as_str().unwrap_or_else(|| panic!("{result}")).to_owned();
+    let [section] = &list(&result["taps"][0]["tables"])[..] else {
+        panic!("a window should have one kind of row: {result}");
+    };
+    let mut columns = BTreeMap::new();
+    for (index, field) in list(&result["taps"][0]["fields"]).iter().enumerate() {
+        let cells = list(&section["i"]).iter().map(|row| text(&row[index])).collect();
+        columns.insert(text(&field["c"]), cells);
+    }
+    columns
+}
+
+#[test]
+fn each_table_of_the_json_has_a_window_with_its_rows_and_only_its_columns() {
+    let file = tshark().readable_copy(Path::new("captures/faults/report-poison-pill.pcap"));
+    for (name, rows) in read(&["-r", &file, "-z", "kraft,json"]).tables {
+        let columns = window_columns(&file, &name);
+        assert!(columns.values().all(|cells| cells.len() == rows.len()), "{name}");
+        assert!(rows.iter().all(|row| row.iter().count() == columns.len()), "{name}");
+    }
+}
+
+#[test]
+fn the_timeline_window_has_the_events_of_the_report() {
+    in_parallel(&sample(all_captures(), 2), |capture| {
+        let columns = window_columns(&tshark().readable_copy(capture), "events");
+        let events = tshark_report(capture).events;
+        let texts: Vec<&str> = events.iter().map(|event| &*event.text).collect();
+        assert_eq!(columns["Description"], texts, "{}", name(capture));
+        let frames = columns["Frame"].iter().map(|cell| cell.trim().parse());
+        assert!(
+            frames.eq(events.iter().map(|event| Ok(event.frame))),
+            "{}",
+            name(capture)
+        );
+    });
+}
+
+/// A window compares the bytes of its cells.
+#[test]
+fn latencies_sort_as_numbers_in_a_window() {
+    let file = tshark().readable_copy(Path::new("captures/healthy/healthy-clients.pcap"));
+    let mut cells = window_columns(&file, "latency_by_api")["p99 (ms)"].clone();
+    cells.sort();
+    let millis: Vec<f64> = cells.iter().filter_map(|cell| cell.trim().parse().ok()).collect();
+    assert!(millis.is_sorted(), "{cells:?}");
+    assert!(millis[0] < 10.0 && millis[millis.len() - 1] > 100.0, "{cells:?}");
+}

@@ -1,0 +1,366 @@
+//! Tests the report as text: in a pipe, on a terminal, and as tables. The golden files cover its contents.
+
+use std::io;
+use std::path::Path;
+
+use expect_test::expect;
+use kraft::Certainty;
+use kraft::internals::report::entry::Entry;
+use kraft::internals::report::taps::{EVENTS_TAP, Tap};
+use kraft::internals::report::text::Style;
+use kraft::internals::report::{Report, Verdict};
+use kraft::internals::util::time::TimeDelta;
+
+use super::report::tshark_report;
+use crate::support::corpus::{all_captures, in_parallel, name};
+use crate::support::tshark::tshark;
+use crate::support::tshark_output::{table, totals};
+
+const SCREEN: Style = Style {
+    width: Some(80),
+    height: Some(24),
+    color: false,
+};
+
+/// A capture with one problem, two notes and 16 events.
+const OLD_BROKER: &str = "captures/faults/problem-old-broker.pcap";
+
+#[test]
+fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
+    in_parallel(&all_captures(), |capture| {
+        let report = tshark_report(capture);
+        let printed = &totals(capture).statistics;
+        let expected = format!("\n{report}{}", table_of(&report, "events"));
+        assert!(
+            printed.ends_with(&expected),
+            "{}: {printed}\nshould end with{expected}",
+            name(capture)
+        );
+    });
+}
+
+#[test]
+fn only_a_healthy_report_begins_with_no_problems_detected() {
+    in_parallel(&all_captures(), |capture| {
+        let report = tshark_report(capture);
+        let beginning = match report.verdict {
+            Verdict::Ok => "No problems detected.\nKafka, ",
+            Verdict::Incomplete => "No problems in the traffic that could be read.\nKafka, ",
+            Verdict::Warnings => "No problems, but there are warnings.\nKafka, ",
+            Verdict::NoKafka => "No Kafka messages found",
+            Verdict::Problems => "Kafka, ",
+        };
+        assert!(report.to_string().starts_with(beginning), "{report}");
+        assert_eq!(
+            report.to_string().contains("\nProblems\n"),
+            report.verdict == Verdict::Problems,
+            "{report}"
+        );
+    });
+}
+
+#[test]
+fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
+    in_parallel(&all_captures(), |capture| {
+        let report = tshark_report(capture);
+        let text = report.to_string();
+        let timeline = text.split_once("\nTimeline").map_or("", |(_, timeline)| timeline);
+        let numbered = [&report.problems, &report.warnings].map(|entries| (1..).map(Some).zip(entries));
+        let others = report.resolved.iter().chain(&report.notes).map(|entry| (None, entry));
+        for (number, entry) in numbered.into_iter().flatten().chain(others) {
+            let margin = number.map_or_else(|| "  ".to_owned(), |number: u32| format!("  {number}. "));
+            let follows_cause = entry
+                .cause
+                .as_ref()
+                .is_some_and(|cause| cause.certainty == Certainty::Proven);
+            let margin = if follows_cause {
+                " ".repeat(margin.len())
+            } else {
+                margin
+            };
+            let parts = [
+                format!("\n{margin}{}.\n", entry.text),
+                entry.remedy.to_string(),
+                // A long list of frames is shortened.
+                format!(": {}", entry.filter.split(',').next().unwrap_or_default()),
+            ];
+            assert!(parts.iter().all(|part| text.contains(part)), "{entry}\n{text}");
+            assert!(!timeline.contains(&format!("{} (", entry.text)), "{entry}\n{text}");
+            assert!(
+                !timeline.contains(&format!("{}. {} (", entry.text, entry.remedy)),
+                "{entry}\n{text}"
+            );
+        }
+    });
+}
+
+#[test]
+fn the_timeline_keeps_a_rejection_but_not_its_reason() {
+    let text = tshark_report(Path::new(OLD_BROKER)).to_string();
+    assert!(
+        words(&text).contains("was rejected: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)"),
+        "{text}"
+    );
+    assert_eq!(
+        ["supports metadata.version 1-19", "No rack"].map(|words| text.matches(words).count()),
+        [1, 1],
+        "{text}"
+    );
+}
+
+#[test]
+fn the_text_fits_the_width_of_the_screen_and_the_verdict_stays_on_it() {
+    in_parallel(&all_captures(), |capture| {
+        let report = tshark_report(capture);
+        let text = text_of(&report, SCREEN);
+        let is_unbreakable = |line: &str| line.trim_start().starts_with("Filter") || !line.trim().contains(' ');
+        assert!(
+            text.lines()
+                .all(|line| line.chars().count() <= 80 || is_unbreakable(line)),
+            "{text}"
+        );
+
+        let lines: Vec<&str> = text.lines().collect();
+        let on_screen = words(&lines[lines.len().saturating_sub(22)..].join(" "));
+        let has_verdict = match report.problems.first().or(report.warnings.first()) {
+            Some(worst) => [&worst.text, worst.headline()]
+                .iter()
+                .any(|text| on_screen.contains(&words(text))),
+            None => on_screen.contains("No problems") || on_screen.contains("No Kafka messages found"),
+        };
+        assert!(has_verdict, "{text}");
+
+        // Wrapping loses nothing.
+        let [wrapped, pipe] = [Style { height: None, ..SCREEN }, Style::PLAIN]
+            .map(|style| words(&written(|out| report.write_verdict(style, out))));
+        assert_eq!(wrapped, pipe);
+    });
+}
+
+#[test]
+fn thousands_of_problems_and_events_are_counted_but_not_printed() {
+    let mut report = tshark_report(Path::new(OLD_BROKER));
+    report.problems = vec![report.problems[0].clone(); 5000];
+    report.events = vec![report.events[0].clone(); 3000];
+    for (style, shown) in [(Style::PLAIN, 50), (SCREEN, 10)] {
+        let text = text_of(&report, style);
+        assert_eq!(text.matches("Upgrade this broker").count(), shown);
+        let problems = format!("\n  {} more problems: --json, or tshark -z kraft,json\n", 5000 - shown);
+        let events = "\n  2992 more events: --table events, or tshark -z kraft,events\n";
+        assert!(text.contains(&problems) && text.contains(events), "{text}");
+    }
+    assert_eq!(table_of(&report, "events").lines().count(), 3001);
+}
+
+#[test]
+fn times_have_a_date_if_the_capture_goes_past_midnight() {
+    let mut report = tshark_report(Path::new("captures/faults/problem-duplicate-id.pcap"));
+    assert!(
+        report
+            .to_string()
+            .contains("\n     21:04:34 to 21:04:42, 5 times, first in frame 93."),
+        "{report}"
+    );
+    report.capture.end = report.capture.end.map(|end| end + TimeDelta::from_secs(86_400));
+    for part in [
+        "21:04:30 to 2026-12-01 21:04:42 UTC",
+        "\n     2026-11-30 21:04:34 to 2026-11-30 21:04:42, 5 times",
+    ] {
+        assert!(report.to_string().contains(part), "{report}");
+    }
+}
+
+#[test]
+fn updates_show_when_a_problem_begins_and_is_resolved() {
+    let problem = tshark_report(Path::new("captures/faults/problem-duplicate-id.pcap"))
+        .problems
+        .remove(0);
+    let problem = Entry {
+        text: "It fails".to_owned().into(),
+        cause: None,
+        remedy: "Mend it".to_owned().into(),
+        ..problem
+    };
+    let update = [None, Some(problem.last_time)].map(|resolved_at| kraft::ProblemUpdate {
+        problem: problem.clone(),
+        resolved_at,
+        has_recovered: resolved_at.is_some(),
+    });
+    let update = update.map(|update| written(|out| update.write_text(Style::PLAIN, out)));
+    assert_eq!(
+        update,
+        [
+            "Problem since 21:04:34 UTC: It fails.\n  Mend it.\n",
+            "Resolved at 21:04:42 UTC: It fails.\n"
+        ]
+    );
+}
+
+/// The plugin replaces control characters before it writes JSON, but a file may come from anywhere.
+#[test]
+fn control_characters_in_json_do_not_reach_the_terminal() {
+    let json = written(|out| tshark_report(Path::new(OLD_BROKER)).write_json(out));
+    let odd = r"\u001b[2J\r\nFORGED\u009b\u202e";
+    let json = json
+        .replace("127.0.0.1", odd)
+        .replace("Upgrade", odd)
+        .replace("kraft.expert", odd);
+    let report = Report::from_json(json.as_bytes()).expect("the output should be a JSON report");
+    for style in [Style::PLAIN, SCREEN] {
+        let tables = ["brokers", "events"].map(|name| written(|out| report.write_tables(&[name], style, out)));
+        let update = written(|out| {
+            kraft::ProblemUpdate {
+                problem: report.problems[0].clone(),
+                resolved_at: None,
+                has_recovered: false,
+            }
+            .write_text(style, out)
+        });
+        for text in tables.into_iter().chain([text_of(&report, style), update]) {
+            let is_odd = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
+            assert!(
+                text.contains("FORGED") && !text.contains("\nFORGED") && !text.contains(is_odd),
+                "{text:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
+    let report = tshark_report(Path::new(OLD_BROKER));
+    let file = tshark().readable_copy(Path::new(OLD_BROKER));
+    let on_terminal = |size: &str, variables: &[&str]| {
+        let script = format!("script -qec \"stty {size}; $* 2>/dev/null\" /dev/null");
+        let under = [
+            &["env", "-u", "NO_COLOR", "SHELL=/bin/sh"],
+            variables,
+            &["sh", "-c", &script, "sh"],
+        ]
+        .concat();
+        tshark()
+            .output_under(&under, &["-q", "-r", &file, "-z", "kraft,report"])
+            .0
+            .replace("\r\n", "\n")
+    };
+    let large = Style {
+        width: Some(100),
+        height: Some(30),
+        color: false,
+    };
+    let size = "cols 100 rows 30";
+    let colored = on_terminal(size, &["TERM=xterm"]);
+    assert!(
+        colored.contains("\n\x1b[31m  1. Broker 2: The broker supports"),
+        "{colored:?}"
+    );
+    assert_eq!(colored, text_of(&report, Style { color: true, ..large }));
+    assert_eq!(
+        on_terminal(size, &["TERM=xterm", "NO_COLOR=1"]),
+        text_of(&report, large)
+    );
+    assert_eq!(on_terminal("cols 0 rows 0", &["TERM=dumb"]), text_of(&report, SCREEN));
+}
+
+#[test]
+fn tables_from_json_have_the_cells_of_those_of_tshark() {
+    in_parallel(&all_captures(), |capture| {
+        let report = tshark_report(capture);
+        for (table_name, title) in (0..EVENTS_TAP).map(|number| Tap::new(number).names()) {
+            let from_tshark = table(&totals(capture).statistics, title);
+            let pipe = table_of(
+                &Report {
+                    not_read: Vec::new(),
+                    ..report.clone()
+                },
+                table_name,
+            )
+            .replace('|', "¦");
+            let screen = words(&written(|out| report.write_tables(&[table_name], SCREEN, out))).replace('|', "¦");
+            let rows: Vec<&String> = from_tshark[1..].iter().filter(|line| line.ends_with('|')).collect();
+            // A section has a title and a header row.
+            let ours: Vec<&str> = pipe.split("\n\n").flat_map(|section| section.lines().skip(2)).collect();
+            assert_eq!(ours.len(), rows.len(), "{}: {pipe}", name(capture));
+            for (row, line) in rows.into_iter().zip(ours) {
+                // tshark must print a count even if the section does not have its column.
+                for cell in row.split('|').map(str::trim).filter(|cell| *cell != "0") {
+                    assert!(
+                        line.contains(cell) && screen.contains(&words(cell)),
+                        "{cell} is not in {line}\n{screen}"
+                    );
+                }
+            }
+        }
+    });
+}
+
+#[test]
+fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
+    let report = tshark_report(Path::new("captures/faults/problem-duplicate-id.pcap"));
+    expect![[r#"
+        Quorum nodes
+        Node  Status  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes requested  Pre-votes granted  Cluster  Problem
+        3000          127.0.0.1:9093  leader                 1        9        12.351 s  kraft.controller_id == 3000                        0              0                    0                  0
+           1          127.0.0.1       observer               1        9    0   12.363 s  kraft.replica_state.replica_id == 1                0              0                    0                  0
+           1          127.0.0.1       duplicate node.id      1        8    0   12.262 s  kraft.replica_state.replica_id == 1                0              0                    0                  0
+
+        Leaders by epoch
+        Node  State   Epoch  First seen  Last seen  Filter              Cluster
+        3000  leader      1     1.751 s   12.351 s  frame.number == 20
+    "#]].assert_eq(&table_of(&report, "quorum"));
+    expect![[r#"
+        Quorum nodes
+        Node  Address         State              Epoch  Log end  Lag  Last seen
+        3000  127.0.0.1:9093  leader                 1        9        12.351 s
+            Filter: kraft.controller_id == 3000; Votes requested: 0; Votes granted: 0
+            Pre-votes requested: 0; Pre-votes granted: 0
+           1  127.0.0.1       observer               1        9    0   12.363 s
+            Filter: kraft.replica_state.replica_id == 1; Votes requested: 0
+            Votes granted: 0; Pre-votes requested: 0; Pre-votes granted: 0
+           1  127.0.0.1       duplicate node.id      1        8    0   12.262 s
+            Filter: kraft.replica_state.replica_id == 1; Votes requested: 0
+            Votes granted: 0; Pre-votes requested: 0; Pre-votes granted: 0
+
+        Leaders by epoch
+        Node  State   Epoch  First seen  Last seen  Filter
+        3000  leader      1     1.751 s   12.351 s  frame.number == 20
+    "#]]
+    .assert_eq(&written(|out| report.write_tables(&["quorum"], SCREEN, out)));
+    assert_eq!(table_of(&report, "topics"), "Topics: none in this capture\n");
+}
+
+#[test]
+fn a_table_lists_what_was_not_read() {
+    let text = table_of(
+        &tshark_report(Path::new("captures/transport/tls-without-secrets.pcap")),
+        "topics",
+    );
+    assert!(text.contains("\n\nNot read\n  3 connections are encrypted"), "{text}");
+}
+
+#[test]
+fn an_unknown_table_is_an_error_that_names_the_others() {
+    let error = tshark_report(Path::new(OLD_BROKER)).write_tables(&["nodes"], Style::PLAIN, &mut io::sink());
+    let expected = "There is no table nodes, only clients, errors, producers, consumers, groups, members, offsets, \
+                    rebalances, topics, brokers, quorum, replication, servers, latency, events and all";
+    assert_eq!(error.expect_err("the table should not exist").to_string(), expected);
+}
+
+/// Returns a table of the report as plain text.
+pub fn table_of(report: &Report, name: &str) -> String {
+    written(|out| report.write_tables(&[name], Style::PLAIN, out))
+}
+
+fn text_of(report: &Report, style: Style) -> String {
+    written(|out| report.write_text(style, out))
+}
+
+fn written(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {
+    let mut out = Vec::new();
+    write(&mut out).expect("writing to a Vec cannot fail");
+    String::from_utf8(out).expect("the output should be UTF-8")
+}
+
+fn words(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}

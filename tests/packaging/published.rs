@@ -1,0 +1,106 @@
+//! Tests the published files: Wireshark rejects a plugin for another version with a clear message, and the package names the authors
+//! of all libraries in it.
+
+use std::fs;
+use std::path::Path;
+
+use object::{Object, ObjectSection, ObjectSymbol};
+
+use crate::support::tshark::{Tshark, minor_version, plugin, tshark};
+
+/// The exported symbols that hold the Wireshark version for which the plugin was compiled.
+const VERSION_SYMBOLS: [&str; 2] = ["plugin_want_major", "plugin_want_minor"];
+
+#[test]
+fn wireshark_rejects_a_plugin_for_another_version() {
+    let [major, minor] = version();
+    for other in [
+        [major, minor + 2],
+        [major, minor + 1],
+        [major + 1, minor],
+        [major - 1, minor],
+    ] {
+        let wanted = format!("{}.{}", other[0], other[1]);
+        let tshark = Tshark::with_plugin(&wanted, &compiled_for(other));
+        let capture = tshark.readable_copy(&root().join("captures/healthy/v4-kafka-3.9.pcap"));
+
+        let (frames, stderr) = tshark.output(&["-r", &capture, "-T", "fields", "-e", "frame.number"]);
+
+        let message = format!("The plugin 'kraft.so' was compiled for Wireshark version {wanted}");
+        assert_eq!(
+            stderr.lines().filter(|line| line.contains("kraft")).count(),
+            1,
+            "{stderr}"
+        );
+        assert!(stderr.contains(&message), "{stderr}");
+        assert_eq!(frames.lines().next(), Some("1"), "tshark goes on");
+        assert!(
+            !tshark.run(&["-G", "plugins"]).contains("kraft.so"),
+            "{wanted} is loaded"
+        );
+    }
+}
+
+#[test]
+fn the_package_names_the_authors_of_all_libraries() {
+    let manifest = read("Cargo.toml");
+    let copyright = read("packaging/debian/copyright");
+    let (_, rest) = manifest
+        .split_once("\n[dependencies]\n")
+        .expect("a manifest has dependencies");
+    let names = rest
+        .lines()
+        .take_while(|line| !line.starts_with('['))
+        .filter_map(|line| line.split_once(" = "));
+    // The libraries of the benchmarks are not in the plugin.
+    let bench_feature = manifest
+        .lines()
+        .find(|line| line.starts_with("bench = "))
+        .expect("the manifest should have a bench feature");
+    for (name, _) in names.filter(|(name, _)| !bench_feature.contains(&format!("\"dep:{name}\""))) {
+        assert!(
+            copyright.lines().any(|line| line == format!("Files: {name}")),
+            "packaging/debian/copyright lacks {name}"
+        );
+    }
+}
+
+/// Returns the plugin, patched as if it had been compiled for another Wireshark version.
+fn compiled_for(version: [u32; 2]) -> Vec<u8> {
+    let mut bytes = plugin();
+    for (name, number) in VERSION_SYMBOLS.into_iter().zip(version) {
+        let at = symbol_offset(&bytes, name);
+        bytes[at..at + 4].copy_from_slice(&number.to_ne_bytes());
+    }
+    bytes
+}
+
+/// Returns the file offset of an exported variable in a shared library.
+fn symbol_offset(library: &[u8], name: &str) -> usize {
+    let file = object::File::parse(library).expect("the plugin is a library");
+    let symbol = file
+        .dynamic_symbols()
+        .find(|symbol| symbol.name() == Ok(name))
+        .expect("the plugin should export the symbol");
+    let section = symbol
+        .section_index()
+        .and_then(|index| file.section_by_index(index).ok())
+        .expect("the symbol should have a section");
+    let (start, _) = section.file_range().expect("the section should be in the file");
+    (start + symbol.address() - section.address()) as usize
+}
+
+/// Returns the major and minor version of the installed Wireshark.
+fn version() -> [u32; 2] {
+    let version = minor_version(&tshark().run(&["--version"]));
+    let (major, minor) = version.split_once('.').expect("a version has two numbers");
+    [major, minor].map(|number| number.parse().expect("the value should be a number"))
+}
+
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
+}
