@@ -1,7 +1,6 @@
 //! Elections: votes, rejected candidates, and new leaders.
 
 use super::context::{QuorumContext, quorum_of};
-use super::endpoints::unreachable_controller;
 use crate::checks::context::Context;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Failure, Persistence};
@@ -20,7 +19,6 @@ rules! {
     symptom CANDIDATE_REJECTED = "candidate_rejected", "Voters keep rejecting a candidate", state;
     lint VOTE_GRANTED = "vote_granted", Chat, Response, "Vote was granted";
     event VOTE_REJECTED = "vote_rejected", Note, Response, "Vote was rejected";
-    cause CANDIDATE_ISOLATED = "candidate_isolated", Warn, Sequence, "Candidate is cut off from the leader";
     event LEADER_RESIGNED = "leader_resigned", Note, Request, "Leader resigns";
     lint LATE_RESIGNATION = "late_resignation", Chat, Request, "Leader resigns from an old epoch";
     event LEADER_CHANGED = "leader_changed", Note, Sequence, "Quorum has a new leader";
@@ -36,7 +34,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
         id if id == VOTE_RESPONSE.id => {
             vote_granted(context, out);
             vote_refused(context, out);
-            candidate_cut_off(context, out);
+            candidate_rejected(context, out);
         }
         id if id == END_QUORUM_EPOCH_REQUEST.id => {
             leader_resigned(context, out);
@@ -151,8 +149,6 @@ fn vote_refused(context: &Context, out: &mut Recorder) {
 struct RejectedCandidate {
     /// The `node.id` of the candidate.
     candidate: i32,
-    /// The `node.id` of the leader.
-    leader: i32,
     /// The first rejected request.
     since: PduId,
 }
@@ -167,19 +163,13 @@ fn rejected_candidate(context: &Context) -> Option<RejectedCandidate> {
     }
     Some(RejectedCandidate {
         candidate: vote.candidate,
-        leader: quorum_case.quorum_message.leader?.node?,
         since: rejected.since,
     })
 }
 
-/// Reported once, until the node fetches the log again or gets a vote.
-fn candidate_cut_off(context: &Context, out: &mut Recorder) {
-    let Some(RejectedCandidate {
-        candidate,
-        leader,
-        since,
-    }) = rejected_candidate(context)
-    else {
+/// The episode lasts until the node fetches the log again or gets a vote.
+fn candidate_rejected(context: &Context, out: &mut Recorder) {
+    let Some(RejectedCandidate { candidate, since }) = rejected_candidate(context) else {
         return;
     };
     let text = say!(
@@ -194,23 +184,7 @@ fn candidate_cut_off(context: &Context, out: &mut Recorder) {
         .saying(text, remedy)
         .since(context.state.capture.pdus.pdu_ref(since).unwrap_or(at))
         .lasting(Persistence::Final);
-    let mut episode = out.failure(Component::Node(candidate), failure);
-
-    // The network is fine if the leader only has the wrong address.
-    if unreachable_controller(context).is_some() {
-        return;
-    }
-    let cause = say!(
-        "Node {candidate} is likely cut off from leader {leader}: check the network between them",
-        candidate,
-        leader
-    );
-    let remedy = "The voters reject its vote requests, because they follow that leader";
-    let finding = CANDIDATE_ISOLATED
-        .says(cause.likely(), remedy)
-        .citing(since)
-        .once_per(since);
-    episode.because(finding);
+    out.failure(Component::Node(candidate), failure);
 }
 
 /// The node that resigns, and its epoch.

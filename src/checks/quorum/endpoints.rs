@@ -53,7 +53,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
 }
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
-pub(crate) fn unreachable_controller(context: &Context) -> Option<(i32, Endpoint, ByteRange)> {
+fn unreachable_controller(context: &Context) -> Option<(i32, Endpoint, ByteRange)> {
     let (_, [endpoints, node, host, port]) = LAYOUTS.iter().find(|(message, _)| *message == context.kind.id)?;
     // If all nodes run on the same machine, loopback addresses work.
     if context.is_local {

@@ -26,8 +26,6 @@ rules! {
     cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller";
     cause QUORUM_VOTER_SET = "quorum_voter_set", Error, Response, "Node is not a voter for this controller";
     cause QUORUM_VOTER_KEY = "quorum_voter_key", Warn, Response, "Request was meant for another voter";
-    cause QUORUM_OUT_OF_RANGE = "quorum_out_of_range", Warn, Response,
-        "Requested offset or position does not exist", observation;
     note AUTHORIZER_NOT_READY = "authorizer_not_ready", Error, Response,
         "Controller cannot authorize requests yet", can_end;
     event QUORUM_UNKNOWN_EPOCH = "quorum_unknown_epoch", Note, Response,
@@ -37,14 +35,12 @@ rules! {
     lint QUORUM_FENCED_EPOCH = "quorum_fenced_epoch", Chat, Response, "Request has an old epoch";
 }
 
-const OFFSET_OUT_OF_RANGE: i64 = error_codes::code("OFFSET_OUT_OF_RANGE");
 const UNKNOWN_TOPIC_OR_PARTITION: i64 = error_codes::code("UNKNOWN_TOPIC_OR_PARTITION");
 const BROKER_NOT_AVAILABLE: i64 = error_codes::code("BROKER_NOT_AVAILABLE");
 const FENCED_LEADER_EPOCH: i64 = error_codes::code("FENCED_LEADER_EPOCH");
 const UNKNOWN_LEADER_EPOCH: i64 = error_codes::code("UNKNOWN_LEADER_EPOCH");
 const INCONSISTENT_VOTER_SET: i64 = error_codes::code("INCONSISTENT_VOTER_SET");
 const SNAPSHOT_NOT_FOUND: i64 = error_codes::code("SNAPSHOT_NOT_FOUND");
-const POSITION_OUT_OF_RANGE: i64 = error_codes::code("POSITION_OUT_OF_RANGE");
 const UNKNOWN_TOPIC_ID: i64 = error_codes::code("UNKNOWN_TOPIC_ID");
 const INVALID_VOTER_KEY: i64 = error_codes::code("INVALID_VOTER_KEY");
 
@@ -58,7 +54,6 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
         UNKNOWN_TOPIC_ID | UNKNOWN_TOPIC_OR_PARTITION => wrong_listener(context, answer),
         INCONSISTENT_VOTER_SET => voter_set(context, answer),
         INVALID_VOTER_KEY => voter_key(context, answer),
-        OFFSET_OUT_OF_RANGE | POSITION_OUT_OF_RANGE => out_of_range(context, answer),
         UNKNOWN_SERVER_ERROR if is_before_leader(context) => authorizer_not_ready(context, answer),
         UNKNOWN_LEADER_EPOCH => unknown_epoch(context, answer),
         SNAPSHOT_NOT_FOUND => snapshot_gone(context, answer),
@@ -229,21 +224,6 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
             QUORUM_VOTER_KEY.at(range, cause, describe).once_per(key)
         }
     }
-}
-
-fn out_of_range(context: &Context, answer: FetchOutcome) -> Finding {
-    let who = answer
-        .question
-        .node
-        .map_or(say!("The node"), |node| say!("Node {node}", node));
-    let cause = say!(
-        "{who} requests an offset or position that the leader does not have, and starts over",
-        who
-    );
-    let remedy = "If this repeats, compare the logs of both";
-    QUORUM_OUT_OF_RANGE
-        .at(answer.range, cause, remedy)
-        .once_per(server_and_node(context, &answer))
 }
 
 /// Whether the quorum has not had any leader yet.

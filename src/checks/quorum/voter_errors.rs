@@ -23,11 +23,8 @@ use crate::util::name::Endpoint;
 rules! {
     cause VOTER_EXISTS = "duplicate_voter", Error, Response, "Voter is already in the voter set";
     cause VOTER_UNKNOWN = "voter_not_found", Error, Response, "Voter is not in the voter set";
-    cause VOTER_CHANGE_UNSUPPORTED = "voter_change_unsupported", Error, Response,
-        "Cluster does not support voter changes";
 }
 
-const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 const DUPLICATE_VOTER: i64 = error_codes::code("DUPLICATE_VOTER");
 const VOTER_NOT_FOUND: i64 = error_codes::code("VOTER_NOT_FOUND");
 
@@ -39,7 +36,6 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
     match context.error_code()? {
         DUPLICATE_VOTER => Some(duplicate_voter(context)),
         VOTER_NOT_FOUND => Some(voter_not_found(context)),
-        UNSUPPORTED_VERSION => Some(unsupported(context)),
         _ => None,
     }
 }
@@ -86,14 +82,6 @@ fn voter(context: &Context) -> Option<i32> {
 /// Distinguishes causes by server, message and node.
 fn key(context: &Context) -> (Endpoint, i16, Option<i32>) {
     (context.server, context.kind.key, voter(context).or(asked(context).node))
-}
-
-fn unsupported(context: &Context) -> Finding {
-    let cause = say!("The voters cannot be changed: they are likely static, with kraft.version 0").likely();
-    let remedy = "Run kafka-features.sh describe";
-    VOTER_CHANGE_UNSUPPORTED
-        .at(context.error_range(), cause, remedy)
-        .once_per(key(context))
 }
 
 fn duplicate_voter(context: &Context) -> Finding {

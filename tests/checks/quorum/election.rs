@@ -141,20 +141,6 @@ pub const PAIRS: &[Pair] = &[
         text: "Candidate 2 was rejected: this voter likely voted for another candidate, or its log is longer",
     },
     Pair {
-        rule: "candidate_isolated",
-        triggers: |scenario| repeat_pre_vote(scenario, 5, 1),
-        does_not_trigger: |scenario| {
-            repeat_pre_vote(scenario, 4, 1);
-            let connection = scenario.connect(HOST_1);
-            fetch_log(scenario, connection, 2, 40, 40);
-            repeat_pre_vote(scenario, 4, 1);
-        },
-        field: "",
-        evidence_frame: Some(1),
-        text: "Node 2 is likely cut off from leader 1: check the network between them. The voters reject its vote requests, \
-               because they follow that leader",
-    },
-    Pair {
         rule: "leader_resigned",
         triggers: |scenario| {
             begin_epoch(scenario, (1, 7));
@@ -252,6 +238,21 @@ pub const PAIRS: &[Pair] = &[
                start the one that has the old log",
     },
 ];
+
+#[test]
+fn a_candidate_that_is_cut_off_from_the_leader_is_one_problem() {
+    for times in [5, 50] {
+        let scenario = run_scenario(|scenario| repeat_pre_vote(scenario, times, 1));
+        assert_eq!(reported_rules(&scenario), ["candidate_rejected"]);
+    }
+
+    let mut reaches_leader = Scenario::new();
+    repeat_pre_vote(&mut reaches_leader, 4, 1);
+    let connection = reaches_leader.connect(HOST_1);
+    fetch_log(&mut reaches_leader, connection, 2, 40, 40);
+    repeat_pre_vote(&mut reaches_leader, 4, 1);
+    assert_eq!(reported_rules(&reaches_leader), NOTHING);
+}
 
 #[test]
 fn voters_may_have_a_leader_that_was_not_captured() {

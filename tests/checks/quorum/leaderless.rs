@@ -59,8 +59,7 @@ type Steps<'a> = &'a dyn Fn(&mut Scenario);
 
 #[test]
 fn a_lasting_quorum_problem_is_reported_once() {
-    let lasting: [(&str, Steps); 8] = [
-        ("candidate_isolated", &|scenario| repeat_pre_vote(scenario, 50, 1)),
+    let lasting: [(&str, Steps); 7] = [
         ("vote_rejected", &|scenario| repeat_pre_vote(scenario, 50, 1)),
         ("no_leader", &|scenario| request_votes_without_response(scenario, 8..60)),
         ("leader_resigned", &|scenario| {

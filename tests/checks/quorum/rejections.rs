@@ -6,8 +6,10 @@ use kraft::Entry;
 
 use crate::checks::pair::Pair;
 use crate::support::recordings::report_of_case;
+use crate::support::reports::report;
 use crate::support::scenario::{HOST_1, Scenario};
 use crate::support::scenes::messages::CLUSTER;
+use crate::support::scenes::progress::reported_rules;
 use crate::support::scenes::quorum::{log_fetch_request, log_fetch_response, reveal_leader};
 use crate::support::scenes::quorum_errors::{
     BROKER_APIS, CONTROLLER_APIS, exchange_api_versions, exchange_vote, fetch_log, fetch_log_on, fetch_log_truncated,
@@ -139,24 +141,6 @@ pub const PAIRS: &[Pair] = &[
         text: "Controller [::]:9093 is likely shutting down. The node will look for the new leader",
     },
     Pair {
-        rule: "quorum_out_of_range",
-        triggers: |scenario| fetch_log(scenario, CLUSTER, &partition_error(1)),
-        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(0)),
-        field: "Responses[0].Partitions[0].ErrorCode",
-        evidence_frame: None,
-        text: "Node 2 requests an offset or position that the leader does not have, and starts over. If this repeats, compare the logs of \
-               both",
-    },
-    Pair {
-        rule: "quorum_out_of_range",
-        triggers: |scenario| fetch_log_truncated(scenario, &partition_error(1)),
-        does_not_trigger: |scenario| fetch_log_truncated(scenario, &partition_error(0)),
-        field: "Responses[0].Partitions[0].ErrorCode",
-        evidence_frame: None,
-        text: "The node requests an offset or position that the leader does not have, and starts over. If this repeats, compare the logs of \
-               both",
-    },
-    Pair {
         rule: "snapshot_not_found",
         triggers: |scenario| fetch_snapshot(scenario, false, 98),
         does_not_trigger: |scenario| fetch_snapshot(scenario, false, 0),
@@ -173,15 +157,6 @@ pub const PAIRS: &[Pair] = &[
         text: "The snapshot no longer exists. The node will fetch a newer one",
     },
     Pair {
-        rule: "quorum_out_of_range",
-        triggers: |scenario| fetch_snapshot(scenario, false, 99),
-        does_not_trigger: |scenario| fetch_snapshot(scenario, false, 98),
-        field: "ErrorCode",
-        evidence_frame: None,
-        text: "Node 2 requests an offset or position that the leader does not have, and starts over. If this repeats, compare the logs of \
-               both",
-    },
-    Pair {
         rule: "authorizer_not_ready",
         triggers: fail_fetch,
         does_not_trigger: |scenario| {
@@ -194,6 +169,21 @@ pub const PAIRS: &[Pair] = &[
                of them: without SASL or mutual TLS, that is User:ANONYMOUS",
     },
 ];
+
+#[test]
+fn an_offset_or_position_that_stays_out_of_range_is_a_problem() {
+    let mut of_log = Scenario::new();
+    let mut of_snapshot = Scenario::new();
+    for _ in 0..20 {
+        fetch_log(&mut of_log, CLUSTER, &partition_error(1));
+        of_log.pause(2000);
+        fetch_snapshot(&mut of_snapshot, false, 99);
+        of_snapshot.pause(2000);
+    }
+    assert_eq!(reported_rules(&of_log), ["log_fetch_fails", "(controller_rejected)"]);
+    assert_eq!(reported_rules(&of_snapshot), ["snapshot_fetch_loop"]);
+    assert_eq!(report(&of_snapshot).problems[0].related[0].rule, "controller_rejected");
+}
 
 #[test]
 fn the_errors_of_a_controller_are_not_blamed_on_others() {

@@ -4,6 +4,7 @@ use kafka_protocol::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 
 use crate::checks::pair::Pair;
 use crate::support::recordings::report_of_recording;
+use crate::support::reports::report;
 use crate::support::scenario::{HOST_1, Scenario};
 use crate::support::scenes::messages::directory;
 use crate::support::scenes::quorum_errors::{add_voter, send_request};
@@ -46,16 +47,19 @@ pub const PAIRS: &[Pair] = &[
         evidence_frame: None,
         text: "The voter is not in the voter set. Run kafka-metadata-quorum.sh describe --replication",
     },
-    Pair {
-        rule: "voter_change_unsupported",
-        triggers: |scenario| add_voter(scenario, false, 35, None),
-        does_not_trigger: |scenario| add_voter(scenario, false, 42, None),
-        field: "ErrorCode",
-        evidence_frame: None,
-        text: "The voters cannot be changed: they are likely static, with kraft.version 0. Run kafka-features.sh \
-               describe",
-    },
 ];
+
+#[test]
+fn a_voter_change_in_a_static_quorum_is_a_problem_with_the_reason_of_the_controller() {
+    // From Kafka's `AddVoterHandler`.
+    const REASON: &str = "Cluster doesn't support adding voter because the kraft.version feature is 0";
+
+    let mut scenario = Scenario::new();
+    add_voter(&mut scenario, false, 35, Some(REASON));
+    let problem = &report(&scenario).problems[0];
+    assert_eq!(problem.rule, "controller_rejected");
+    assert!(problem.remedy.contains(REASON), "{problem}");
+}
 
 #[test]
 fn a_voter_set_changes_on_evidence_from_any_node() {
