@@ -9,6 +9,8 @@ mod copies;
 mod diagnose;
 mod encrypted;
 mod events;
+#[cfg(feature = "internals")]
+pub mod fired;
 mod generated;
 mod info;
 mod pdu;

@@ -24,25 +24,41 @@ use crate::diagnosis::rule::Rule;
 use crate::state::{State, Transition};
 use crate::util::pdu::{ConnectionId, PduId};
 
+/// The rules of one module of the checks.
+#[derive(Debug)]
+pub struct Subject {
+    /// The name of the module, which is also that of its tests and of its section in `docs/rules.md`.
+    pub name: &'static str,
+    rules_by_file: &'static [&'static [&'static Rule]],
+}
+
+impl Subject {
+    const fn new(name: &'static str, rules_by_file: &'static [&'static [&'static Rule]]) -> Subject {
+        Subject { name, rules_by_file }
+    }
+
+    /// The symptoms, causes and lints of the subject.
+    pub fn rules(&self) -> impl Iterator<Item = &'static Rule> {
+        self.rules_by_file.iter().copied().flatten().copied()
+    }
+}
+
+/// All modules that declare rules.
+pub static SUBJECTS: &[Subject] = &[
+    Subject::new("broker", broker::RULES),
+    Subject::new("quorum", quorum::RULES),
+    Subject::new("request", request::RULES),
+    Subject::new("group", group::RULES),
+    Subject::new("delivery", delivery::RULES),
+    Subject::new("latency", latency::RULES),
+    Subject::new("protocol", protocol::RULES),
+    Subject::new("endpoint", endpoint::RULES),
+    Subject::new("controller", &[controller::RULES]),
+];
+
 /// All symptoms, causes and lints.
 pub fn all_rules() -> impl Iterator<Item = &'static Rule> {
-    let subjects = [
-        broker::RULES,
-        quorum::RULES,
-        request::RULES,
-        group::RULES,
-        delivery::RULES,
-        latency::RULES,
-        protocol::RULES,
-        endpoint::RULES,
-    ];
-    subjects
-        .into_iter()
-        .flatten()
-        .copied()
-        .flatten()
-        .chain(controller::RULES)
-        .copied()
+    SUBJECTS.iter().flat_map(Subject::rules)
 }
 
 /// The rules whose findings are expert items.

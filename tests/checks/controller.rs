@@ -3,6 +3,7 @@
 use kafka_protocol::messages::{AddRaftVoterRequest, BrokerId};
 use kraft::internals::util::pdu::PduId;
 
+use super::example::Example;
 use super::pair::Pair;
 use crate::support::edit::bytes_before;
 use crate::support::expert_items::ExpertItem;
@@ -20,6 +21,16 @@ use crate::support::scenes::quorum_errors::{
     FETCH_VERSION, add_voter, add_voter_response, exchange_vote, fetch_log, fetch_log_truncated, fetch_request,
     partition_error, partition_error_with_leader, register_controller, top_level_error, vote_request, vote_response,
 };
+
+#[rustfmt::skip]
+pub const EXAMPLES: &[Example] = &[
+    Example::capture("controller_error", "captures/faults/problem-no-directories.pcap"),
+    Example::capture("controller_rejected", "captures/faults/errors-other-codes.pcap"),
+    Example::capture("not_controller", "captures/healthy/rolling-restart-kafka-4.4.pcap"),
+    Example::capture("quorum_not_leader", "captures/faults/failover-kafka-4.4.pcap"),
+    Example::capture("timed_out", "captures/faults/timed-out-on-the-controller.pcap"),
+    Example::capture("wrong_cluster", "captures/faults/problem-foreign-storage.pcap"),
+];
 
 pub const PAIRS: &[Pair] = &[
     Pair {

@@ -1,11 +1,12 @@
 //! Tests of the checks, with a folder for each subject. A rule about a message has pairs of almost identical scenarios,
-//! and its finding must occur in only one of each pair.
+//! and its finding must occur in only one of each pair. Any other rule has an example in which it fires.
 
 mod broker;
 mod controller;
 mod controller_logs;
 mod delivery;
 mod endpoint;
+pub mod example;
 mod group;
 mod latency;
 pub mod pair;
@@ -15,9 +16,10 @@ mod recordings;
 mod request;
 mod rules;
 
+use example::Example;
 use pair::Pair;
 
-/// The test cases of all rules and faults.
+/// The pairs of all subjects, and those of the faults of the decoder.
 pub fn pairs() -> impl Iterator<Item = &'static Pair> {
     let subjects = [
         broker::PAIRS,
@@ -30,4 +32,20 @@ pub fn pairs() -> impl Iterator<Item = &'static Pair> {
         &[controller::PAIRS, crate::bytes::fault::PAIRS],
     ];
     subjects.into_iter().flatten().copied().flatten()
+}
+
+/// The examples of all subjects.
+pub fn examples() -> impl Iterator<Item = &'static Example> {
+    let subjects = [
+        broker::EXAMPLES,
+        controller::EXAMPLES,
+        delivery::EXAMPLES,
+        endpoint::EXAMPLES,
+        group::EXAMPLES,
+        latency::EXAMPLES,
+        protocol::EXAMPLES,
+        quorum::EXAMPLES,
+        request::EXAMPLES,
+    ];
+    subjects.into_iter().flatten()
 }

@@ -1,18 +1,17 @@
-//! Runs all pairs, and tests what must hold for every rule.
+//! Runs all pairs and examples, and tests what must hold for every rule.
 
 use std::collections::BTreeSet;
 
 use kraft::Status;
-use kraft::internals::bytes::expert::ExpertGroup;
 use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
 use kraft::internals::bytes::tape::{ByteRange, TapeEvent};
-use kraft::internals::checks::expert_rules;
+use kraft::internals::checks::{SUBJECTS, all_rules, expert_rules};
 use kraft::internals::diagnosis::log::ExpertItem;
 use kraft::internals::diagnosis::rule::RuleRole;
 
 use super::pair::Pair;
-use super::pairs;
-use crate::support::findings::{MAX_TEXT_LEN, all_findings, assert_no_failures};
+use super::{examples, pairs};
+use crate::support::findings::{MAX_TEXT_LEN, all_findings, assert_no_failures, finding_texts};
 
 #[test]
 fn every_rule_applies_where_it_should() {
@@ -25,16 +24,60 @@ fn no_rule_applies_where_it_should_not() {
 }
 
 #[test]
-fn every_rule_has_a_test_case() {
-    let tested_rules: BTreeSet<&str> = pairs().map(|pair| pair.rule).collect();
-    // Connections, violations and other protocols have tests of their own.
-    let rules = expert_rules()
-        .filter(|rule| !rule.is_about_connection && rule.group != ExpertGroup::Protocol)
-        .map(|rule| &rule.info)
-        .chain(&FAULT_EXPERT_INFOS)
-        .map(|rule| rule.name);
-    let missing: BTreeSet<&str> = rules.filter(|rule| !tested_rules.contains(rule)).collect();
-    assert!(missing.is_empty(), "no test case for {missing:?}");
+fn every_rule_has_a_unique_name_and_fires_in_a_test_case() {
+    let mut failures = Vec::new();
+
+    let mut names = BTreeSet::new();
+    for info in all_rules().map(|rule| &rule.info).chain(&FAULT_EXPERT_INFOS) {
+        if !names.insert(info.name) {
+            failures.push(format!("Two rules are called {}. Rename the new one", info.name));
+        }
+    }
+
+    for example in examples() {
+        let fired = example.fired_rules();
+        if !fired.contains_key(example.rule) {
+            failures.push(format!(
+                "{} does not fire in its example. These do: {:?}",
+                example.rule,
+                fired.keys()
+            ));
+        }
+    }
+
+    for subject in SUBJECTS {
+        for rule in subject.rules() {
+            let has_example = examples().any(|example| example.rule == rule.name);
+            if !has_example && !fires_in_a_pair(rule.name) {
+                failures.push(how_to_add_a_case(rule.name, subject.name));
+            }
+        }
+    }
+    for fault in &FAULT_EXPERT_INFOS {
+        if !fires_in_a_pair(fault.name) {
+            failures.push(format!(
+                "{} fires in no Pair. Add one to tests/bytes/fault.rs",
+                fault.name
+            ));
+        }
+    }
+    assert_no_failures(failures.into_iter());
+}
+
+fn fires_in_a_pair(rule: &str) -> bool {
+    pairs().filter(|pair| pair.rule == rule).any(|pair| {
+        let scenario = pair.triggering_scenario();
+        !finding_texts(&scenario, rule).is_empty()
+    })
+}
+
+fn how_to_add_a_case(rule: &str, subject: &str) -> String {
+    format!(
+        "{rule} fires in no test case. In the module tests/checks/{subject}, add a Pair if the rule is an expert item \
+         of a message, or else one of these lines to EXAMPLES:
+    Example::capture({rule:?}, \"PATH OF A BUNDLED CAPTURE\"),
+    Example::scenario({rule:?}, || FUNCTION_THAT_RETURNS_A_SCENARIO().analysis),"
+    )
 }
 
 #[test]
@@ -46,14 +89,6 @@ fn no_symptom_that_can_be_a_warning_guesses() {
     assert!(of_symptoms.len() > 20, "{}", of_symptoms.len());
     let guesses = of_symptoms.iter().filter(|pair| pair.text.contains("likely"));
     assert_no_failures(guesses.map(|pair| format!("{}: {}", pair.rule, pair.text)));
-}
-
-#[test]
-fn rule_names_are_unique() {
-    let mut names = BTreeSet::new();
-    for rule in expert_rules().map(|rule| &rule.info).chain(&FAULT_EXPERT_INFOS) {
-        assert!(names.insert(rule.name), "two rules are called {}", rule.name);
-    }
 }
 
 #[test]

@@ -30,6 +30,8 @@ enum Flag {
     Syn,
     Fin,
     Rst,
+    /// No flag, but another receive window than the default.
+    WindowUpdate(u16),
 }
 
 /// Builds a pcap file in memory. Consecutive frames are 1 ms apart.
@@ -106,6 +108,12 @@ impl CaptureWriter {
         self.write_packet(connection, from, connection.next_seq[from as usize], &[], Flag::Fin)
     }
 
+    /// Sends an ACK with this receive window. Later segments have the default window again.
+    pub fn advertise_window(&mut self, connection: &Connection, from: End, window: u16) {
+        let sequence = connection.next_seq[from as usize];
+        self.write_packet(connection, from, sequence, &[], Flag::WindowUpdate(window));
+    }
+
     /// Sends an RST.
     pub fn reset(&mut self, connection: &Connection, from: End) {
         self.write_packet(connection, from, connection.next_seq[from as usize], &[], Flag::Rst);
@@ -149,7 +157,11 @@ impl CaptureWriter {
         let to = 1 - from;
         let builder = PacketBuilder::ethernet2([2, 0, 0, 0, 0, from as u8], [2, 0, 0, 0, 0, to as u8]);
         let builder = builder.ipv4(address(from), address(to), 64);
-        let mut builder = builder.tcp(connection.ports[from], connection.ports[to], sequence, 64_000);
+        let window = match flag {
+            Flag::WindowUpdate(window) => window,
+            _ => 64_000,
+        };
+        let mut builder = builder.tcp(connection.ports[from], connection.ports[to], sequence, window);
         let syn = flag == Flag::Syn;
         if syn {
             builder = builder.syn();

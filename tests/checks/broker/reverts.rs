@@ -5,19 +5,26 @@ use crate::support::scenario::Scenario;
 use crate::support::scenes::changes::{BROKER, DELETE, SET, TOPIC, alter_config};
 use crate::support::scenes::progress::{NOTHING, reported_rules};
 
+pub const BACK_AND_FORTH: [&str; 7] = ["1", "2", "1", "2", "1", "2", "1"];
+
+/// Sets `retention.ms` of a topic to each of the values, one every 10 s.
+pub fn set_retention(values: &[&'static str]) -> Scenario {
+    let mut scenario = Scenario::new();
+    for value in values {
+        scenario.pause(10_000);
+        alter_config(&mut scenario, TOPIC, "retention.ms", SET, value);
+    }
+    scenario
+}
+
 #[test]
 fn a_change_that_keeps_being_undone_is_a_warning() {
-    let after = |values: &[&'static str]| {
-        let mut scenario = Scenario::new();
-        for value in values {
-            scenario.pause(10_000);
-            alter_config(&mut scenario, TOPIC, "retention.ms", SET, value);
-        }
-        scenario
-    };
-    assert_eq!(reported_rules(&after(&["1", "2", "3", "4", "5", "6", "7"])), NOTHING);
-    assert_eq!(reported_rules(&after(&["1"; 9])), NOTHING);
-    let scenario = after(&["1", "2", "1", "2", "1", "2", "1"]);
+    assert_eq!(
+        reported_rules(&set_retention(&["1", "2", "3", "4", "5", "6", "7"])),
+        NOTHING
+    );
+    assert_eq!(reported_rules(&set_retention(&["1"; 9])), NOTHING);
+    let scenario = set_retention(&BACK_AND_FORTH);
     assert_eq!(reported_rules(&scenario), ["[change_reverted]"]);
     assert_eq!(
         report(&scenario).warnings[0].text.to_string(),

@@ -9,6 +9,41 @@ mod stuck;
 mod transactions;
 mod truncation;
 
+use super::example::Example;
 use super::pair::Pair;
 
 pub const PAIRS: &[&[Pair]] = &[position::PAIRS];
+
+#[rustfmt::skip]
+pub const EXAMPLES: &[Example] = &[
+    Example::capture("aborted_records_delivered", "captures/faults/symptom-reads-aborted.pcap"),
+    Example::capture("commits_one_short", "captures/faults/symptom-commit-off-by-one.pcap"),
+    Example::capture("commits_stopped", "captures/faults/symptom-hang-in-the-middle.pcap"),
+    Example::capture("consumer_lag_growing", "captures/faults/slow-lag.pcap"),
+    Example::capture("consumer_restart_loop", "captures/faults/report-unknown-magic-byte.pcap"),
+    Example::capture("fetch_stalled", "captures/faults/replication-throttle-too-low.pcap.zst"),
+    Example::capture("group_stuck", "captures/faults/report-poison-pill.pcap"),
+    Example::capture("last_record_read_again", "captures/faults/symptom-commit-off-by-one.pcap"),
+    Example::capture("log_truncated", "captures/faults/symptom-unclean-election.pcap"),
+    Example::capture("lost_in_unclean_election", "captures/faults/symptom-unclean-election.pcap"),
+    Example::capture("never_commits", "captures/faults/symptom-never-commits.pcap"),
+    Example::capture("offset_rewind", "captures/faults/commit-backwards.pcap.zst"),
+    Example::scenario("offset_standstill", || standstill::stuck_group(5).analysis),
+    Example::scenario("offsets_skipped", || reader::fetch_five_then(9).analysis),
+    Example::capture("old_timestamps", "captures/faults/report-timestamps-in-seconds.pcap"),
+    Example::capture("partition_not_fetched", "captures/faults/symptom-partition-left-paused.pcap"),
+    Example::capture("read_again", "captures/faults/symptom-never-commits.pcap"),
+    Example::capture("reads_uncommitted", "captures/faults/symptom-reads-aborted.pcap"),
+    Example::capture("records_dropped", "captures/faults/clients-record-without-key.pcap"),
+    Example::capture("records_duplicated", "captures/faults/symptom-retry-duplicates.pcap"),
+    Example::capture("records_expired", "captures/faults/report-timestamps-in-seconds.pcap"),
+    Example::scenario("records_missed", || producer::produce_then_start_at(|now| now, 1).analysis),
+    Example::capture("records_refetched", "captures/faults/pause-refetch.pcap.zst"),
+    Example::capture("redelivered", "captures/faults/symptom-spring-skips.pcap"),
+    Example::capture("refetch_loop", "captures/faults/compacted-tail.pcap.zst"),
+    Example::capture("retry_without_idempotence", "captures/faults/symptom-retry-duplicates.pcap"),
+    Example::capture("starts_at_latest", "captures/faults/report-starts-at-latest.pcap"),
+    Example::capture("stuck_at_compressed_batch", "captures/faults/report-codec-unknown-to-consumer.pcap"),
+    Example::capture("stuck_at_unknown_magic_byte", "captures/faults/report-unknown-magic-byte.pcap"),
+    Example::capture("transaction_open", "captures/faults/report-open-transaction.pcap"),
+];

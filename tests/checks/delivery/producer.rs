@@ -30,23 +30,27 @@ fn the_log_start_in_another_cluster_shows_no_deletion() {
     assert_eq!(rules(["east", "west"]), NOTHING);
 }
 
+/// A record is produced, and then a new consumer finds that the log begins at `start`. `time_ms` turns the current time into
+/// the record's timestamp.
+pub fn produce_then_start_at(time_ms: fn(i64) -> i64, start: i64) -> Scenario {
+    let mut scenario = Scenario::new();
+    let time_ms = time_ms(scenario.time_ms());
+    produce_records(
+        &mut scenario,
+        Produce {
+            timestamp_ms: time_ms,
+            ..Produce::default()
+        },
+    );
+    Consumer::join(&mut scenario, 1)
+        .fetch_committed_offset(None)
+        .fetch_with_log_start(start, start, Vec::new(), 1);
+    scenario
+}
+
 #[test]
 fn records_with_old_timestamps_are_deleted_unread() {
-    let scene = |time_ms: fn(i64) -> i64, start| {
-        let mut scenario = Scenario::new();
-        let time_ms = time_ms(scenario.time_ms());
-        produce_records(
-            &mut scenario,
-            Produce {
-                timestamp_ms: time_ms,
-                ..Produce::default()
-            },
-        );
-        Consumer::join(&mut scenario, 1)
-            .fetch_committed_offset(None)
-            .fetch_with_log_start(start, start, Vec::new(), 1);
-        reported_rules(&scenario)
-    };
+    let scene = |time_ms: fn(i64) -> i64, start| reported_rules(&produce_then_start_at(time_ms, start));
     assert_eq!(scene(|now| now / 1000, 1), ["old_timestamps"]);
     assert_eq!(scene(|now| now / 1000, 0), ["(old_timestamps)"]);
     assert_eq!(scene(|now| now, 1), ["(records_missed)"]);

@@ -21,13 +21,19 @@ fn a_consumer_that_goes_back_is_only_reported_if_most_records_come_again() {
     assert_eq!(rules(9), NOTHING);
 }
 
+/// A consumer gets the offsets 0 to 4, and goes on at `next`.
+pub fn fetch_five_then(next: i64) -> Scenario {
+    let mut scenario = Scenario::new();
+    Consumer::join(&mut scenario, 1)
+        .fetch(0, records(0..5), 12)
+        .fetch(next, records(next..12), 12);
+    scenario
+}
+
 #[test]
 fn the_offsets_that_a_consumer_jumps_over_are_counted() {
     let skipped = |next: i64| {
-        let mut scenario = Scenario::new();
-        Consumer::join(&mut scenario, 1)
-            .fetch(0, records(0..5), 12)
-            .fetch(next, records(next..12), 12);
+        let scenario = fetch_five_then(next);
         (first_cell(&scenario, "consumers", "Skipped"), reported_rules(&scenario))
     };
     assert_eq!(skipped(9), ("4".to_owned(), vec!["[offsets_skipped]".to_owned()]));

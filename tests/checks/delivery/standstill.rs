@@ -130,6 +130,11 @@ fn with_heartbeats(rounds: i64, scrape: impl Fn(i64) -> Scrape) -> Scenario {
     scenario
 }
 
+/// A group only sends heartbeats, while an exporter sees its log grow.
+pub fn stuck_group(rounds: i64) -> Scenario {
+    with_heartbeats(rounds, Scrape::stuck)
+}
+
 /// The capture has nothing but the exporter.
 fn without_consumer(scrape: impl Fn(i64) -> Scrape) -> Scenario {
     let mut scenario = Scenario::new();
@@ -148,18 +153,15 @@ fn only_note(report: &Report) -> String {
 
 #[test]
 fn a_group_that_was_never_seen_working_is_stuck_if_its_log_grows() {
-    let scenario = with_heartbeats(5, Scrape::stuck);
+    let scenario = stuck_group(5);
     assert_eq!(reported_rules(&scenario), ["offset_standstill"]);
     assert_eq!(
         report(&scenario).problems[0].text.to_string(),
         "Group billing has been stuck at offset 5 of orders-0 for 60 s, while at least 55 records wait: worker is \
          connected, but does not fetch them from the leader"
     );
-    assert_eq!(
-        reported_rules(&with_heartbeats(3, Scrape::stuck)),
-        ["[offset_standstill]"]
-    );
-    assert_eq!(reported_rules(&with_heartbeats(2, Scrape::stuck)), NOTHING);
+    assert_eq!(reported_rules(&stuck_group(3)), ["[offset_standstill]"]);
+    assert_eq!(reported_rules(&stuck_group(2)), NOTHING);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::support::scenario::HOST_1;
 use crate::support::scenes::connections::{
     CLIENT, OPEN, SERVER, connect_to_kafka_4, findings, request_then_close, rules, rules_for_producer,
 };
-use crate::support::scenes::controller_connections::{CLOSED, FIRST, GIVEN_UP, OneClient, SECOND};
+use crate::support::scenes::controller_connections::{CLOSED, FIRST, GIVEN_UP, OneClient, Outcome, SECOND};
 
 #[test]
 fn a_listener_that_closes_unauthenticated_connections_requires_sasl() {
@@ -127,16 +127,19 @@ fn a_listener_that_responds_in_plaintext_has_no_tls() {
     );
 }
 
+/// Nine connections end during SASL authentication.
+pub fn end_during_sasl(sasl_turn: SaslTurn, end: Outcome) -> OneClient {
+    let mut client = OneClient {
+        sasl_turn: Some(sasl_turn),
+        ..OneClient::default()
+    };
+    client.connect("10.0.0.1:7777", 9, 5, end);
+    client
+}
+
 #[test]
 fn incomplete_sasl_authentication_is_reported_on_any_port() {
-    let rules = |sasl_turn, end| {
-        OneClient {
-            sasl_turn: Some(sasl_turn),
-            ..OneClient::default()
-        }
-        .connect("10.0.0.1:7777", 9, 5, end)
-        .rules()
-    };
+    let rules = |sasl_turn, end| end_during_sasl(sasl_turn, end).rules();
     assert_eq!(rules(SaslTurn::Server, GIVEN_UP), ["sasl_no_response"]);
     assert_eq!(rules(SaslTurn::Server, CLOSED), ["sasl_closed"]);
     for end in [GIVEN_UP, CLOSED] {

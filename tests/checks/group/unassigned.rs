@@ -44,22 +44,28 @@ fn an_unassigned_partition_is_a_problem_if_records_are_produced_to_it() {
     }
 }
 
+/// A record is produced 45 s after the connection of a group's only consumer was closed.
+pub fn produce_after_close(closed_by: Side) -> Scenario {
+    let mut scenario = Scenario::new();
+    Consumer::join(&mut scenario, 1)
+        .fetch(0, records(0..9), 9)
+        .close(closed_by)
+        .scenario
+        .pause(45_000);
+    produce_records(
+        &mut scenario,
+        Produce {
+            offset: 9,
+            ..Produce::default()
+        },
+    );
+    scenario
+}
+
 #[test]
 fn a_group_whose_last_consumer_has_died_is_a_problem_if_records_are_produced() {
     for (closed_by, rules) in [(Side::A, &["group_abandoned"][..]), (Side::B, &[])] {
-        let mut scenario = Scenario::new();
-        Consumer::join(&mut scenario, 1)
-            .fetch(0, records(0..9), 9)
-            .close(closed_by)
-            .scenario
-            .pause(45_000);
-        produce_records(
-            &mut scenario,
-            Produce {
-                offset: 9,
-                ..Produce::default()
-            },
-        );
+        let scenario = produce_after_close(closed_by);
         assert_eq!(reported_rules(&scenario), rules);
     }
 }

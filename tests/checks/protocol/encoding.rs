@@ -157,3 +157,26 @@ fn heartbeat_with_tag(version: i16, declared_size: u8) -> Vec<u8> {
     let fields = hex("00 00000001 0000000000000005 0000000000000009 00 00");
     request(63, version, 1, &[&fields[..], &[1, 0, declared_size, 1]].concat())
 }
+
+/// A capture whose only request lacks its size prefix.
+pub fn request_without_size() -> Vec<u8> {
+    let mut conversation = Conversation::new();
+    conversation.request(&request(18, 3, 1, b"\0\x04app\x021\0")[4..]);
+    conversation.finish()
+}
+
+/// A capture whose only response lacks its size prefix.
+pub fn response_without_size() -> Vec<u8> {
+    let mut conversation = Conversation::new();
+    conversation.request(&produce_request(1, -1, valid_batch(1)));
+    conversation.respond(&produce_response(1, 0)[4..]);
+    conversation.finish()
+}
+
+#[test]
+fn a_message_without_a_size_prefix_is_a_problem_of_its_sender() {
+    let of_request = report_of(&request_without_size());
+    assert_only_problem(&of_request, "request_without_size", "sent a request");
+    let of_response = report_of(&response_without_size());
+    assert_only_problem(&of_response, "response_without_size", ":9092 sent");
+}

@@ -2,7 +2,7 @@
 
 use crate::support::produce;
 use crate::support::scenes::protocol::{
-    Conversation, PRODUCE_VERSION, assert_only_problem, produce_request, valid_batch,
+    Conversation, PRODUCE_VERSION, assert_no_violation, assert_only_problem, produce_request, report_of, valid_batch,
 };
 
 #[test]
@@ -13,4 +13,18 @@ fn a_produce_response_must_have_the_partitions_of_its_request() {
         conversation.respond(&produce::response(PRODUCE_VERSION, 1, partitions));
         assert_only_problem(&conversation.report(), "partitions_mismatch", words);
     }
+}
+
+/// A capture in which a Produce request with empty records gets this error code.
+pub fn produce_without_batch(error: i16) -> Vec<u8> {
+    let mut conversation = Conversation::new();
+    conversation.produce(1, Vec::new(), error);
+    conversation.finish()
+}
+
+#[test]
+fn empty_records_are_only_a_problem_if_the_server_rejects_them() {
+    let rejected = report_of(&produce_without_batch(87));
+    assert_only_problem(&rejected, "empty_records_produced", "with empty records");
+    assert_no_violation(&report_of(&produce_without_batch(0)), "accepted");
 }

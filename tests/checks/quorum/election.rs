@@ -239,10 +239,15 @@ pub const PAIRS: &[Pair] = &[
     },
 ];
 
+/// A candidate requests a pre-vote so many times, while the voter follows a leader.
+pub fn rejected_candidate(times: usize) -> Scenario {
+    run_scenario(|scenario| repeat_pre_vote(scenario, times, 1))
+}
+
 #[test]
 fn a_candidate_that_is_cut_off_from_the_leader_is_one_problem() {
     for times in [5, 50] {
-        let scenario = run_scenario(|scenario| repeat_pre_vote(scenario, times, 1));
+        let scenario = rejected_candidate(times);
         assert_eq!(reported_rules(&scenario), ["candidate_rejected"]);
     }
 

@@ -1,0 +1,51 @@
+//! The rules that have fired, with their own words, for the tests and `docs/rules.md`. A report does not tell: it has no
+//! lints, and a cause replaces the remedy of its symptom.
+
+use std::collections::BTreeMap;
+
+use super::Analysis;
+use crate::diagnosis::finding::LoggedFinding;
+
+/// The words of a rule about one place in a capture.
+#[derive(Clone, Debug, Default)]
+pub struct RuleWords {
+    /// The observation or the cause.
+    pub text: String,
+    /// The advice. May be empty.
+    pub remedy: String,
+}
+
+impl Analysis {
+    /// The rules that have an expert item, or are the symptom or the cause of a problem of any status, by name.
+    ///
+    /// The words are those of the rule's first problem, or else of its first expert item.
+    pub fn fired_rules(&self) -> BTreeMap<&'static str, RuleWords> {
+        let problems = self.judge().problems;
+        let mut findings: Vec<&LoggedFinding> = Vec::new();
+        for problem in &problems {
+            findings.push(&problem.headline);
+            findings.extend(problem.symptom.as_deref());
+        }
+        for (_, id) in self.engine.log.occurrences() {
+            let Some(finding) = self.engine.log.get(id) else {
+                continue;
+            };
+            if finding.rule.has_expert_item {
+                findings.push(finding);
+            }
+        }
+
+        let mut fired = BTreeMap::new();
+        for finding in findings {
+            fired.entry(finding.rule.name).or_insert_with(|| self.words_of(finding));
+        }
+        fired
+    }
+
+    fn words_of(&self, finding: &LoggedFinding) -> RuleWords {
+        let mut words = RuleWords::default();
+        finding.text.write(&self.state.names, &mut words.text);
+        finding.remedy.write(&self.state.names, &mut words.remedy);
+        words
+    }
+}
