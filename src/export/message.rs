@@ -433,7 +433,7 @@ fn assert_is_filter_name(name: &str) {
         !is_connection_rule,
         "No message has {name}, because it is about a connection. Look for it in the report"
     );
-    panic!("{name:?} is no filter name of a message. docs/fields.md and docs/findings.md list all names");
+    panic!("{name:?} is no filter name of a message. docs/fields.md and docs/rules.md list all names");
 }
 
 /// Collects the fields of a message.

@@ -491,7 +491,7 @@ fn write_abbreviated_list<T>(items: &[T], out: &mut RedactableText, write_item: 
 }
 
 /// Removes the severity and the label from the start of a text: `Warning, broker 3: `.
-pub fn strip_prefixes(text: &str) -> &str {
+pub(super) fn strip_prefixes(text: &str) -> &str {
     let without_severity = strip_severity(text).unwrap_or(text);
     strip_label(without_severity).unwrap_or(without_severity)
 }

@@ -20,7 +20,7 @@ const DECODER_CHECKS: [&str; 6] = [
     "unknown_correlation_id",
 ];
 
-/// The name of a finding, a symptom or a check, such as `duplicate_registration`. `docs/findings.md` lists them.
+/// The name of a finding, a symptom or a check, such as `duplicate_registration`. `docs/rules.md` lists them.
 /// Dereferences to `str`.
 ///
 /// # Panics
@@ -103,7 +103,7 @@ impl PartialEq<str> for RuleName {
         };
         assert!(
             is_known,
-            "No {owner} has the rule {name:?}. docs/findings.md lists the names"
+            "No {owner} has the rule {name:?}. docs/rules.md lists the names"
         );
         false
     }

@@ -5,4 +5,5 @@ mod example;
 mod pages;
 mod readme;
 mod regression_example;
+mod rules;
 pub mod testing_page;

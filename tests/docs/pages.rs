@@ -9,20 +9,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::{env, fs, iter};
 
-use kraft::internals::bytes::expert::ExpertInfo;
-use kraft::internals::bytes::expert::{ExpertGroup, Severity};
-use kraft::internals::bytes::fault;
-use kraft::internals::checks::all_rules;
-use kraft::internals::diagnosis::rule::{Rule, RuleRole};
-use kraft::internals::report::entry::{Entry, strip_prefixes};
+use kraft::internals::checks::{all_rules, expert_rules};
 use kraft::internals::schema::model::FilterSpec;
 use kraft::internals::schema::{self, FilterType, MessageSpec, Versions, header};
 
-use crate::checks::pairs;
-use crate::epan::report::tshark_report;
-use crate::support::corpus::{self, captures, name};
-use crate::support::dissection::{DissectedCapture, dissect_capture};
-use crate::support::expert_items::{connection_expert_items, pdu_expert_items};
+use super::rules::{filter, other_expert_items};
 use crate::support::tshark::tshark;
 
 /// The title of the dissector's protocol tree.
@@ -183,9 +174,6 @@ fn regenerate(page: &str) -> String {
             match name {
                 "preferences" => preferences(&mut out),
                 "fields" => fields(&mut out),
-                "findings" => findings(&mut out),
-                "conclusions" => conclusions(&mut out),
-                "symptoms" => symptoms(&mut out),
                 "thresholds" => thresholds(&mut out),
                 _ => panic!("no table is called {name}"),
             }
@@ -472,68 +460,6 @@ fn registered() -> BTreeMap<String, Registered> {
     .collect()
 }
 
-/// Writes the rules by severity: errors and warnings with an example, the others with their summary.
-fn findings(out: &mut String) {
-    use Severity::{Chat, Error, Note, Warn};
-    let rules = rules();
-    let examples = examples(&rules);
-    for (title, severity) in [("Errors", Error), ("Warnings", Warn), ("Notes", Note), ("Chats", Chat)] {
-        let is_severe = severity >= Warn;
-        let _ = writeln!(out, "\n## {title}\n");
-        header_row(
-            out,
-            &[
-                "filter",
-                if is_severe {
-                    "cause and remedy, for example"
-                } else {
-                    "meaning"
-                },
-            ],
-        );
-        for rule in rules.iter().filter(|rule| rule.severity == severity) {
-            let example = if is_severe { examples.get(rule.name) } else { None };
-            row(
-                out,
-                &[&code(&filter(rule)), example.map_or(rule.summary, String::as_str)],
-            );
-        }
-    }
-}
-
-/// Writes the rules that run at the end of the capture.
-fn conclusions(out: &mut String) {
-    header_row(out, &["rule", "meaning"]);
-    for rule in end_rules() {
-        row(out, &[&code(rule.name), rule.summary]);
-    }
-}
-
-/// The findings that no packet has.
-fn end_rules() -> impl Iterator<Item = &'static Rule> {
-    all_rules().filter(|rule| !rule.has_expert_item && !is_plain_symptom(rule))
-}
-
-/// Whether a rule is in the table of symptoms, and not in one of findings.
-fn is_plain_symptom(rule: &Rule) -> bool {
-    rule.role == RuleRole::Symptom(kraft::Status::Failing) && !rule.has_expert_item && rule.violation.is_none()
-}
-
-/// The names that the `rule` of an entry can have.
-fn rule_names() -> BTreeSet<&'static str> {
-    let mut names: BTreeSet<&str> = rules().iter().map(|rule| rule.name).collect();
-    names.extend(all_rules().map(|rule| rule.name));
-    names
-}
-
-/// Writes the table of symptoms.
-fn symptoms(out: &mut String) {
-    header_row(out, &["symptom", "meaning"]);
-    for symptom in all_rules().filter(|rule| is_plain_symptom(rule)) {
-        row(out, &[&code(symptom.name), symptom.summary]);
-    }
-}
-
 /// Writes the table of thresholds, from the constants in the source file and their doc comments.
 fn thresholds(out: &mut String) {
     header_row(out, &["name", "value", "meaning"]);
@@ -552,95 +478,6 @@ fn thresholds(out: &mut String) {
         row(out, &[&code(name), value.trim_end_matches(';'), &doc.join(" ")]);
         doc.clear();
     }
-}
-
-fn filter(rule: &ExpertInfo) -> String {
-    format!("kraft.expert.{}", rule.name)
-}
-
-/// Returns the message rules in API order, then connection rules, then decoding faults.
-///
-/// Asserts that Wireshark has registered the same set.
-fn rules() -> Vec<&'static ExpertInfo> {
-    static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
-        "internal_error",
-        Severity::Error,
-        ExpertGroup::Undecoded,
-        "A bug in this dissector: please report it with the capture",
-    );
-    let all = kraft::internals::checks::expert_rules()
-        .map(|rule| &rule.info)
-        .chain(&fault::FAULT_EXPERT_INFOS)
-        .chain(&kraft::internals::decode::avro::AVRO_EXPERT_INFOS)
-        .chain(&kraft::internals::report::marks::MARK_EXPERT_INFOS)
-        .chain([&INTERNAL_ERROR]);
-    // Some rules are about several messages.
-    let mut names = BTreeSet::new();
-    let rules: Vec<&ExpertInfo> = all.filter(|rule| names.insert(filter(rule))).collect();
-    let registered = registered()
-        .into_keys()
-        .filter(|name| name.starts_with("kraft.expert."));
-    assert_eq!(registered.collect::<BTreeSet<_>>(), names);
-    rules
-}
-
-/// Returns an example text for each rule by name. Recordings of real problems take precedence, and extreme values are skipped.
-fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
-    let mut captures: Vec<PathBuf> = captures().into_iter().filter(|capture| !is_extreme(capture)).collect();
-    captures.sort_by_key(|capture| !name(capture).starts_with("problem-"));
-    let mut examples = BTreeMap::new();
-    for capture in captures {
-        let DissectedCapture { pdus, analysis } = dissect_capture(&capture);
-        let of_messages = pdus
-            .iter()
-            .flat_map(|pdu| pdu_expert_items(&analysis, pdu.summary.id.expect("the PDU should have an ID")));
-        let of_connections = connection_expert_items(&analysis).into_iter().map(|(_, item)| item);
-        for item in of_messages.chain(of_connections) {
-            examples.entry(item.rule.name).or_insert(item.text);
-        }
-    }
-    let has_golden_text = |path: &PathBuf| path.with_extension("txt").exists();
-    let golden = corpus::all_captures()
-        .into_iter()
-        .filter(|path| has_golden_text(path) && !is_extreme(path));
-    let problems = golden.flat_map(|capture| problems_in(&capture));
-    // The rule tests have a text for every rule, but with placeholder addresses. Fault texts are skipped: they follow a field name.
-    let of_messages = pairs().filter(|pair| fault::FAULT_EXPERT_INFOS.iter().all(|rule| rule.name != pair.rule));
-    let of_tests = of_messages.map(|pair| (pair.rule.to_owned(), pair.text.replace("[::]", "10.0.0.1")));
-    for (name, text) in problems.chain(of_tests) {
-        if let Some(rule) = rules.iter().find(|rule| rule.name == name) {
-            examples.entry(rule.name).or_insert(text);
-        }
-    }
-    examples
-}
-
-/// Returns whether a capture has unrealistic values.
-fn is_extreme(capture: &Path) -> bool {
-    name(capture) == "extreme-values.pcap"
-}
-
-/// Returns the rule name and text of each warning and error in a capture's report, without labels such as `Broker 3: `.
-fn problems_in(capture: &Path) -> Vec<(String, String)> {
-    let report = tshark_report(capture);
-    let lists = [&report.problems, &report.warnings, &report.resolved, &report.notes];
-    let entries = lists.into_iter().flatten().flat_map(Entry::with_related);
-    let problem = |entry: &Entry| {
-        let without_symptom = Entry {
-            text: entry.headline().clone(),
-            cause: None,
-            ..entry.clone()
-        };
-        let text = without_symptom.to_string();
-        (
-            without_symptom.rule.to_string(),
-            strip_prefixes(&text).trim_end_matches('.').to_owned(),
-        )
-    };
-    entries
-        .filter(|entry| entry.severity > Severity::Note)
-        .map(problem)
-        .collect()
 }
 
 // The profile.
@@ -831,6 +668,21 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     files.retain(|path| path.is_file());
     files.sort();
     files
+}
+
+/// The names of all rules, and of the other expert items.
+fn rule_names() -> BTreeSet<&'static str> {
+    let rules = all_rules().map(|rule| &rule.info);
+    rules.chain(other_expert_items()).map(|info| info.name).collect()
+}
+
+#[test]
+fn the_reference_of_the_rules_has_the_expert_filters_that_wireshark_has() {
+    let rules = expert_rules().map(|rule| &rule.info);
+    let documented: BTreeSet<String> = rules.chain(other_expert_items()).map(filter).collect();
+    let mut in_wireshark: BTreeSet<String> = registered().into_keys().collect();
+    in_wireshark.retain(|name| name.starts_with("kraft.expert."));
+    assert_eq!(in_wireshark, documented);
 }
 
 #[test]

@@ -1,0 +1,168 @@
+//! Generates the reference in `docs/rules.md` from the declarations of the rules and their test cases.
+//!
+//! `UPDATE_EXPECT=1 cargo test docs::rules` updates the page. Review the changes before you commit them.
+
+use std::fmt::Write;
+use std::path::Path;
+use std::{env, fs, iter};
+
+use kraft::internals::analysis::fired::RuleWords;
+use kraft::internals::bytes::expert::{ExpertGroup, ExpertInfo};
+use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
+use kraft::internals::checks::{SUBJECTS, Subject};
+use kraft::internals::decode::avro::AVRO_EXPERT_INFOS;
+use kraft::internals::diagnosis::rule::{Rule, RuleRole};
+use kraft::internals::report::marks::MARK_EXPERT_INFOS;
+use kraft::{Severity, Status};
+
+use crate::checks::example::{Example, ExampleSource};
+use crate::checks::{examples, pairs};
+use crate::support::corpus::name;
+
+const PAGE: &str = "docs/rules.md";
+/// The end of the introduction, which is written by hand.
+const MARKER: &str = "<!-- tests/docs/rules.rs generates the rest of this page -->\n";
+
+#[test]
+fn the_reference_has_the_words_of_each_rule() {
+    let page = fs::read_to_string(PAGE).expect("the page should be readable");
+    let (introduction, _) = page.split_once(MARKER).expect("the page should have the marker");
+
+    let mut regenerated = format!("{introduction}{MARKER}");
+    write_contents(&mut regenerated);
+    for subject in SUBJECTS {
+        write_subject(subject, &mut regenerated);
+    }
+    write_other_expert_items(&mut regenerated);
+
+    if env::var_os("UPDATE_EXPECT").is_some() {
+        assert!(env::var_os("CI").is_none(), "CI must not update the documentation");
+        fs::write(PAGE, regenerated).expect("the page should be writable");
+        return;
+    }
+    let difference = iter::zip(page.lines(), regenerated.lines()).find(|(documented, actual)| documented != actual);
+    assert!(
+        page == regenerated,
+        "{PAGE} is out of date. Run UPDATE_EXPECT=1 scripts/test docs::rules. The first difference: {difference:#?}"
+    );
+}
+
+/// The expert items that belong to no rule.
+pub fn other_expert_items() -> impl Iterator<Item = &'static ExpertInfo> {
+    // Only a build with the plugin has the original.
+    static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
+        "internal_error",
+        Severity::Error,
+        ExpertGroup::Undecoded,
+        "A bug in this dissector: please report it with the capture",
+    );
+    FAULT_EXPERT_INFOS
+        .iter()
+        .chain(&AVRO_EXPERT_INFOS)
+        .chain(&MARK_EXPERT_INFOS)
+        .chain([&INTERNAL_ERROR])
+}
+
+/// The display filter of an expert item.
+pub fn filter(item: &ExpertInfo) -> String {
+    format!("kraft.expert.{}", item.name)
+}
+
+fn write_contents(out: &mut String) {
+    out.push_str("\nThe rules by subject:\n\n");
+    for subject in SUBJECTS {
+        let _ = writeln!(out, "- [{}](#{})", title(subject), subject.name);
+    }
+}
+
+fn title(subject: &Subject) -> String {
+    let (initial, rest) = subject.name.split_at(1);
+    initial.to_uppercase() + rest
+}
+
+fn write_subject(subject: &Subject, out: &mut String) {
+    let mut rules: Vec<&Rule> = subject.rules().collect();
+    rules.sort_by_key(|rule| rule.name);
+
+    let _ = writeln!(out, "\n## {}", title(subject));
+    for rule in rules {
+        write_rule(rule, out);
+    }
+}
+
+fn write_rule(rule: &Rule, out: &mut String) {
+    let _ = writeln!(out, "\n### `{}`\n", rule.name);
+    let _ = writeln!(out, "{}", sentence(rule.summary));
+
+    let example = examples().find(|example| example.rule == rule.name);
+    let Some(words) = words_of(rule, example) else {
+        panic!(
+            "{} fires in no test case. The tests in checks::rules say what to add",
+            rule.name
+        );
+    };
+    let _ = writeln!(out, "\n> {}", sentence(&words.text));
+    if !words.remedy.is_empty() {
+        let _ = writeln!(out, ">\n> {}", sentence(&words.remedy));
+    }
+
+    let mut details = vec![format!("Role: {}.", role_name(rule.role))];
+    if rule.has_expert_item {
+        details.push(format!(
+            "Filter: `{}` (severity *{}*).",
+            filter(rule),
+            severity_name(rule.severity)
+        ));
+    }
+    if let Some(ExampleSource::Capture(path)) = example.map(|example| &example.source) {
+        details.push(format!("Capture: [{}](../{path}).", name(Path::new(path))));
+    }
+    let _ = writeln!(out, "\n{}", details.join(" "));
+}
+
+/// The words of a rule in its example, or else in its first pair.
+fn words_of(rule: &Rule, example: Option<&Example>) -> Option<RuleWords> {
+    if let Some(example) = example {
+        return example.fired_rules().remove(rule.name);
+    }
+    let pair = pairs().find(|pair| pair.rule == rule.name)?;
+    pair.triggering_scenario().analysis.fired_rules().remove(rule.name)
+}
+
+fn write_other_expert_items(out: &mut String) {
+    out.push_str("\n## Other expert items\n\n| filter | severity | meaning |\n| --- | --- | --- |\n");
+    for item in other_expert_items() {
+        let severity = severity_name(item.severity);
+        let _ = writeln!(out, "| `{}` | {severity} | {} |", filter(item), item.summary);
+    }
+}
+
+const fn role_name(role: RuleRole) -> &'static str {
+    match role {
+        RuleRole::Symptom(Status::Failing) => "symptom",
+        RuleRole::Symptom(Status::Degraded) => "warning",
+        RuleRole::Symptom(_) => "note",
+        RuleRole::Cause => "cause",
+        RuleRole::Lint => "lint",
+    }
+}
+
+/// The name of a severity in Wireshark.
+const fn severity_name(severity: Severity) -> &'static str {
+    match severity {
+        Severity::Error => "Error",
+        Severity::Warn => "Warning",
+        Severity::Note => "Note",
+        Severity::Chat => "Chat",
+    }
+}
+
+/// Ends a text with a period, and escapes what Markdown would take for markup.
+fn sentence(text: &str) -> String {
+    let escaped = text.replace('*', "\\*").replace('<', "\\<").replace("__", "\\_\\_");
+    if escaped.ends_with(['.', '?']) {
+        escaped
+    } else {
+        escaped + "."
+    }
+}
