@@ -71,8 +71,27 @@ pub fn filter(item: &ExpertInfo) -> String {
 fn write_contents(out: &mut String) {
     out.push_str("\nThe rules by subject:\n\n");
     for subject in SUBJECTS {
-        let _ = writeln!(out, "- [{}](#{})", title(subject), subject.name);
+        let _ = writeln!(
+            out,
+            "- [{}](#{}): {}",
+            title(subject),
+            subject.name,
+            description(subject)
+        );
     }
+}
+
+/// The first paragraph in the documentation of a subject's module.
+fn description(subject: &Subject) -> String {
+    let module = Path::new("src/checks").join(subject.name);
+    let file = if module.is_dir() {
+        module.join("mod.rs")
+    } else {
+        module.with_extension("rs")
+    };
+    let code = fs::read_to_string(file).expect("the subject should have the name of its module");
+    let lines: Vec<&str> = code.lines().map_while(|line| line.strip_prefix("//! ")).collect();
+    lines.join(" ")
 }
 
 fn title(subject: &Subject) -> String {

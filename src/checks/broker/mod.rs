@@ -64,7 +64,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
         id if id == BROKER_HEARTBEAT_RESPONSE.id => {
             heartbeat::on_response(context, out);
             fencing::still_fenced(context, out);
-            shutdown::shutdown_pending(context, out);
+            shutdown::takes_long(context, out);
         }
         id if id == FETCH_RESPONSE.id && !context.log.is_empty() => metadata_log::on_records(context, out),
         _ => {}

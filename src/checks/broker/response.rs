@@ -44,7 +44,7 @@ rules! {
     cause CONTROLLER_FAILED = "controller_failed", Error, Response,
         "Controller failed while processing the registration";
     symptom EPOCH_CHANGED = "epoch_changed", Warn, Sequence, "Broker epoch of a running process has changed";
-    note THROTTLED = "throttled", Note, Response, "Request was throttled by a quota";
+    note THROTTLED = "registration_throttled", Note, Response, "Request was throttled by a quota";
 }
 
 const THROTTLE_TIME: u16 = RESPONSE.ord("ThrottleTimeMs");

@@ -18,14 +18,14 @@ use crate::thresholds::PATIENCE;
 use crate::util::pdu::FindingId;
 
 rules! {
-    symptom SHUTDOWN_NOT_GRANTED = "shutdown_not_granted", "Broker waits for the permission to shut down", state;
-    note SHUTDOWN_PENDING = "shutdown_pending", Note, Sequence, "Controlled shutdown takes long", can_end;
+    symptom SHUTDOWN_PENDING = "shutdown_pending", "Broker waits for the permission to shut down", state;
+    note SHUTDOWN_TAKES_LONG = "shutdown_takes_long", Note, Sequence, "Controlled shutdown takes long", can_end;
     note BROKER_SHUT_DOWN = "broker_shut_down", "Broker has shut down", severity(Severity::Note);
 }
 
 /// Adds the brokers that are shutting down, or have done so.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    out.resolve(&[&SHUTDOWN_PENDING], has_shut_down);
+    out.resolve(&[&SHUTDOWN_TAKES_LONG], has_shut_down);
     for ((cluster, id), life) in state.cluster.life_cycles.iter() {
         let broker = Component::Broker { cluster, id };
         if life.status == BrokerStatus::ShuttingDown && out.current(broker, &HEARTBEATS_STOPPED).is_none() {
@@ -36,7 +36,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             );
             let remedy = "The controller waits until all running brokers have seen its leaderships move. Compare their metadata offsets (--table brokers)";
 
-            let failure = Failure::new(&SHUTDOWN_NOT_GRANTED, life.confirmed).saying(text, remedy);
+            let failure = Failure::new(&SHUTDOWN_PENDING, life.confirmed).saying(text, remedy);
             // How long a shutdown takes depends on the broker's partitions.
             out.failure(broker, failure.since(life.since).normal_for(PATIENCE));
         }
@@ -47,7 +47,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 }
 
 /// Reported once per shutdown.
-pub(super) fn shutdown_pending(context: &Context, out: &mut Recorder) {
+pub(super) fn takes_long(context: &Context, out: &mut Recorder) {
     let (Some((first, since)), Some(answer)) =
         (context.broker.and_then(|broker| broker.shutting_down), answer(context))
     else {
@@ -63,7 +63,7 @@ pub(super) fn shutdown_pending(context: &Context, out: &mut Recorder) {
                  metadata log",
             id
         );
-        let finding = SHUTDOWN_PENDING.at(place, cause, "").citing(first).once_per(first);
+        let finding = SHUTDOWN_TAKES_LONG.at(place, cause, "").citing(first).once_per(first);
         out.report(finding);
     }
 }

@@ -1,5 +1,7 @@
 //! Slow is a way of not working. A client is slow if its lag grows, if its requests take seconds, or if it spends much of
-//! its time waiting for one thing while it has more to do. These checks read the [latency breakdown](crate::state::latency).
+//! its time waiting for one thing while it has more to do.
+//!
+//! These checks read the [latency breakdown](crate::state::latency).
 //!
 //! A share alone is no symptom: a healthy producer far away spends most of its time on the network. Unless a client is
 //! held up, the findings are notes.

@@ -1,4 +1,4 @@
-//! The checks whether Kafka, or its Java client, accepts a message.
+//! A message is valid if Kafka, or its Java client, accepts it.
 //!
 //! A violation is a problem at its first occurrence, so a check must be certain. Deviations that real peers tolerate are
 //! only notes of the decoder. Each file names the classes of Kafka that have its checks.

@@ -12,7 +12,7 @@ use crate::thresholds::SAME_EVENT;
 use crate::util::time::TimeDelta;
 
 rules! {
-    symptom CLIENT_THROTTLED = "client_throttled", "Responses order the client to pause";
+    symptom THROTTLED = "throttled", "Responses order the client to pause";
     note QUOTA_EXCEEDED = "quota_exceeded", Warn, Response, "Client is throttled by a quota";
 }
 
@@ -26,7 +26,7 @@ const MUTATIONS: [i16; 3] = [
 /// Checks whether a response orders a pause.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     let Some((ms @ 1.., place)) = context.errors.throttle else {
-        return out.recovery(context.requests(), Detail::Whole, any_of(&[&CLIENT_THROTTLED]));
+        return out.recovery(context.requests(), Detail::Whole, any_of(&[&THROTTLED]));
     };
 
     // The request quota applies to these, too. The response only has the longer of the two times (`KafkaApis`).
@@ -66,7 +66,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     );
     let remedy = "Check its quotas (kafka-configs.sh)";
 
-    let failure = Failure::new(&CLIENT_THROTTLED, context.pdu_ref())
+    let failure = Failure::new(&THROTTLED, context.pdu_ref())
         .saying(text, remedy)
         .may_be_intended(true);
     // A client that is throttled for long gets few responses, so each of them counts.

@@ -296,7 +296,7 @@ fn a_lasting_problem_is_reported_once() {
     let cases = [
         ("still_fenced", heartbeat(1, 7), unfenced().with_is_fenced(true)),
         (
-            "shutdown_pending",
+            "shutdown_takes_long",
             heartbeat(1, 7).with_want_shut_down(true),
             unfenced(),
         ),

@@ -343,7 +343,7 @@ pub const PAIRS: &[Pair] = &[
                STALE_BROKER_EPOCH (77), see KAFKA-16952",
     },
     Pair {
-        rule: "throttled",
+        rule: "registration_throttled",
         triggers: |scenario| exchange_registration(scenario, &registration(1), &accepted(7).with_throttle_time_ms(1)),
         does_not_trigger: |scenario| {
             exchange_registration(scenario, &registration(1), &accepted(7).with_throttle_time_ms(0));

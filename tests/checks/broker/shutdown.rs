@@ -12,7 +12,7 @@ use crate::support::scenes::quorum::{log_fetch_request, log_fetch_response};
 
 pub const PAIRS: &[Pair] = &[
     Pair {
-        rule: "shutdown_pending",
+        rule: "shutdown_takes_long",
         triggers: |scenario| {
             heartbeat_twice(
                 scenario,
@@ -35,7 +35,7 @@ pub const PAIRS: &[Pair] = &[
                metadata log",
     },
     Pair {
-        rule: "shutdown_pending",
+        rule: "shutdown_takes_long",
         triggers: |scenario| {
             heartbeat_twice(
                 scenario,
