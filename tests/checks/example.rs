@@ -56,7 +56,8 @@ pub fn analysis_of(capture: &[u8]) -> Analysis {
     analysis
 }
 
-fn read_capture(path: &str) -> Vec<u8> {
+/// The bytes of a bundled capture, which may be compressed.
+pub fn read_capture(path: &str) -> Vec<u8> {
     let bytes = fs::read(path).unwrap_or_else(|error| panic!("{path}: {error}"));
     if path.ends_with(".pcap.zst") {
         return zstd::decode_all(&bytes[..]).expect("the capture should be compressed with zstd");

@@ -13,11 +13,12 @@ use kraft::internals::checks::{SUBJECTS, Subject};
 use kraft::internals::decode::avro::AVRO_EXPERT_INFOS;
 use kraft::internals::diagnosis::rule::{Rule, RuleRole};
 use kraft::internals::report::marks::MARK_EXPERT_INFOS;
-use kraft::{Severity, Status};
+use kraft::{Entry, RuleName, Severity, Status};
 
-use crate::checks::example::{Example, ExampleSource};
+use crate::checks::example::{Example, ExampleSource, read_capture};
 use crate::checks::{examples, pairs};
-use crate::support::corpus::name;
+use crate::support::corpus::{PerCapture, name};
+use crate::support::scenes::protocol::report_of;
 
 const PAGE: &str = "docs/rules.md";
 /// The end of the introduction, which is written by hand.
@@ -135,8 +136,28 @@ fn write_rule(rule: &Rule, out: &mut String) {
     }
     if let Some(ExampleSource::Capture(path)) = example.map(|example| &example.source) {
         details.push(format!("Capture: [{}](../{path}).", name(Path::new(path))));
+        if let Some(other) = reported_under(rule, path) {
+            details.push(format!("Its report has this under [`{other}`](#{other})."));
+        }
     }
     let _ = writeln!(out, "\n{}", details.join(" "));
+}
+
+/// The rule of the entry that has `rule` as its symptom, or as related. Returns `None` if `rule` has an entry of its own, or
+/// is in none.
+fn reported_under(rule: &Rule, capture: &str) -> Option<&'static RuleName> {
+    static ENTRIES: PerCapture<Vec<Entry>> = PerCapture::new();
+
+    let entries = ENTRIES.get_or_init(Path::new(capture), || {
+        let report = report_of(&read_capture(capture));
+        [report.problems, report.warnings, report.resolved, report.notes].concat()
+    });
+    if entries.iter().any(|entry| entry.rule == rule.name) {
+        return None;
+    }
+    let has_rule = |entry: &Entry| entry.rule == rule.name || entry.symptom == rule.name;
+    let entry = entries.iter().find(|entry| entry.with_related().any(has_rule))?;
+    Some(&entry.rule)
 }
 
 /// The words of a rule in its example, or else in its first pair.
