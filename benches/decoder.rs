@@ -209,6 +209,7 @@ fn conversation(criterion: &mut Criterion) {
     let frame = load
         .analysis
         .state
+        .capture
         .pdus
         .frame_ref(id)
         .expect("the request should have a frame");

@@ -28,6 +28,7 @@ use crate::util::pdu::{ConnectionId, PduId};
 #[derive(Debug)]
 pub struct Subject {
     /// The name of the module, which is also that of its tests and of its section in `docs/rules.md`.
+    #[cfg_attr(not(feature = "internals"), expect(dead_code, reason = "only the tests read it"))]
     pub name: &'static str,
     rules_by_file: &'static [&'static [&'static Rule]],
 }
