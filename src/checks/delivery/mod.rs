@@ -25,7 +25,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
     truncation::RULES,
 ];
 
-/// Checks a Produce or Fetch response.
+/// Checks a message, if it is a Produce or Fetch response.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     if context.kind.id == FETCH_RESPONSE.id && context.quorum_message.is_none() {
         position::on_response(context, out);
