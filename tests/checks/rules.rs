@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use kraft::Status;
+use kraft::internals::bytes::expert::ExpertGroup;
 use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
 use kraft::internals::bytes::tape::{ByteRange, TapeEvent};
 use kraft::internals::checks::{SUBJECTS, all_rules, expert_rules};
@@ -62,6 +63,15 @@ fn every_rule_has_a_unique_name_and_fires_in_a_test_case() {
         }
     }
     assert_no_failures(failures.into_iter());
+}
+
+/// An example has no near miss, and does not test the field or the length of the text.
+#[test]
+fn every_expert_item_of_a_message_has_a_pair() {
+    // Connections, violations and other protocols have tests of their own.
+    let of_messages = expert_rules().filter(|rule| !rule.is_about_connection && rule.group != ExpertGroup::Protocol);
+    let without_pair = of_messages.filter(|rule| pairs().all(|pair| pair.rule != rule.name));
+    assert_no_failures(without_pair.map(|rule| format!("{} needs a Pair", rule.name)));
 }
 
 fn fires_in_a_pair(rule: &str) -> bool {
