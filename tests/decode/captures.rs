@@ -6,7 +6,7 @@ use kraft::internals::bytes::expert::Severity;
 use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::schema::Direction;
 
-use crate::support::corpus::{captures, files, is_capture, is_well_formed, name};
+use crate::support::corpus::{all_captures, captures, files, is_capture, is_well_formed, name};
 use crate::support::dissection::{DissectedPdu, pdus_of};
 
 #[test]
@@ -17,6 +17,16 @@ fn every_sidecar_file_belongs_to_a_capture() {
         .filter(|file| !is_capture(file) && !name(file).ends_with(".pcap.zst") && !has_capture(file, &files))
         .collect();
     assert!(orphans.is_empty(), "no capture for {orphans:?}");
+}
+
+/// A capture is in the sweeps because of a file beside it, so losing that file would fail no other test.
+#[test]
+fn no_capture_leaves_the_sweeps_unnoticed() {
+    assert_eq!(
+        all_captures().len(),
+        171,
+        "if you have added or removed a golden file on purpose, update this number"
+    );
 }
 
 #[test]
