@@ -1,7 +1,6 @@
 //! An example of a rule: a capture or a scenario in which it fires. `docs/rules.md` quotes its words.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
 use kraft::Reader;
@@ -10,6 +9,7 @@ use kraft::internals::analysis::fired::RuleWords;
 
 use crate::support::captured::first_pass;
 use crate::support::corpus::PerCapture;
+use crate::support::recordings::read_capture;
 
 /// A test case that any rule can have. A [`Pair`](super::pair::Pair) is only for the expert items of messages.
 pub struct Example {
@@ -54,13 +54,4 @@ impl Example {
 pub fn analysis_of(capture: &[u8]) -> Analysis {
     let (_, analysis) = first_pass(Reader::new().stream("example", capture));
     analysis
-}
-
-/// The bytes of a bundled capture, which may be compressed.
-pub fn read_capture(path: &str) -> Vec<u8> {
-    let bytes = fs::read(path).unwrap_or_else(|error| panic!("{path}: {error}"));
-    if path.ends_with(".pcap.zst") {
-        return zstd::decode_all(&bytes[..]).expect("the capture should be compressed with zstd");
-    }
-    bytes
 }

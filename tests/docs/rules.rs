@@ -15,9 +15,10 @@ use kraft::internals::diagnosis::rule::{Rule, RuleRole};
 use kraft::internals::report::marks::MARK_EXPERT_INFOS;
 use kraft::{Entry, RuleName, Severity, Status};
 
-use crate::checks::example::{Example, ExampleSource, read_capture};
+use crate::checks::example::{Example, ExampleSource};
 use crate::checks::{examples, pairs};
 use crate::support::corpus::{PerCapture, name};
+use crate::support::recordings::read_capture;
 use crate::support::scenes::protocol::report_of;
 
 const PAGE: &str = "docs/rules.md";

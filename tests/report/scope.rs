@@ -4,6 +4,7 @@ use kraft::{Cells, Entry, Narrowing, Reader, Report, Verdict, report_from};
 
 use crate::support::command::{run, run_with_input};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures, sample};
+use crate::support::recordings::read_capture;
 use crate::support::scenes::producers::{TOPIC_AUTHORIZATION_FAILED, producers, three_producers};
 
 fn of_client(capture: &[u8], client: &str) -> std::io::Result<Report> {
@@ -175,8 +176,7 @@ fn a_problem_stays_if_the_capture_links_it_to_the_name_only_indirectly() {
             "adminclient-1",
         ),
     ] {
-        let file = std::fs::read(format!("captures/{capture}")).expect("the capture is bundled");
-        let bytes = zstd::decode_all(&file[..]).unwrap_or(file);
+        let bytes = read_capture(format!("captures/{capture}"));
         let outcome = run_with_input(&["--check", option, name, "-"], &bytes);
         assert_eq!(outcome.status, 1, "{capture}: {outcome:?}");
     }

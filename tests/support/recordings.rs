@@ -1,7 +1,8 @@
 //! Makes the reports of captures, and selects their entries.
 
 use std::collections::BTreeSet;
-use std::fs::File;
+use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 use kraft::{Entry, Report, report_from};
@@ -17,9 +18,18 @@ pub fn report_of_written(writer: CaptureWriter) -> Report {
     report_from(&writer.finish()[..]).expect("the capture should be valid")
 }
 
+/// The bytes of a capture file. One whose name ends in `.zst` is decompressed.
+pub fn read_capture(path: impl AsRef<Path>) -> Vec<u8> {
+    let path = path.as_ref();
+    let bytes = fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    if path.extension().is_some_and(|extension| extension == "zst") {
+        return zstd::decode_all(&bytes[..]).expect("the capture should be compressed with zstd");
+    }
+    bytes
+}
+
 pub fn recording(name: &str) -> Vec<u8> {
-    let file = File::open(bundled(&format!("{name}.pcap.zst"))).expect("the recording should exist");
-    zstd::decode_all(file).expect("the recording should be compressed with zstd")
+    read_capture(bundled(&format!("{name}.pcap.zst")))
 }
 
 pub fn report_of_recording(name: &str) -> Report {
@@ -57,7 +67,7 @@ pub fn with_snap_length(frames: &[Frame], snap_length: usize) -> Vec<u8> {
 }
 
 pub fn report_of_case(name: &str) -> Report {
-    kraft::report(bundled(&format!("{name}.pcap"))).expect("the bundled capture should be readable")
+    report_of_file(&format!("{name}.pcap"))
 }
 
 pub fn report_of_frames(frames: &[Frame]) -> Report {
