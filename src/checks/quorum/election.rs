@@ -167,7 +167,7 @@ fn rejected_candidate(context: &Context) -> Option<RejectedCandidate> {
     })
 }
 
-/// The episode lasts until the node fetches the log again.
+/// Records a candidate that the voters keep rejecting. The episode lasts until the node fetches the log again.
 fn candidate_rejected(context: &Context, out: &mut Recorder) {
     let Some(RejectedCandidate { candidate, since }) = rejected_candidate(context) else {
         return;

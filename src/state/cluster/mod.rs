@@ -70,7 +70,7 @@ pub struct ClusterState {
     pub quorums: Quorums,
     /// The time at which a controller last responded to a quorum request.
     pub(crate) last_quorum_response_at: Option<Timestamp>,
-    /// For each cluster, the racks and log directories that its brokers have registered.
+    /// For each cluster, the log directories that its brokers have registered, and the last broker with a rack.
     pub(crate) registrations: BoundedMap<Name, Cluster, MAX_CLUSTERS>,
     /// For each cluster, the controllers that respond to registrations and heartbeats.
     pub(crate) controllers: BoundedMap<Name, Controllers, MAX_CLUSTERS>,

@@ -50,7 +50,7 @@ pub(crate) struct PartitionState {
     pub(crate) reader_accounts: ReaderAccounts,
     /// The delivery counts of producers. They are only kept for a report.
     pub(crate) producer_accounts: ProducerAccounts,
-    /// The number of those that were evicted with rejected records, which may have been lost. Others only have counts.
+    /// The number of producer accounts that were evicted with rejected records, which may have been lost.
     evicted_rejections: u64,
     /// The ends of partitions, according to others than their consumers.
     pub(crate) log_ends: LogEnds,

@@ -11,6 +11,6 @@ use crate::state::timeline::cluster_changes::ClusterChanges;
 pub struct TimelineState {
     /// Each change of a broker, a quorum, a group or the cluster, with the PDU that shows it.
     pub changes: Changes,
-    /// The details of the changes of the cluster among them.
+    /// The details of each change of a topic, a partition, a config, an ACL or the voters.
     pub(crate) cluster_changes: ClusterChanges,
 }
