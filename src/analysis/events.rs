@@ -71,7 +71,9 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         Some(TcpEvent::DataRetransmitted) => connection.transport.retransmitted_at = Some(frame.frame_ref.time),
         Some(TcpEvent::Closed) => {
             connection.close(frame.sender, frame.frame_ref.frame);
-            if let Some((client_side, tls_event)) = connection.tls.reader.on_close() {
+            let has_gaps = connection.undecrypted_without_gaps().is_none();
+            let reader = &mut connection.tls.reader;
+            if let Some((client_side, tls_event)) = reader.on_close(frame.sender, frame.frame_ref.time, has_gaps) {
                 on_tls_event(tls_event, client_side, id, frame.frame_ref, state, engine);
             }
             // No further exchange can prove that a proxy has forwarded the last ones.
@@ -241,6 +243,7 @@ fn on_tls_event(
     // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
     if matches!(event, NetworkEvent::Tls(TlsEvent::Established)) && !connection.transport.gaps.may_hide_response() {
         state.clients.encrypted.lost_requests.remove(&(client.host, server));
+        state.clients.encrypted.established.insert(client.host, ());
     }
 }
 

@@ -4,12 +4,14 @@
 //! encrypted, but the record lengths give it away: an alert has two bytes, and an empty certificate list has eight.
 //!
 //! A TLS 1.3 server that rejects a client sends an alert and closes the connection. Only both together count, because
-//! a short response has the same length as an alert. Sources: RFC 5246 and RFC 8446.
+//! a short response has the same length as an alert. Any other handshake has failed if the server has responded, and the
+//! connection ends before it is complete. Sources: RFC 5246 and RFC 8446.
 
 use super::certificate::{Certificate, parse_host_name};
 use super::framing::{PduLength, Segment};
 use super::recognize::Side;
 use super::tls_session::TlsSession;
+use crate::thresholds::LATE_RESPONSE;
 use crate::util::time::Timestamp;
 
 /// An observation about a TLS connection.
@@ -33,7 +35,9 @@ pub enum TlsEvent {
 pub struct TlsFailure {
     /// Why the handshake failed.
     pub cause: TlsFailureCause,
-    /// The alert description. `None` if the alert was encrypted.
+    /// Whether the client has ended the handshake, with the first alert or else the first FIN or RST.
+    pub is_ended_by_client: bool,
+    /// The description of the fatal alert. `None` if there was none, or if it was encrypted.
     pub alert: Option<u8>,
     /// The rejected certificate, if it was sent in plaintext.
     pub certificate: Option<Certificate>,
@@ -41,7 +45,18 @@ pub struct TlsFailure {
     pub host: Option<Box<str>>,
 }
 
-/// The cause of a failed handshake.
+impl TlsFailure {
+    /// Whether the client has left without rejecting anything, as it also does if its program exits.
+    pub(crate) const fn is_abandoned(&self) -> bool {
+        let is_unexplained = matches!(
+            self.cause,
+            TlsFailureCause::AfterPeerCertificate | TlsFailureCause::Unknown
+        );
+        self.is_ended_by_client && self.alert.is_none() && is_unexplained
+    }
+}
+
+/// The cause of a failed handshake, or else the step at which it has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TlsFailureCause {
     /// The client rejects the server's certificate.
@@ -52,6 +67,12 @@ pub enum TlsFailureCause {
     NoClientCertificate,
     /// The sides have no protocol version or cipher suite in common.
     NoCommonVersionOrCipher,
+    /// The server sends an alert in place of its certificate.
+    BeforeServerCertificate,
+    /// A side closes the connection right after its peer's Certificate message, and gives no reason.
+    AfterPeerCertificate,
+    /// The handshake ends at another step, or after a pause.
+    Unknown,
 }
 
 /// Alert descriptions (RFC 8446, section 6).
@@ -335,7 +356,8 @@ impl TlsReader {
     }
 
     /// Processes the end of the connection. If that shows a failed handshake, returns the client's side and the event.
-    pub(crate) fn on_close(&mut self) -> Option<(Side, TlsEvent)> {
+    /// `has_gaps` is true if the capture may lack records.
+    pub(crate) fn on_close(&mut self, closer: Side, now: Timestamp, has_gaps: bool) -> Option<(Side, TlsEvent)> {
         let TlsState::Active {
             session,
             handshake: Some(handshake),
@@ -344,7 +366,11 @@ impl TlsReader {
             return None;
         };
         let client = session.client;
-        let event = handshake.on_close();
+        let mut event = handshake.rejection_at_close();
+        if event.is_none() && !has_gaps && session.hello_latency.is_some() {
+            let is_prompt = now - session.last_record_at < LATE_RESPONSE;
+            event = handshake.failure_at_close(closer, is_prompt);
+        }
         self.state = TlsState::Done;
         Some((client, event?))
     }
@@ -404,7 +430,11 @@ struct TlsHandshake {
     /// The certificates that were sent in plaintext.
     certificates: [Option<Certificate>; 2],
     client_certificate: ClientCertificate,
-    /// Whether the server's last record may be an encrypted alert.
+    /// Whether the server has sent a certificate. It sends none if a session is resumed.
+    has_server_certificate: bool,
+    /// The first side that has sent an alert, or a record of that length, and nothing else since.
+    alerted_by: Option<Side>,
+    /// Whether the server's only record after the client's Certificate message may be an encrypted alert.
     server_may_have_alerted: bool,
     /// The number of bytes of a handshake message that continue in the next record.
     pending_bytes: [usize; 2],
@@ -421,6 +451,8 @@ impl TlsHandshake {
             has_finished: [false; 2],
             certificates: [None, None],
             client_certificate: ClientCertificate::Nothing,
+            has_server_certificate: false,
+            alerted_by: None,
             server_may_have_alerted: false,
             pending_bytes: [0; 2],
         }
@@ -429,6 +461,12 @@ impl TlsHandshake {
     fn on_record(&mut self, sender: Side, record: &TlsRecord) -> Option<TlsEvent> {
         let from_client = sender == self.client;
         let side = sender as usize;
+        if record.content_type == content_type::ALERT || record.looks_like_alert() {
+            self.alerted_by.get_or_insert(sender);
+        } else if self.alerted_by == Some(sender) {
+            self.alerted_by = None;
+        }
+
         match record.content_type {
             content_type::APPLICATION_DATA if !self.is_tls_1_3 => Some(TlsEvent::Established),
             content_type::APPLICATION_DATA if from_client => self.on_encrypted_client_record(record),
@@ -437,7 +475,7 @@ impl TlsHandshake {
                 self.is_encrypting[side] = !self.is_tls_1_3;
                 None
             }
-            content_type::ALERT if !self.is_encrypting[side] => self.on_plaintext_alert(from_client, record),
+            content_type::ALERT if !self.is_encrypting[side] => self.on_plaintext_alert(sender, record),
             content_type::HANDSHAKE if self.is_encrypting[side] => {
                 self.has_finished[side] = true;
                 if self.has_finished == [true; 2] {
@@ -456,6 +494,10 @@ impl TlsHandshake {
 
     /// Processes an encrypted TLS 1.3 record from the client.
     fn on_encrypted_client_record(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
+        // Some clients respond to the server's alert with `close_notify`.
+        if record.looks_like_alert() && self.alerted_by != Some(self.client) {
+            return None;
+        }
         if self.client_certificate != ClientCertificate::Nothing {
             // An alert at this point is the client's `close_notify`, so nothing has failed.
             return if record.looks_like_alert() {
@@ -465,7 +507,12 @@ impl TlsHandshake {
             };
         }
         if record.looks_like_alert() {
-            return Some(self.fail(TlsFailureCause::ServerCertificate, None));
+            let cause = if self.has_server_certificate {
+                TlsFailureCause::ServerCertificate
+            } else {
+                TlsFailureCause::Unknown
+            };
+            return Some(self.fail(cause, self.client, None));
         }
         if record.looks_like_finished() {
             return Some(TlsEvent::Established);
@@ -480,7 +527,11 @@ impl TlsHandshake {
 
     /// Processes an encrypted TLS 1.3 record from the server.
     fn on_encrypted_server_record(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
+        /// The other messages of the server are shorter than this, even in one record.
+        const SHORTEST_CERTIFICATE: usize = 256;
+
         if self.client_certificate == ClientCertificate::Nothing {
+            self.has_server_certificate |= record.length >= SHORTEST_CERTIFICATE;
             return None;
         }
         // The server has accepted the client, unless a single record with the length of an alert is all that it sends.
@@ -489,12 +540,40 @@ impl TlsHandshake {
         if is_accepted { Some(TlsEvent::Established) } else { None }
     }
 
-    fn on_close(&mut self) -> Option<TlsEvent> {
+    /// The failure if the connection ends after a TLS 1.3 server has responded to the client's certificate with an alert.
+    fn rejection_at_close(&mut self) -> Option<TlsEvent> {
         if !self.server_may_have_alerted {
             return None;
         }
         let cause = self.client_rejection_cause()?;
-        Some(self.fail(cause, None))
+        Some(self.fail(cause, self.client.other(), None))
+    }
+
+    /// The failure if the connection ends without a rejection. `is_prompt` is true if it ends right after a record.
+    /// Returns `None` if the handshake may be complete.
+    fn failure_at_close(&mut self, closer: Side, is_prompt: bool) -> Option<TlsEvent> {
+        let ended_by = self.alerted_by.unwrap_or(closer);
+        let by_client = ended_by == self.client;
+        let has_client_certificate = self.client_certificate != ClientCertificate::Nothing;
+        // In TLS 1.3, the client sends the last messages, and a server that accepts them need not respond.
+        if self.is_tls_1_3 && has_client_certificate && (by_client || !is_prompt) {
+            return None;
+        }
+
+        let follows_certificate = if by_client {
+            self.has_server_certificate && !self.has_finished[self.client as usize]
+        } else {
+            has_client_certificate
+        };
+        let is_server_alert = self.is_tls_1_3 && !by_client && self.alerted_by.is_some();
+        let cause = if follows_certificate && is_prompt {
+            TlsFailureCause::AfterPeerCertificate
+        } else if is_server_alert && !self.has_server_certificate {
+            TlsFailureCause::BeforeServerCertificate
+        } else {
+            TlsFailureCause::Unknown
+        };
+        Some(self.fail(cause, ended_by, None))
     }
 
     /// The cause that applies if the server rejects the client. Returns `None` if no client certificate was requested.
@@ -506,11 +585,12 @@ impl TlsHandshake {
         }
     }
 
-    fn on_plaintext_alert(&mut self, from_client: bool, record: &TlsRecord) -> Option<TlsEvent> {
+    fn on_plaintext_alert(&mut self, sender: Side, record: &TlsRecord) -> Option<TlsEvent> {
         const FATAL: u8 = 2;
         let &[FATAL, alert] = record.body else {
             return None;
         };
+        let from_client = sender == self.client;
         let rejects_certificate = alert::rejects_certificate(alert);
         let rejects_parameters = matches!(
             alert,
@@ -521,20 +601,21 @@ impl TlsHandshake {
         let cause = match self.client_rejection_cause() {
             Some(cause) if rejects_client => cause,
             _ if from_client && rejects_certificate => TlsFailureCause::ServerCertificate,
-            _ if rejects_parameters => TlsFailureCause::NoCommonVersionOrCipher,
-            _ => return None,
+            _ if rejects_parameters && !self.has_server_certificate => TlsFailureCause::NoCommonVersionOrCipher,
+            _ => TlsFailureCause::Unknown,
         };
-        Some(self.fail(cause, Some(alert)))
+        Some(self.fail(cause, sender, Some(alert)))
     }
 
-    fn fail(&mut self, cause: TlsFailureCause, alert: Option<u8>) -> TlsEvent {
+    fn fail(&mut self, cause: TlsFailureCause, ended_by: Side, alert: Option<u8>) -> TlsEvent {
         let certificate = match cause {
             TlsFailureCause::ServerCertificate => self.certificates[self.client.other() as usize].take(),
             TlsFailureCause::ClientCertificate => self.certificates[self.client as usize].take(),
-            TlsFailureCause::NoClientCertificate | TlsFailureCause::NoCommonVersionOrCipher => None,
+            _ => None,
         };
         TlsEvent::Failed(TlsFailure {
             cause,
+            is_ended_by_client: ended_by == self.client,
             alert,
             certificate,
             host: self.host.take(),
@@ -590,6 +671,8 @@ impl TlsHandshake {
                     } else {
                         ClientCertificate::Certificate
                     };
+                } else {
+                    self.has_server_certificate = true;
                 }
                 self.certificates[sender as usize] = reader.vector(3).and_then(Certificate::parse);
             }
@@ -740,15 +823,20 @@ mod tests {
         }
     }
 
-    /// The events from both hellos, these segments, and the end of the connection.
+    /// The events from both hellos, these segments, and the client's FIN.
     fn after_hellos(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<TlsEvent> {
+        until_close(is_1_3, segments, CLIENT, 0)
+    }
+
+    /// The events from both hellos, these segments, and a FIN of `closer` some seconds later.
+    fn until_close(is_1_3: bool, segments: &[(Side, Vec<u8>)], closer: Side, seconds: i64) -> Vec<TlsEvent> {
         let mut reader = TlsReader::default();
         let hellos = [(CLIENT, client_hello()), (SERVER, server_hello(is_1_3))];
         let read = |(sender, bytes): &(Side, Vec<u8>)| {
             reader.read(&segment(bytes), (*sender, Timestamp(0)), Some(CLIENT), false)
         };
         let mut events: Vec<_> = hellos.iter().chain(segments).filter_map(read).collect();
-        events.extend(reader.on_close());
+        events.extend(reader.on_close(closer, Timestamp::from_secs(seconds), false));
         assert!(events.iter().all(|(client, _)| *client == CLIENT));
         events.into_iter().map(|(_, event)| event).collect()
     }
@@ -767,6 +855,7 @@ mod tests {
         for alert in [19, 35] {
             let failure = TlsFailure {
                 cause: TlsFailureCause::ServerCertificate,
+                is_ended_by_client: true,
                 alert: None,
                 certificate: None,
                 host: Some("host".into()),
@@ -781,10 +870,50 @@ mod tests {
             [Some(TlsFailureCause::ServerCertificate)]
         );
         assert_eq!(
-            after_hellos(true, &[flight.clone(), (CLIENT, encrypted(53))]),
+            after_hellos(true, &[flight, (CLIENT, encrypted(53))]),
             [TlsEvent::Established]
         );
-        assert_eq!(after_hellos(true, &[flight]), [], "a probe that leaves");
+    }
+
+    /// The cause of a failure after encrypted TLS 1.3 records of these lengths, and whether the client has ended it.
+    fn ending(records: &[(Side, usize)], closer: Side, seconds: i64) -> Option<(TlsFailureCause, bool)> {
+        let segments: Vec<_> = records
+            .iter()
+            .map(|&(side, length)| (side, encrypted(length)))
+            .collect();
+        match until_close(true, &segments, closer, seconds).pop()? {
+            TlsEvent::Failed(failure) => Some((failure.cause, failure.is_ended_by_client)),
+            _ => None,
+        }
+    }
+
+    #[test]
+    fn a_handshake_that_ends_before_it_is_complete_has_failed() {
+        use TlsFailureCause::{AfterPeerCertificate, BeforeServerCertificate, NoClientCertificate, Unknown};
+        let flight = (SERVER, 2041);
+        assert_eq!(ending(&[flight], CLIENT, 0), Some((AfterPeerCertificate, true)));
+        assert_eq!(ending(&[flight], CLIENT, 10), Some((Unknown, true)));
+        assert_eq!(ending(&[flight], SERVER, 0), Some((Unknown, false)));
+        assert_eq!(
+            ending(&[flight, (CLIENT, 25)], SERVER, 0),
+            Some((AfterPeerCertificate, false))
+        );
+
+        let no_key = [(SERVER, 55), (SERVER, 35), (CLIENT, 19)];
+        assert_eq!(ending(&no_key, CLIENT, 0), Some((BeforeServerCertificate, false)));
+        let rejected = [flight, (CLIENT, 25), (SERVER, 35), (CLIENT, 19)];
+        assert_eq!(ending(&rejected, CLIENT, 0), Some((NoClientCertificate, false)));
+        let resumed = [(SERVER, 23), (SERVER, 69), (CLIENT, 19)];
+        assert_eq!(ending(&resumed, SERVER, 0), Some((Unknown, true)));
+    }
+
+    #[test]
+    fn a_complete_handshake_without_data_has_not_failed() {
+        let resumed = [(SERVER, 35), (SERVER, 69), (CLIENT, 69)];
+        assert_eq!(ending(&resumed, SERVER, 0), None);
+        let mutual = [(SERVER, 2041), (CLIENT, 900), (CLIENT, 69)];
+        assert_eq!(ending(&mutual, CLIENT, 0), None);
+        assert_eq!(ending(&mutual, SERVER, 600), None);
     }
 
     #[test]
@@ -856,8 +985,8 @@ mod tests {
             [TlsEvent::Established]
         );
         assert_eq!(
-            after_hellos(false, &[(CLIENT, record(content_type::ALERT, &[1, 0]))]),
-            [],
+            causes(false, &[(CLIENT, record(content_type::ALERT, &[1, 0]))]),
+            [Some(TlsFailureCause::Unknown)],
             "close_notify"
         );
     }
@@ -921,7 +1050,7 @@ mod tests {
                 ] {
                     reader.read(&segment(&damaged[..end]), (side, Timestamp(0)), Some(CLIENT), false);
                 }
-                reader.on_close();
+                reader.on_close(CLIENT, Timestamp(0), false);
             }
         }
     }

@@ -76,7 +76,8 @@ pub(crate) struct TlsSession {
     server_records: u32,
     min_latency: TimeDelta,
     steady: SteadyTraffic,
-    last_record_at: Timestamp,
+    /// The time of the last record of the handshake, or of application data.
+    pub(super) last_record_at: Timestamp,
 }
 
 impl TlsSession {

@@ -29,11 +29,17 @@ pub fn client_hello(protocol: Option<&str>) -> Vec<u8> {
     )
 }
 
-/// Opens a connection between these ports and completes a TLS handshake.
-pub fn handshake(writer: &mut CaptureWriter, (client, server): (u16, u16), protocol: Option<&str>) -> Connection {
+/// Opens a connection between these ports, and exchanges this ClientHello and a ServerHello.
+pub fn hellos(writer: &mut CaptureWriter, (client, server): (u16, u16), hello: &[u8]) -> Connection {
     let mut connection = writer.open(client, server);
-    writer.send(&mut connection, End::Client, &client_hello(protocol));
+    writer.send(&mut connection, End::Client, hello);
     writer.send(&mut connection, End::Server, &hello_record(2, &[0xc0, 0x2b, 0, 0, 0]));
+    connection
+}
+
+/// Opens a connection between these ports and completes a TLS handshake.
+pub fn handshake(writer: &mut CaptureWriter, ports: (u16, u16), protocol: Option<&str>) -> Connection {
+    let mut connection = hellos(writer, ports, &client_hello(protocol));
     for end in [End::Client, End::Server] {
         writer.send(&mut connection, end, &[record(20, &[1]), record(22, &[7; 40])].concat());
     }

@@ -63,9 +63,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             {
                 return false;
             }
-            if episode.grace < TimeDelta::MAX
-                && judge_episode(&mut episode.failure, server, served_hosts.contains(&client_host), state)
-            {
+            // A failed handshake only lacks a cause if its host has completed another one.
+            let may_have_exited = *episode.symptom == HANDSHAKE_FAILED && episode.causes.is_empty();
+            let is_host_served = served_hosts.contains(&client_host) || may_have_exited;
+            if episode.grace < TimeDelta::MAX && judge_episode(&mut episode.failure, server, is_host_served, state) {
                 return true;
             }
             if episode.grace < TimeDelta::MAX && is_assumed(server, state) {

@@ -70,10 +70,16 @@ fn unreadable(context: &EventContext, has_start: bool, out: &mut Recorder) {
     out.report(finding.of(any_client).once_per(context.server));
 }
 
-/// The cause of a handshake that has failed in an event.
-pub(super) fn cause_of(failure: &TlsFailure, context: &EventContext) -> Finding {
+/// The cause of a handshake that has failed in an event. Returns `None` if the client may just have exited: it rejects
+/// nothing, and its host has completed other handshakes.
+pub(super) fn cause_of(failure: &TlsFailure, context: &EventContext) -> Option<Finding> {
+    let established = &context.state.clients.encrypted.established;
+    if failure.is_abandoned() && established.get(&context.client.host).is_some() {
+        return None;
+    }
     let (cause, remedy) = explain(failure, context);
-    TLS_HANDSHAKE_FAILED.says(cause, remedy).once_per(failure.cause)
+    let key = (failure.cause, failure.is_ended_by_client, context.server);
+    Some(TLS_HANDSHAKE_FAILED.says(cause, remedy).once_per(key))
 }
 
 /// The cause, and what to do.
@@ -115,8 +121,42 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
             ),
             "Compare ssl.cipher.suites of both sides, and check that the keystore of the server has a key",
         ),
+        TlsFailureCause::BeforeServerCertificate | TlsFailureCause::AfterPeerCertificate | TlsFailureCause::Unknown => {
+            describe_end(failure, context)
+        }
     };
     (cause, remedy.into())
+}
+
+/// Who has ended a handshake at which step, and where to look for the reason that the records do not show.
+fn describe_end(failure: &TlsFailure, context: &EventContext) -> (Sentence, &'static str) {
+    let (step, remedy) = match (failure.cause, failure.is_ended_by_client) {
+        (TlsFailureCause::BeforeServerCertificate, _) => (
+            " before sending a certificate",
+            "See the server log, and check the keystore of this listener",
+        ),
+        (TlsFailureCause::AfterPeerCertificate, true) => (
+            " after the server's certificate",
+            "See the client log. Check its truststore, and the names and dates in the certificate",
+        ),
+        (TlsFailureCause::AfterPeerCertificate, false) => (
+            " after asking for a client certificate",
+            "See the server log, and check the keystore of the client",
+        ),
+        (_, true) => ("", "See the client log"),
+        (_, false) => ("", "See the server log, and that of any proxy in between"),
+    };
+    let server = context.server;
+    let client = Argument::Party(context.client.host);
+    let ends = if failure.is_ended_by_client {
+        say!("{client} ends the TLS handshake with {server}", client, server)
+    } else {
+        say!("{server} ends the TLS handshake with {client}", server, client)
+    };
+    let alert = failure
+        .alert
+        .map(|alert| say!(" (alert {alert})", alert = i64::from(alert)));
+    (say!("{ends}{step}{alert}", ends, step, alert).symptom(), remedy)
 }
 
 fn server_certificate(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence) {

@@ -221,7 +221,11 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
                     say!(". {advice}", advice = try_port(server.address, state))
                 }
             );
-            let remedy = "The last ClientHello got no TLS response. Check that this listener uses TLS";
+            let remedy = if failed.rejection.is_some() {
+                "See the logs of the client and the server"
+            } else {
+                "The last ClientHello got no TLS response. Check that this listener uses TLS"
+            };
             let failure = observation.failure(&HANDSHAKE_FAILED, state).saying(text, remedy);
             out.failure(endpoint(ends, state), failure)
                 .because(rejection(client, &server, failed, state));
@@ -297,7 +301,7 @@ fn rejection(client: IpAddr, server: &UnidentifiedTls, failed: &FailedHandshakes
         connection: None,
         state,
     };
-    let mut cause = cause_of(rejection, &context);
+    let mut cause = cause_of(rejection, &context)?;
     cause.remedy = say!(
         "{next}. {remedy}",
         next = try_port(server.address, state),

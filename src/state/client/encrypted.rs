@@ -56,6 +56,8 @@ pub(crate) struct FailedLookup {
 /// The state of all clients whose connections cannot be decrypted.
 #[derive(Debug, Default)]
 pub(crate) struct EncryptedClients {
+    /// The client hosts that have completed a TLS handshake.
+    pub(crate) established: BoundedMap<Name, (), MAX_HOSTS>,
     /// The last contact of each client host.
     pub(crate) contacts: BoundedMap<Name, BootstrapContact, MAX_HOSTS>,
     /// For each server that has responded, its address with the host name that clients use.

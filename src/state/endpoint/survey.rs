@@ -81,6 +81,8 @@ pub(crate) struct Survey {
     pub(crate) tls: BoundedMap<SocketAddr, TlsServer, MAX_SERVERS>,
     /// The servers for which content or ALPN has shown another protocol.
     foreign: BoundedMap<SocketAddr, (), MAX_SERVERS>,
+    /// The client hosts that have completed a TLS handshake, each with the port of the server.
+    established: BoundedMap<(IpAddr, u16), (), MAX_SERVERS>,
     /// The TLS connections that have not had application data yet, by the index of their stream.
     probes: BoundedMap<u32, TlsProbe, MAX_PROBES>,
     /// Whether the current frame has begun a series, and so may become the evidence of an entry.
@@ -174,16 +176,19 @@ impl Survey {
         ends: ClientAndServer,
     ) -> bool {
         let at = segment.tracked.frame;
+        let (client, server) = ends;
         let had_client_hello = probe.reader.has_started();
         match probe.read(segment.header, payload, segment.tracked.sender, at.time) {
-            Some(TlsEvent::Established) => _ = self.handshakes.remove(&ends),
+            Some(TlsEvent::Established) => {
+                self.handshakes.remove(&ends);
+                self.established.insert((client, server.port()), ());
+            }
             Some(TlsEvent::Failed(rejection)) => {
                 self.count_failed_handshake(ends, Some(rejection), at);
                 return true;
             }
             // The reader only stops without an event because of ALPN.
             _ if !probe.reader.needs_more() => {
-                let (_, server) = ends;
                 self.foreign.insert(server, ());
                 return true;
             }
@@ -217,10 +222,15 @@ impl Survey {
             .reader
             .session()
             .is_some_and(|session| session.hello_latency.is_none());
-        if let Some((_, TlsEvent::Failed(rejection))) = probe.reader.on_close() {
-            self.count_failed_handshake(ends, Some(rejection), segment.tracked.frame);
+        let at = segment.tracked.frame;
+        if let Some((_, TlsEvent::Failed(rejection))) = probe.reader.on_close(segment.tracked.sender, at.time, false) {
+            let (client, server) = ends;
+            let may_have_exited = rejection.is_abandoned() && self.established.get(&(client, server.port())).is_some();
+            if !may_have_exited {
+                self.count_failed_handshake(ends, Some(rejection), at);
+            }
         } else if is_unanswered {
-            self.count_failed_handshake(ends, None, segment.tracked.frame);
+            self.count_failed_handshake(ends, None, at);
         }
     }
 

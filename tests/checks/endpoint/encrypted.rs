@@ -7,7 +7,7 @@ use kraft::{Certainty, NotReadReason, Report, Verdict, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::corpus::bundled;
-use crate::support::encrypted::{client_hello, exchange, failed_authentication, handshake, record};
+use crate::support::encrypted::{client_hello, exchange, failed_authentication, handshake, hellos, record};
 use crate::support::sections::ReportSection::{Problems, Warnings};
 use crate::support::sections::{listed_entries, listed_rules};
 
@@ -259,4 +259,47 @@ fn a_reset_after_a_pause_shows_a_dropped_connection_unless_the_broker_was_down()
     };
     assert_eq!(reset(false), ["[idle_connection_dropped]"]);
     assert_eq!(reset(true), NONE);
+}
+
+#[test]
+fn an_incomplete_handshake_has_failed_if_the_capture_shows_its_end() {
+    let ending = |end: fn(&mut CaptureWriter, &mut Connection)| {
+        problem_rules(|writer| {
+            let mut connection = hellos(writer, (40_000, 9096), &client_hello(None));
+            end(writer, &mut connection);
+        })
+    };
+    assert_eq!(
+        ending(|writer, connection| _ = writer.close(connection, End::Client)),
+        ["tls_handshake_failed"]
+    );
+    assert_eq!(
+        ending(|writer, connection| writer.reset(connection, End::Server)),
+        ["tls_handshake_failed"]
+    );
+    assert_eq!(ending(|_, _| {}), NONE);
+    let after_gap = ending(|writer, connection| {
+        connection.lose(End::Client, 100);
+        writer.close(connection, End::Client);
+    });
+    assert_eq!(after_gap, NONE);
+}
+
+#[test]
+fn a_client_may_exit_during_the_handshake_of_a_spare_connection() {
+    let abandons = |port, attempts| {
+        problem_rules(|writer| {
+            let mut working = handshake(writer, (40_000, port), None);
+            exchange(writer, &mut working, 50, Duration::ZERO);
+            for attempt in 1..=attempts {
+                writer.pause(Duration::from_secs(1));
+                let spare = hellos(writer, (40_000 + attempt, port), &client_hello(None));
+                writer.close(&spare, End::Client);
+            }
+            writer.close(&working, End::Client);
+        })
+    };
+    assert_eq!(abandons(9096, 1), NONE);
+    assert_eq!(abandons(9095, 1), NONE);
+    assert_eq!(abandons(9096, 30), ["handshake_failed"]);
 }

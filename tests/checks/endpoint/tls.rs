@@ -73,6 +73,7 @@ fn certificate_failure(cause: TlsFailureCause, valid: Range<i64>, names: &[&str]
     };
     TlsFailure {
         cause,
+        is_ended_by_client: cause == TlsFailureCause::ServerCertificate,
         alert: Some(46),
         certificate: Some(certificate),
         host: Some("c1.example.test".into()),
@@ -109,6 +110,7 @@ fn each_cause_has_its_own_text() {
     let text = |cause, alert| {
         warning_text(&TlsFailure {
             cause,
+            is_ended_by_client: cause == TlsFailureCause::ServerCertificate,
             alert,
             certificate: None,
             host: None,
@@ -121,6 +123,9 @@ fn each_cause_has_its_own_text() {
         text(TlsFailureCause::NoClientCertificate, None),
         text(TlsFailureCause::NoCommonVersionOrCipher, Some(alert::HANDSHAKE_FAILURE)),
         text(TlsFailureCause::NoCommonVersionOrCipher, Some(alert::PROTOCOL_VERSION)),
+        text(TlsFailureCause::BeforeServerCertificate, None),
+        text(TlsFailureCause::AfterPeerCertificate, None),
+        text(TlsFailureCause::Unknown, Some(80)),
     ];
     let causes = texts.map(|text| {
         text.split_once(". ")
@@ -137,6 +142,9 @@ fn each_cause_has_its_own_text() {
             "10.0.0.9 sends no certificate, but 10.0.0.1:9093 requires one",
             "10.0.0.9 and 10.0.0.1:9093 have no common TLS cipher",
             "10.0.0.9 and 10.0.0.1:9093 have no common TLS version",
+            "10.0.0.1:9093 ends the TLS handshake with 10.0.0.9 before sending a certificate",
+            "10.0.0.1:9093 ends the TLS handshake with 10.0.0.9 after asking for a client certificate",
+            "10.0.0.1:9093 ends the TLS handshake with 10.0.0.9 (alert 80)",
         ]
     );
 }
