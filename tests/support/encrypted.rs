@@ -23,9 +23,19 @@ pub fn client_hello(protocol: Option<&str>) -> Vec<u8> {
         let length = name.len() as u8;
         [&[0, 16, 0, length + 3, 0, length + 1, length], name.as_bytes()].concat()
     });
+    hello_with(&extensions)
+}
+
+/// A ClientHello with a server name (SNI).
+pub fn client_hello_for(name: &str) -> Vec<u8> {
+    let length = name.len() as u8;
+    hello_with(&[&[0, 0, 0, length + 5, 0, length + 3, 0, 0, length], name.as_bytes()].concat())
+}
+
+fn hello_with(extensions: &[u8]) -> Vec<u8> {
     hello_record(
         1,
-        &[&[0, 2, 0xc0, 0x2b, 1, 0, 0, extensions.len() as u8][..], &extensions].concat(),
+        &[&[0, 2, 0xc0, 0x2b, 1, 0, 0, extensions.len() as u8][..], extensions].concat(),
     )
 }
 

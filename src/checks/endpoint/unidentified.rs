@@ -119,7 +119,7 @@ fn tls_observations(state: &State) -> Vec<Observation<'_>> {
         .collect();
     let mut observations = Vec::new();
     let mut failing = HashSet::default();
-    for (ends @ (_, address), failed) in state.endpoints.survey.handshakes.iter() {
+    for ((ends @ (_, address), _), failed) in state.endpoints.survey.handshakes.iter() {
         if let Some(server) = servers.get(&address) {
             observations.push(Observation::Handshakes(ends, failed, *server));
             failing.insert(address);
@@ -213,7 +213,7 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
             let text = say!(
                 "The TLS handshake of {host} with {server} failed {often}{next}",
                 host = Argument::Party(state.names.host(client)),
-                server = server.by_name(state),
+                server = server.named(failed.name.as_deref(), state),
                 often = Extent::HowOften,
                 next = if failed.rejection.is_some() {
                     say!("")
@@ -297,7 +297,7 @@ fn rejection(client: IpAddr, server: &UnidentifiedTls, failed: &FailedHandshakes
             host: state.names.host(client),
             id: None,
         },
-        server: server.by_name(state),
+        server: server.named(failed.name.as_deref(), state),
         connection: None,
         state,
     };

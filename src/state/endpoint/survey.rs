@@ -3,7 +3,10 @@
 //! Only the end of the capture shows whether they matter. Until then, they get no names and no episodes, so that other
 //! traffic cannot evict Kafka's.
 
+use std::hash::BuildHasher;
 use std::net::{IpAddr, SocketAddr};
+
+use foldhash::quality::FixedState;
 
 use crate::net::ports::{ASSUMED_PORTS, FIRST_EPHEMERAL_PORT, Ports, is_well_known_port, resembles_default_port};
 use crate::net::proxy;
@@ -62,6 +65,8 @@ impl TlsServer {
 /// The TLS handshakes that have failed since the last one succeeded.
 #[derive(Debug)]
 pub(crate) struct FailedHandshakes {
+    /// The server name in their ClientHello (SNI).
+    pub(crate) name: Option<Box<str>>,
     /// The failures.
     pub(crate) attempts: Occurrences,
     /// The last rejection. `None` if the connection has ended without a response to its ClientHello.
@@ -75,8 +80,8 @@ pub(crate) struct Survey {
     pub(crate) ignored: BoundedMap<ClientAndServer, Occurrences, MAX_SERVERS>,
     /// The refused connections since the last accepted one.
     pub(crate) refused: BoundedMap<ClientAndServer, Occurrences, MAX_SERVERS>,
-    /// The failed TLS handshakes.
-    pub(crate) handshakes: BoundedMap<ClientAndServer, FailedHandshakes, MAX_PROBES>,
+    /// The failed TLS handshakes, by [`handshake_key`].
+    pub(crate) handshakes: BoundedMap<(ClientAndServer, u64), FailedHandshakes, MAX_PROBES>,
     /// The servers of TLS connections.
     pub(crate) tls: BoundedMap<SocketAddr, TlsServer, MAX_SERVERS>,
     /// The servers for which content or ALPN has shown another protocol.
@@ -180,11 +185,12 @@ impl Survey {
         let had_client_hello = probe.reader.has_started();
         match probe.read(segment.header, payload, segment.tracked.sender, at.time) {
             Some(TlsEvent::Established) => {
-                self.handshakes.remove(&ends);
+                let name = probe.reader.session().and_then(|session| session.host.as_deref());
+                self.handshakes.remove(&handshake_key(ends, name));
                 self.established.insert((client, server.port()), ());
             }
             Some(TlsEvent::Failed(rejection)) => {
-                self.count_failed_handshake(ends, Some(rejection), at);
+                self.count_failed_handshake(ends, rejection.host.clone(), Some(rejection), at);
                 return true;
             }
             // The reader only stops without an event because of ALPN.
@@ -218,26 +224,39 @@ impl Survey {
         if gaps.missing_places > 0 || gaps.captured_sides != [true; 2] || segment.tracked.analysis.follows_gap() {
             return;
         }
-        let is_unanswered = probe
-            .reader
-            .session()
-            .is_some_and(|session| session.hello_latency.is_none());
+        let Some(session) = probe.reader.session() else { return };
+        let is_unanswered = session.hello_latency.is_none();
+        let name = session.host.clone();
         let at = segment.tracked.frame;
         if let Some((_, TlsEvent::Failed(rejection))) = probe.reader.on_close(segment.tracked.sender, at.time, false) {
             let (client, server) = ends;
             let may_have_exited = rejection.is_abandoned() && self.established.get(&(client, server.port())).is_some();
             if !may_have_exited {
-                self.count_failed_handshake(ends, Some(rejection), at);
+                self.count_failed_handshake(ends, rejection.host.clone(), Some(rejection), at);
             }
         } else if is_unanswered {
-            self.count_failed_handshake(ends, None, at);
+            self.count_failed_handshake(ends, name, None, at);
         }
     }
 
-    fn count_failed_handshake(&mut self, ends: ClientAndServer, rejection: Option<TlsFailure>, at: FrameRef) {
-        let earlier = self.handshakes.get(&ends).map(|failed| failed.attempts);
+    fn count_failed_handshake(
+        &mut self,
+        ends: ClientAndServer,
+        name: Option<Box<str>>,
+        rejection: Option<TlsFailure>,
+        at: FrameRef,
+    ) {
+        let key = handshake_key(ends, name.as_deref());
+        let earlier = self.handshakes.get(&key).map(|failed| failed.attempts);
         let attempts = Occurrences::after(earlier, at);
-        self.handshakes.insert(ends, FailedHandshakes { attempts, rejection });
+        self.handshakes.insert(
+            key,
+            FailedHandshakes {
+                name,
+                attempts,
+                rejection,
+            },
+        );
         self.has_new_evidence |= earlier.is_none();
     }
 
@@ -251,6 +270,11 @@ impl Survey {
             with_data: 0,
         })
     }
+}
+
+/// Identifies the handshakes of a host with one server name (SNI). Several names may share an address.
+fn handshake_key(ends: ClientAndServer, name: Option<&str>) -> (ClientAndServer, u64) {
+    (ends, FixedState::default().hash_one(name))
 }
 
 /// The ends of a connection. Without its handshake, the server has a port like Kafka's, or else the lower one.

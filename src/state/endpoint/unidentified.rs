@@ -39,8 +39,13 @@ pub(crate) struct UnidentifiedTls<'a> {
 impl UnidentifiedTls<'_> {
     /// The server, by the name that its clients use if that is known.
     pub(crate) fn by_name(&self, state: &State) -> Endpoint {
+        self.named(self.tls.name.as_deref(), state)
+    }
+
+    /// The server by this name, or else by its address.
+    pub(crate) fn named(&self, name: Option<&str>, state: &State) -> Endpoint {
         let mut server = state.names.endpoint(self.address);
-        if let Some(name) = &self.tls.name {
+        if let Some(name) = name {
             server.host = state.names.intern(NameKind::Host, name.as_bytes());
         }
         server

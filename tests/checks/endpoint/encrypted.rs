@@ -7,7 +7,9 @@ use kraft::{Certainty, NotReadReason, Report, Verdict, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::corpus::bundled;
-use crate::support::encrypted::{client_hello, exchange, failed_authentication, handshake, hellos, record};
+use crate::support::encrypted::{
+    client_hello, client_hello_for, exchange, failed_authentication, handshake, hellos, record,
+};
 use crate::support::sections::ReportSection::{Problems, Warnings};
 use crate::support::sections::{listed_entries, listed_rules};
 
@@ -302,4 +304,24 @@ fn a_client_may_exit_during_the_handshake_of_a_spare_connection() {
     assert_eq!(abandons(9096, 1), NONE);
     assert_eq!(abandons(9095, 1), NONE);
     assert_eq!(abandons(9096, 30), ["handshake_failed"]);
+}
+
+#[test]
+fn names_that_share_an_address_have_their_own_failed_handshakes() {
+    let report = report(|writer| {
+        let mut silent = writer.open(40_000, 443);
+        writer.send(&mut silent, End::Client, &client_hello_for("old.test"));
+        writer.reset(&silent, End::Server);
+        let mut rejected = hellos(writer, (40_001, 443), &client_hello_for("new.test"));
+        writer.send(&mut rejected, End::Client, &record(21, &[2, 48]));
+    });
+    let [old, new] = &report.notes[..] else {
+        panic!("{report}")
+    };
+    assert!(old.headline().contains("with old.test:443 failed once"), "{report}");
+    assert!(
+        new.headline().contains("rejects the certificate of new.test:443"),
+        "{report}"
+    );
+    assert!(new.text.contains("with new.test:443 failed once"), "{report}");
 }
