@@ -45,8 +45,15 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         }
     }
 
-    let client_side = frame.client.or_else(|| state.connection(id?).client);
-    if let (Some(event), Some(client_side)) = (frame.event, client_side) {
+    let mut client_side = frame.client.or_else(|| state.connection(id?).client);
+    let mut event = frame.event;
+    if event == Some(TcpEvent::DataRetransmitted) {
+        client_side = client_side.or_else(|| Some(state.connection(id?).undecrypted()?.client));
+        if client_side != Some(frame.sender) {
+            event = None;
+        }
+    }
+    if let (Some(event), Some(client_side)) = (event, client_side) {
         let is_relevant = match id {
             Some(id) => !state.connection(id).is_copy(),
             None => {
@@ -67,7 +74,7 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
             status.on_gap();
         }
     }
-    match frame.event {
+    match event {
         Some(TcpEvent::DataRetransmitted) => connection.transport.retransmitted_at = Some(frame.frame_ref.time),
         Some(TcpEvent::Closed) => {
             connection.close(frame.sender, frame.frame_ref.frame);

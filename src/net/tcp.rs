@@ -208,7 +208,8 @@ pub enum TcpEvent {
     Refused,
     /// The first FIN or RST of the connection.
     Closed,
-    /// The client keeps retransmitting data that the server does not acknowledge.
+    /// The client keeps retransmitting data that the server does not acknowledge. If the TCP handshake was not
+    /// captured, the tracker reports this for both sides.
     DataRetransmitted,
 }
 

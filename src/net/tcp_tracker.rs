@@ -214,7 +214,8 @@ impl TcpTracker {
         let is_from_client = self.client == Some(sender);
         let is_retransmission = matches!(payload, PayloadKind::Repeated | PayloadKind::PartlyNew);
         let is_lost = is_retransmission && self.halves[sender as usize].lost_segment_size() > 0;
-        if is_lost && is_from_client && self.completeness == flags_before {
+        let may_be_client = is_from_client || self.client.is_none();
+        if is_lost && may_be_client && self.completeness == flags_before {
             return Some(TcpEvent::DataRetransmitted);
         }
         TcpEvent::of_flags(flags_before, self.completeness, is_from_client)

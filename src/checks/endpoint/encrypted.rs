@@ -9,6 +9,7 @@ use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
 use crate::net::tls::TlsEvent;
 use crate::net::tls_session::{MAX_SHORT_RECORD, TlsSession};
 use crate::state::client::encrypted::first_label;
+use crate::state::connection::Connection;
 use crate::thresholds::{
     CLOSE_AFTER_REJECTION, FAILED_AUTHENTICATION_DELAY, HANG, LATE_RESPONSE, RECONNECT, SHORTEST_CONNECT_TIMEOUT,
 };
@@ -118,24 +119,20 @@ fn unanswered_at_work(context: &EventContext) -> Option<Endpoint> {
     known.servers.get(&context.server).copied()
 }
 
-/// Whether a new connection works after a request was lost on an idle one. A server that was down does not count: it has
+/// The idle connection on which a request was lost, if a new one works. A server that was down does not count: it has
 /// lost the old connection itself.
-pub(super) fn replaces_lost_connection(context: &EventContext) -> bool {
+pub(super) fn replaced_connection<'a>(context: &EventContext<'a>) -> Option<&'a Connection> {
     if *context.event != NetworkEvent::Tls(TlsEvent::Established) || session(context).is_none() {
-        return false;
+        return None;
     }
-    let Some((old, since)) = context
-        .state
-        .clients
-        .encrypted
-        .lost_requests
-        .get(&(context.client.host, context.server))
-    else {
-        return false;
-    };
-    let old_session = context.state.connection(*old).undecrypted();
-    let is_answered = old_session.is_some_and(|session| session.pending_request.is_none());
-    !is_answered && context.known_server().unreachable_frame < since.frame
+    let lost_requests = &context.state.clients.encrypted.lost_requests;
+    let (id, since) = lost_requests.get(&(context.client.host, context.server))?;
+    let old = context.state.connection(*id);
+    let is_answered = old
+        .undecrypted()
+        .is_some_and(|session| session.pending_request.is_none());
+    let was_down = context.known_server().unreachable_frame >= since.frame;
+    if is_answered || was_down { None } else { Some(old) }
 }
 
 /// Whether the connection of an event was idle, and has then retransmitted a request for long.

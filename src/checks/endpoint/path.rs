@@ -14,7 +14,7 @@ use crate::net::correlation::Exchange;
 use crate::net::framing::PduProgress;
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, seen};
 use crate::state::State;
-use crate::state::connection::PendingRequest;
+use crate::state::connection::{Connection, PendingRequest};
 use crate::thresholds::{BRIEF, HANG, SAME_EVENT};
 use crate::util::pdu::FindingId;
 
@@ -94,13 +94,17 @@ fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> O
     let remedy =
         "Compare `connections.max.idle.ms` with the idle timeouts of load balancers, NATs and firewalls in between";
 
-    let failure = context
+    let mut failure = context
         .failure(&IDLE_CONNECTION_LOST)
         .saying(text, remedy)
         .lasting(Persistence::Damage)
         .may_be_intended(true)
-        .uncertain(loss == IdleLoss::Reset && !is_repeated)
-        .outcome("closed");
+        .uncertain(loss == IdleLoss::Reset && !is_repeated);
+    failure.outcome = match encrypted::replaced_connection(context) {
+        Some(old) if is_counted(old, endpoint, out) => None,
+        None if loss == IdleLoss::GivenUp => Some(NO_RESPONSE_OUTCOME),
+        _ => Some("closed"),
+    };
     let cause = say!(
         "Idle connections to {server} are likely dropped by a middlebox",
         server = encrypted::server_name(context)
@@ -138,8 +142,13 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
         .connection
         .filter(|connection| !connection.usage.is_one_way && !connection.is_closed())?;
     let is_readable = connection.exchanges.has_seen_response();
-    if !is_readable && !connection.undecrypted()?.has_short_record {
-        return None;
+    if !is_readable {
+        let session = connection.undecrypted()?;
+        // The short records of a connection may all have come before the capture.
+        let is_first_request = !session.has_client_hello && session.responses == 0;
+        if !session.has_short_record && !is_first_request {
+            return None;
+        }
     }
     let text = say!(
         "{host} retransmitted data to {server} {often}, without getting a response",
@@ -149,12 +158,14 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
     );
     let remedy = "Check the host of the server, and the firewalls and the MTU in between";
 
-    let failure = context
+    let mut failure = context
         .failure(&DATA_UNACKNOWLEDGED)
         .saying(text, remedy)
         .lasting(Persistence::Final)
-        .normal_for(HANG)
-        .outcome(NO_RESPONSE_OUTCOME);
+        .normal_for(HANG);
+    if !is_counted(connection, context.endpoint(), out) {
+        failure = failure.outcome(NO_RESPONSE_OUTCOME);
+    }
     let mut episode = out.failure(context.endpoint(), failure);
 
     if encrypted::has_lost_request(context) {
@@ -173,6 +184,12 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
         "Check that the host is up, and capture there to see whether the packets arrive"
     };
     episode.because(REQUEST_LOST.says(cause, remedy))
+}
+
+/// Whether an earlier retransmission has already counted a connection as failed.
+fn is_counted(connection: &Connection, endpoint: Component, out: &Recorder) -> bool {
+    let episode = out.current(endpoint, &DATA_UNACKNOWLEDGED);
+    episode.is_some_and(|episode| connection.transport.retransmitted_at >= Some(episode.first.at.time))
 }
 
 /// The cause for a request that TCP keeps retransmitting.
@@ -261,7 +278,7 @@ enum IdleLoss {
 fn idle_loss(context: &EventContext) -> Option<IdleLoss> {
     // If a new connection works, something in between has forgotten the old one.
     let is_replaced = context.after(TcpEvent::Accepted).is_some() && lost_call(context).is_some();
-    if is_replaced || encrypted::replaces_lost_connection(context) {
+    if is_replaced || encrypted::replaced_connection(context).is_some() {
         return Some(IdleLoss::GivenUp);
     }
     let tcp = context.after(TcpEvent::Closed)?;

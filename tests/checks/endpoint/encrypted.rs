@@ -325,3 +325,45 @@ fn names_that_share_an_address_have_their_own_failed_handshakes() {
     );
     assert!(new.text.contains("with new.test:443 failed once"), "{report}");
 }
+
+/// Sends a record, and retransmits it so many times, each after `interval`.
+fn send_repeatedly(writer: &mut CaptureWriter, connection: &mut Connection, from: End, times: u32, interval: Duration) {
+    let bytes = record(23, &[0; 150]);
+    writer.send(connection, from, &bytes);
+    for _ in 0..times {
+        writer.pause(interval);
+        writer.retransmit(connection, from, bytes.len() as u32, &bytes);
+    }
+}
+
+#[test]
+fn unanswered_retransmissions_count_on_a_connection_from_before_the_capture() {
+    let retransmits = |from, times| {
+        problem_rules(|writer| {
+            let mut connection = Connection::midstream(40_000, 9096);
+            send_repeatedly(writer, &mut connection, from, times, Duration::from_secs(5));
+        })
+    };
+    assert_eq!(
+        retransmits(End::Client, 9),
+        ["[data_unacknowledged]"],
+        "only the port suggests Kafka"
+    );
+    assert_eq!(retransmits(End::Client, 2), NONE);
+    assert_eq!(retransmits(End::Server, 9), NONE);
+}
+
+#[test]
+fn a_silently_dropped_connection_is_one_attempt_without_a_response() {
+    let report = report(|writer| {
+        let mut connection = healthy_connection(writer, 40_000, 8);
+        writer.pause(Duration::from_secs(70));
+        send_repeatedly(writer, &mut connection, End::Client, 9, Duration::from_secs(5));
+        healthy_connection(writer, 40_001, 8);
+    });
+    let [row] = &report.tables["failed_connections"][..] else {
+        panic!("{report}")
+    };
+    assert_eq!(row["state"], "no response");
+    assert_eq!(row["attempts"], 1);
+}
