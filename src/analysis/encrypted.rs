@@ -13,6 +13,7 @@ use crate::net::dns::{DnsKind, DnsMessage};
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use crate::state::State;
 use crate::state::client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
+use crate::state::latency::update_latency;
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::{ConnectionId, FrameRef};
 
@@ -33,6 +34,10 @@ fn recorder<'a>(
 
 /// Processes an encrypted response of a server.
 pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, engine: &mut Engine) {
+    if let Some(session) = state.connection(id).undecrypted() {
+        update_latency::on_encrypted_response(id, session.client, at, state);
+    }
+
     let connection = state.connection(id);
     let Some(session) = connection.undecrypted().filter(|session| session.has_short_record) else {
         return;

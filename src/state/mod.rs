@@ -79,7 +79,10 @@ impl State {
         [
             ("names", self.names.evictions()),
             ("servers", servers),
-            ("clients", self.clients.evicted() + self.latency.breakdowns.evictions()),
+            (
+                "clients",
+                self.clients.evicted() + self.latency.breakdowns.evictions() + self.latency.encrypted.evictions(),
+            ),
             ("groups or their members", self.groups.evicted()),
             ("topics or partitions", self.partitions.evicted() + fetch_offsets),
             ("brokers or nodes", self.cluster.node_evictions()),

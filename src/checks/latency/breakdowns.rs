@@ -5,19 +5,19 @@ use crate::checks::words::the_client;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
+use crate::diagnosis::finding::{Finding, Location};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, measured, say};
 use crate::facts::client::ClientKey;
 use crate::state::State;
 use crate::state::latency::breakdown::{
-    BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, SlowRequests,
+    BreakdownKey, ConnectionRole, LatencyBreakdown, PacketLoss, Phase, PhaseTimes, SlowRequests,
 };
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, FAR, OFTEN, SHORTEST_BREAKDOWN};
 use crate::util::name::Endpoint;
-use crate::util::pdu::{FindingId, PduRef};
+use crate::util::pdu::FindingId;
 use crate::util::time::TimeDelta;
 
 rules! {
@@ -48,7 +48,7 @@ impl Bottleneck {
         client: ClientKey,
         server: Option<Endpoint>,
         percent: i64,
-        seen: Occurrences<PduRef>,
+        seen: Occurrences<impl Into<Location>>,
     ) -> Failure {
         let text = say!(
             "{who} spent {share} % of its time{with} {activity}, over {seconds} s",
@@ -105,18 +105,15 @@ pub(crate) fn unhindered(job: ConnectionRole, state: &State) -> impl Iterator<It
 }
 
 impl AssessedBreakdown<'_> {
-    /// The number of retransmissions, and that of segments with new data.
-    pub(crate) fn repeats(&self) -> (u32, u32) {
-        (
-            self.sent.retransmits.saturating_add(self.received.retransmits),
-            self.sent.segments.saturating_add(self.received.segments),
-        )
-    }
-
-    /// Whether loss costs time. A link without any also has a few retransmissions, when an acknowledgment is late.
-    pub(crate) fn loses_packets(&self) -> bool {
-        let (repeats, segments) = self.repeats();
-        repeats >= 5 && repeats >= segments / 100 && self.phases.percent(&[Phase::Retransmission]) >= 5
+    /// The retransmissions in both directions.
+    pub(crate) fn loss(&self) -> PacketLoss {
+        let mut traffic = self.sent;
+        traffic += self.received;
+        PacketLoss {
+            traffic,
+            stalled: self.phases[Phase::Retransmission],
+            total: self.phases.captured(),
+        }
     }
 
     /// Whether the client often leaves its socket full.
@@ -162,7 +159,7 @@ impl AssessedBreakdown<'_> {
 
     /// Whether the client has this role, and its connections neither lose packets nor stall.
     pub(super) fn is_unhindered(&self, role: ConnectionRole) -> bool {
-        self.key.role == role && !self.loses_packets() && !self.is_unread()
+        self.key.role == role && !self.loss().is_significant() && !self.is_unread()
     }
 
     /// The client.

@@ -2,16 +2,19 @@
 
 use super::breakdowns::{AssessedBreakdown, Bottleneck, of_clients};
 use crate::checks::words::the_client;
+use crate::diagnosis::component::Component;
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::facts::client::ClientKey;
 use crate::facts::library::Library;
 use crate::net::tcp::WindowScale;
 use crate::net::tcp_timing::SegmentStats;
 use crate::state::State;
-use crate::state::latency::breakdown::{ConnectionRole, Phase};
-use crate::thresholds::{COSTLY_LOSS, FAR, LATE_RESPONSE};
+use crate::state::latency::breakdown::{ConnectionRole, EncryptedBreakdown, PacketLoss, Phase};
+use crate::thresholds::{COSTLY_LOSS, FAR, LATE_RESPONSE, SHORTEST_BREAKDOWN};
+use crate::util::name::Endpoint;
 
 rules! {
     note PACKET_LOSS = "packet_loss", "Network loses packets";
@@ -56,26 +59,49 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         }
         it.conclude(nagle(it, state), out);
     }
+    encrypted_loss(state, out);
 }
 
-fn loss(it: AssessedBreakdown) -> Option<Finding> {
-    if !it.loses_packets() {
-        return None;
+/// Adds the hosts that retransmissions hold up on connections that cannot be decrypted.
+fn encrypted_loss(state: &State, out: &mut Recorder) {
+    for ((host, server), EncryptedBreakdown { responses, loss }) in state.latency.encrypted.iter() {
+        let is_like_kafka = state.clients.encrypted.servers.get(&server).is_some();
+        let is_costly = loss.total >= SHORTEST_BREAKDOWN && loss.stalled >= COSTLY_LOSS;
+        if !is_like_kafka || !is_costly || !loss.is_significant() {
+            continue;
+        }
+        let client = ClientKey { host, id: None };
+        let failure = RETRANSMISSIONS.failure(client, Some(server), loss.percent(), *responses);
+        let remedy = "Compare the capacity of the link with its load, and look for drops (ip -s link)";
+        let endpoint = Component::Endpoint {
+            client_host: host,
+            server,
+        };
+        out.failure(endpoint, failure)
+            .because(PACKET_LOSS.says(describe_loss(client, server, loss), remedy));
     }
-    let client = it.key.client;
-    let server = it.key.server;
-    let (repeats, segments) = it.repeats();
-    let repeats = Argument::Measure(repeats.into());
-    let segments = Argument::Measure(segments.into());
-    let share = it.percent(&[Phase::Retransmission]);
-    let cause = say!(
+}
+
+fn describe_loss(client: ClientKey, server: Endpoint, loss: &PacketLoss) -> Sentence {
+    let repeats = Argument::Measure(loss.traffic.retransmits.into());
+    let segments = Argument::Measure(loss.traffic.segments.into());
+    let share = Argument::Measure(loss.percent());
+    say!(
         "Packets between {client} and {server} get lost: {repeats} of {segments} are retransmitted, which takes {share} % of the time",
         client,
         server,
         repeats,
         segments,
         share
-    );
+    )
+}
+
+fn loss(it: AssessedBreakdown) -> Option<Finding> {
+    let loss = it.loss();
+    if !loss.is_significant() {
+        return None;
+    }
+    let cause = describe_loss(it.key.client, it.key.server, &loss);
     let remedy = if it.phases.percent(&[Phase::Transfer]) >= 30 {
         say!(
             "Compare the capacity of the link with the {speed} per second that it carries here, and look for drops (ip -s link)",

@@ -121,6 +121,39 @@ impl PhaseTimes {
     }
 }
 
+/// The retransmissions between a client and a server, in both directions.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct PacketLoss {
+    /// The segments of both sides.
+    pub(crate) traffic: SegmentStats,
+    /// The time in which their connections waited for retransmissions.
+    pub(crate) stalled: TimeDelta,
+    /// The whole time of these connections.
+    pub(crate) total: TimeDelta,
+}
+
+impl PacketLoss {
+    /// The share of the time that retransmissions take, in percent.
+    pub(crate) fn percent(&self) -> i64 {
+        self.stalled.percent_of(self.total)
+    }
+
+    /// Whether loss costs time. A link without any also has a few retransmissions, when an acknowledgment is late.
+    pub(crate) fn is_significant(&self) -> bool {
+        let retransmits = self.traffic.retransmits;
+        retransmits >= 5 && retransmits >= self.traffic.segments / 100 && self.percent() >= 5
+    }
+}
+
+/// The part of a latency breakdown that TLS connections show without their keys.
+#[derive(Debug)]
+pub(crate) struct EncryptedBreakdown {
+    /// The encrypted responses.
+    pub(crate) responses: Occurrences,
+    /// The retransmissions. Their time is measured up to the last response of each connection.
+    pub(crate) loss: PacketLoss,
+}
+
 /// The purpose of a connection. Roles are counted separately, so that an idle connection to the coordinator does not
 /// dilute a busy connection to the same broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]

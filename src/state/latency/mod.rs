@@ -9,7 +9,7 @@ pub(crate) mod patterns;
 pub(crate) mod tracker;
 pub(crate) mod update_latency;
 
-use self::breakdown::{BreakdownKey, LatencyBreakdown};
+use self::breakdown::{BreakdownKey, EncryptedBreakdown, LatencyBreakdown};
 use self::followers::FollowerAcks;
 use self::patterns::ClientPatterns;
 use self::tracker::Timing;
@@ -17,7 +17,7 @@ use crate::facts::client::ClientKey;
 use crate::net::tcp_timing::RttEstimator;
 use crate::util::bounded::BoundedMap;
 use crate::util::cursor::SearchCursor;
-use crate::util::name::Name;
+use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::PduId;
 use crate::util::time::TimeDelta;
 
@@ -34,6 +34,8 @@ pub(crate) struct LatencyState {
     pub(crate) is_skipped: bool,
     /// The latency breakdown for each client, broker and connection role.
     pub(crate) breakdowns: BoundedMap<BreakdownKey, LatencyBreakdown, MAX_BREAKDOWNS>,
+    /// The breakdown of the connections that cannot be decrypted, for each client host and server.
+    pub(crate) encrypted: BoundedMap<(Name, Endpoint), EncryptedBreakdown, MAX_BREAKDOWNS>,
     /// The request patterns of each client.
     pub(crate) patterns: BoundedMap<ClientKey, ClientPatterns, MAX_BREAKDOWNS>,
     /// The round-trip time from the capture point to the first host, measured on all its connections to the second.

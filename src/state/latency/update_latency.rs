@@ -2,8 +2,10 @@
 
 use std::ops::Range;
 
+use super::LatencyState;
 use super::breakdown::{
-    BreakdownKey, ConnectionRole, FetchCounters, LatencyBreakdown, Phase, RequestStats, SlowRequests, TimedResponses,
+    BreakdownKey, ConnectionRole, EncryptedBreakdown, FetchCounters, LatencyBreakdown, PacketLoss, Phase, RequestStats,
+    SlowRequests, TimedResponses,
 };
 use super::followers::FollowerAck;
 use super::patterns::{ClientPatterns, ProduceSample, has_lingered};
@@ -20,8 +22,9 @@ use crate::state::State;
 use crate::state::connection::fetch::is_fetch_api;
 use crate::state::connection::usage::{is_regular_api, is_workload_api};
 use crate::state::connection::{Connection, PendingRequest};
+use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BUSY_PAUSE, NOTICEABLE_DELAY};
-use crate::util::pdu::{ConnectionId, PduRef};
+use crate::util::pdu::{ConnectionId, FrameRef, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// The APIs whose service time includes replication, because the coordinator writes them to an internal topic.
@@ -48,6 +51,7 @@ pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &m
     if latency.is_skipped {
         return;
     }
+    count_encrypted_segments(connection, latency);
     let Some(sample) = segment.analysis.ack.rtt_sample else {
         return;
     };
@@ -244,6 +248,44 @@ pub(crate) fn on_unmatched_response(id: ConnectionId, client_side: Side, respons
     };
     if let Some(breakdown) = latency.breakdowns.get_mut(&key) {
         breakdown.phases.add(&phases);
+    }
+}
+
+/// Adds the time up to a response that cannot be decrypted.
+pub(crate) fn on_encrypted_response(id: ConnectionId, client_side: Side, at: FrameRef, state: &mut State) {
+    if state.latency.is_skipped {
+        return;
+    }
+    let (connection, latency) = state.connection_and_latency_mut(id);
+    let host = connection.endpoints[client_side as usize].host;
+    let server = connection.endpoints[client_side.other() as usize];
+    let breakdown = latency
+        .encrypted
+        .get_or_insert_with((host, server), || EncryptedBreakdown {
+            responses: Occurrences::empty_at(at),
+            loss: PacketLoss::default(),
+        });
+    breakdown.responses.record(at);
+
+    let phases = connection.latency.account_unmatched_response(client_side, at.time);
+    let loss = &mut breakdown.loss;
+    loss.stalled = loss.stalled + phases[Phase::Retransmission];
+    loss.total = loss.total + phases.total();
+}
+
+/// Moves the segment counts of a connection that cannot be decrypted to its breakdown. Under heavy loss, many segments
+/// come after the last response.
+fn count_encrypted_segments(connection: &mut Connection, latency: &mut LatencyState) {
+    let Some(session) = connection.undecrypted().filter(|session| session.responses > 0) else {
+        return;
+    };
+    let host = connection.endpoints[session.client as usize].host;
+    let server = connection.endpoints[session.client.other() as usize];
+    let Some(breakdown) = latency.encrypted.peek_mut(&(host, server)) else {
+        return;
+    };
+    for sender in [Side::A, Side::B] {
+        breakdown.loss.traffic += connection.latency.wire.take_stats(sender);
     }
 }
 

@@ -367,3 +367,20 @@ fn a_silently_dropped_connection_is_one_attempt_without_a_response() {
     assert_eq!(row["state"], "no response");
     assert_eq!(row["attempts"], 1);
 }
+
+#[test]
+fn heavy_packet_loss_needs_no_keys() {
+    let losing_every = |nth| {
+        problem_rules(|writer| {
+            let mut connection = healthy_connection(writer, 40_000, 2);
+            for request in 0..60 {
+                let times = u32::from(request % nth == 0);
+                send_repeatedly(writer, &mut connection, End::Client, times, Duration::from_millis(300));
+                writer.send(&mut connection, End::Server, &record(23, &[0; 50]));
+                writer.pause(Duration::from_millis(500));
+            }
+        })
+    };
+    assert_eq!(losing_every(2), ["packet_loss"]);
+    assert_eq!(losing_every(20), NONE);
+}
