@@ -156,3 +156,9 @@ fn each_endpoint_whose_connections_fail_has_a_row_even_without_a_cause() {
     });
     assert!(without_cause.iter().sum::<usize>() > 0);
 }
+
+#[test]
+fn the_filter_of_a_local_connection_names_its_host_once() {
+    let json = serde_json::json!(report("https-and-search-list.pcap")).to_string();
+    assert!(json.contains(r#""ip.addr == 127.0.0.1 and tcp.port == 443""#), "{json}");
+}
