@@ -4,13 +4,16 @@ use super::pdu::{Pass, Pdu, Summary};
 use crate::facts::client::intern_client_id;
 use crate::net::correlation::{CorrelationIdPrefix, Exchange};
 use crate::net::pdus::{PduHeader, PduKind};
-use crate::net::recognize::{RequestLikelihood, direction, is_kerberos_token, request_likelihood};
+use crate::net::recognize::{
+    RequestLikelihood, direction, is_anonymous_request, is_kerberos_token, request_likelihood,
+};
 use crate::schema::messages::SASL_AUTHENTICATE_REQUEST;
 use crate::schema::{self, Direction, header};
 use crate::state::State;
 use crate::state::connection::session::SaslTurn;
 use crate::state::connection::usage::{ReceivedResponse, is_regular_api};
 use crate::state::connection::{Connection, PendingRequest};
+use crate::util::name::NameKind;
 use crate::util::pdu::PduId;
 
 /// The byte offset of the API key and version in a request, after the size prefix.
@@ -147,10 +150,23 @@ fn on_request_header(pdu: &Pdu, api: (i16, i16), connection: &mut Connection) {
 
 /// Records the client id of a request if it differs from that of the previous request.
 fn record_client_id(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
-    let Some(bytes) = read_client_id(pdu, api) else { return };
+    let Some(bytes) = read_client_id(pdu, api) else {
+        // Brokers and controllers authenticate with a null id, and only send their own afterwards.
+        let (key, _) = api;
+        let is_null = pdu.captured.get(REQUEST_CLIENT_ID_AT..REQUEST_CLIENT_ID_AT + 2) == Some(&[0xff, 0xff]);
+        let client_ids = &mut state.connection_mut(pdu.connection).parties.client_ids;
+        if is_null && is_regular_api(key) && client_ids.last().is_none() {
+            client_ids.set(id, None);
+        }
+        return;
+    };
     let previous = state.connection(pdu.connection).parties.client_ids.last().flatten();
     if previous.is_some_and(|previous| state.names.equals(previous, bytes)) {
         return;
+    }
+    if bytes.is_empty() && state.connection(pdu.connection).parties.empty_client_id.is_none() {
+        let empty = state.names.intern(NameKind::Client, bytes);
+        state.connection_mut(pdu.connection).parties.empty_client_id = Some(empty).filter(|name| name.is_known());
     }
     let name = intern_client_id(bytes, &state.names);
     state.connection_mut(pdu.connection).parties.client_ids.set(id, name);
@@ -236,7 +252,10 @@ fn detect_kind(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduK
 
     // While raw SASL tokens are exchanged, only unmistakable requests and expected responses are messages.
     let is_message = match direction {
-        Direction::Request => request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::Strong,
+        Direction::Request => {
+            request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::Strong
+                || is_anonymous_request(pdu.captured, pdu.length)
+        }
         Direction::Response => is_expected_response(pdu.captured, connection),
     };
     if is_message {
@@ -279,8 +298,12 @@ fn detect_direction(pdu: &Pdu, pass: Pass, connection: &mut Connection) -> Direc
     let likelihood = request_likelihood(pdu.captured, pdu.length);
     // Some responses look like requests. So if the TCP handshake or the ports show which side is the client, only the
     // requests of that side count.
-    let may_be_client = connection.expected_client.is_none_or(|client| client == pdu.sender);
-    if likelihood == RequestLikelihood::Strong && pass == Pass::First && may_be_client {
+    let is_strong = likelihood == RequestLikelihood::Strong;
+    let is_unmistakable = match connection.expected_client {
+        Some(client) => client == pdu.sender && (is_strong || is_anonymous_request(pdu.captured, pdu.length)),
+        None => is_strong,
+    };
+    if is_unmistakable && pass == Pass::First {
         connection.client = Some(pdu.sender);
     }
     direction(pdu.sender, connection.expected_client, pdu.server, likelihood)

@@ -365,7 +365,9 @@ impl Links {
     /// an ISR needs them, too, and all nodes need the quorum.
     fn add_dependencies(&mut self, problem: &Diagnosed, has_several_clusters: bool, state: &State) {
         let client = problem.episode.involved.client.or(problem.component.client());
-        if let Some(client) = client.filter(|client| client.id.is_some()) {
+        // A key without a client id may only stand for a host whose requests were not read.
+        let is_client = |client: &ClientKey| client.id.is_some() || state.connections_of(*client).next().is_some();
+        if let Some(client) = client.filter(is_client) {
             self.disturbs.insert(Entity::Client(client));
             if problem.is_consequence() {
                 self.depends_on.insert(Entity::Client(client));

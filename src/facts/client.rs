@@ -11,13 +11,13 @@ use crate::util::text::is_plausible_name;
 pub struct ClientKey {
     /// The host that the connections come from.
     pub host: Name,
-    /// The `client.id`; `None` if the client has not sent one.
+    /// The `client.id`; `None` if the client has not sent one, or an empty one.
     pub id: Option<Name>,
 }
 
-/// Interns a client id. Returns `None` if the id looks corrupt, or if the name table is full.
+/// Interns a client id. Returns `None` if the id is empty or looks corrupt, or if the name table is full.
 pub(crate) fn intern_client_id(bytes: &[u8], names: &NameTable) -> Option<Name> {
-    if !is_plausible_name(bytes) {
+    if bytes.is_empty() || !is_plausible_name(bytes) {
         return None;
     }
     let name = names.intern(NameKind::Client, bytes);
@@ -40,7 +40,7 @@ pub(crate) fn raft_node_id(client_id: &[u8]) -> Option<i32> {
 pub(crate) fn is_node_client_id(id: Option<Name>, names: &NameTable) -> bool {
     let Some(id) = id else { return false };
     let name = names.bytes(id);
-    let is_number = !name.is_empty() && name.iter().all(u8::is_ascii_digit);
+    let is_number = name.iter().all(u8::is_ascii_digit);
     is_replica_fetcher(&name) || raft_node_id(&name).is_some() || is_number
 }
 

@@ -100,7 +100,7 @@ impl MemberId {
     pub(crate) fn prefix(member_id: &[u8], names: &NameTable) -> Option<Name> {
         const UUID_LENGTH: usize = 36;
         let before_uuid = &member_id[..member_id.len().checked_sub(UUID_LENGTH)?];
-        let prefix = before_uuid.strip_suffix(b"-").filter(|prefix| !prefix.is_empty())?;
+        let prefix = before_uuid.strip_suffix(b"-")?;
         intern_client_id(prefix, names)
     }
 }

@@ -170,6 +170,15 @@ pub(crate) fn client_id_likelihood(bytes: &[u8], remaining: usize) -> RequestLik
     }
 }
 
+/// Whether a PDU is a request with an empty or null client id. Its header proves little, so its body has to be valid, too.
+/// Some responses pass this test, so the sender must be known as the client.
+pub(crate) fn is_anonymous_request(captured: &[u8], length: u32) -> bool {
+    let id_length = captured.get(CLIENT_ID_OFFSET as usize..HEADER_TO_CLIENT_ID as usize);
+    matches!(id_length, Some([0, 0] | [0xff, 0xff]))
+        && request_likelihood(captured, length) == RequestLikelihood::Weak
+        && api_key_and_version(captured).is_some_and(|api| is_valid_so_far(captured, length, Direction::Request, api))
+}
+
 /// Whether a PDU is the first token of Kerberos (RFC 2743, section 3.1). A broker accepts it without SaslHandshake (KIP-43).
 pub(crate) fn is_kerberos_token(captured: &[u8]) -> bool {
     const KERBEROS_OID: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
@@ -291,9 +300,9 @@ impl RequestCandidate<'_> {
         let ends_in_segment = self.remaining >= self.length;
 
         // APIs that only brokers support (Produce, ListGroups) have keys such as 0 or 16, and so look like the messages
-        // of many other protocols. They need more proof.
+        // of many other protocols. They need a client id, except for Metadata, with which some clients begin.
         let is_broker_only = !api(key).is_some_and(|api| api.on_controllers);
-        if is_broker_only && !is_strong {
+        if is_broker_only && !is_strong && key != METADATA_REQUEST.key {
             return false;
         }
 
@@ -342,7 +351,9 @@ impl RequestCandidate<'_> {
             let has_content = body_bytes.iter().any(|byte| *byte != 0);
             // If a snap length hides the end of the request, its length has to be that of the segment.
             let has_right_length = is_exact || (is_split && self.remaining == self.length);
-            return has_right_length && is_strong && is_request && has_content;
+            // The many fields of a Fetch request make up for a missing client id.
+            let is_whole_fetch = key == FETCH_REQUEST.key && is_exact && self.sender == SenderRole::LikelyClient;
+            return has_right_length && (is_strong || is_whole_fetch) && is_request && has_content;
         }
         if is_broker_only {
             // With an empty body, the client id is the only proof.

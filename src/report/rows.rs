@@ -521,8 +521,7 @@ pub(crate) fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mu
 
 /// Writes the id of a client, or its host if its id is null or empty.
 pub(crate) fn write_client(client: ClientKey, analysis: &Analysis, out: &mut RedactableText) {
-    let id = client.id.filter(|id| !analysis.state.names.bytes(*id).is_empty());
-    write_name(id.or(Some(client.host)), analysis, out);
+    write_name(client.id.or(Some(client.host)), analysis, out);
 }
 
 /// Writes a name, if it is known.

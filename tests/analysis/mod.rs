@@ -1,5 +1,6 @@
 //! Tests of the analysis: pairing, copies, snapshots, and what must hold in all its steps.
 
+mod client_ids;
 mod conversation;
 mod copies;
 mod extreme_values;

@@ -213,10 +213,11 @@ fn at_controller(key: ClientKey, client: &Client, state: &State) -> Option<Failu
     if client.is_served || is_node(key, state) {
         return None;
     }
-    let has_stopped = key.id.is_some_and(|id| {
-        let id = state.names.bytes(id);
-        state.now - seen.first.time >= LATE_RESPONSE || NOT_ADMIN.iter().any(|prefix| id.starts_with(prefix))
-    });
+    let has_stopped = state.now - seen.first.time >= LATE_RESPONSE
+        || key.id.is_some_and(|id| {
+            let id = state.names.bytes(id);
+            NOT_ADMIN.iter().any(|prefix| id.starts_with(prefix))
+        });
     let text = say!(
         "{server} is a controller, not a broker, so {client} gets no metadata there",
         server,

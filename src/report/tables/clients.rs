@@ -346,10 +346,7 @@ impl ClientRow {
     /// Whether the row only has successful logins. Java clients send these without their client id.
     fn has_only_anonymous_logins(&self, analysis: &Analysis) -> bool {
         let has_regular_request = self.apis.iter().any(|usage| is_regular_api(usage.api.request.key));
-        let is_anonymous = self
-            .client
-            .id
-            .is_none_or(|id| analysis.state.names.bytes(id).is_empty());
+        let is_anonymous = self.client.id.is_none();
         is_anonymous && !has_regular_request && self.errors == Some(0) && self.identity(analysis).is_complete
     }
 

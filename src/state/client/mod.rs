@@ -359,15 +359,18 @@ impl Clients {
 }
 
 impl State {
-    /// Adds a connection to the client on `side` that has sent its last request, unless that has been done before.
+    /// Adds a connection to the client on `side` that has sent its last request, unless that has been done before,
+    /// or no request has shown yet whether the client has an id.
     pub(crate) fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
         let connection = self.connection_mut(id);
+        let Some(client_id) = connection.parties.client_ids.last() else {
+            return;
+        };
         let key = ClientKey {
             host: connection.endpoints[side as usize].host,
-            id: connection.parties.client_ids.last().flatten(),
+            id: client_id,
         };
-        let previous_id = std::mem::replace(&mut connection.parties.recorded_client_id, key.id);
-        if key.id.is_none() || key.id == previous_id {
+        if connection.parties.recorded_client.replace(key) == Some(key) {
             return;
         }
 

@@ -236,7 +236,7 @@ impl State {
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_proven = true;
             connection.copy.proxy.is_outbound = true;
-            connection.parties.recorded_client_id = None;
+            connection.parties.recorded_client = None;
         }
     }
 

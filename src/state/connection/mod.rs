@@ -139,16 +139,16 @@ impl Connection {
         self.copy.is_duplicate || self.copy.proxy.is_outbound
     }
 
-    /// The client id of a request. A request without one inherits that of the previous request.
+    /// The client id of a request, which may be empty. A request with a null id inherits that of the previous request.
     pub(crate) fn client_id(&self, request: PduId) -> Option<Name> {
-        self.parties.client_ids.at(request)?
+        self.parties.client_ids.at(request)?.or(self.parties.empty_client_id)
     }
 
     /// The client that has sent `request` from `side`.
     pub(crate) fn client_key(&self, side: Side, request: PduId) -> ClientKey {
         ClientKey {
             host: self.endpoints[side as usize].host,
-            id: self.client_id(request),
+            id: self.parties.client_ids.at(request).flatten(),
         }
     }
 

@@ -5,7 +5,7 @@
 
 use smallvec::SmallVec;
 
-use crate::facts::client::{is_node_client_id, is_replica_fetcher};
+use crate::facts::client::{ClientKey, is_node_client_id, is_replica_fetcher};
 use crate::state::cluster::process::ProcessId;
 use crate::state::cluster::quorum_node::QuorumNodeId;
 use crate::util::name::{Name, NameTable};
@@ -14,10 +14,12 @@ use crate::util::pdu::PduId;
 /// The senders of the messages on a connection.
 #[derive(Debug, Default)]
 pub(crate) struct Parties {
-    /// The client id over time. A corrupt client id is stored as `None`.
+    /// The client id over time. A null, empty or corrupt client id is stored as `None`.
     pub(crate) client_ids: ValueHistory<Option<Name>>,
-    /// The client id under which the connection was last added to its client.
-    pub(crate) recorded_client_id: Option<Name>,
+    /// The empty string, if a request has had that as its client id. It names no client, but exports tell it from null.
+    pub(crate) empty_client_id: Option<Name>,
+    /// The client to which the connection was last added.
+    pub(crate) recorded_client: Option<ClientKey>,
     /// The broker or quorum node that sends the requests, over time.
     pub(crate) requesters: ValueHistory<Requester>,
     /// The quorum node that sends the responses, over time.

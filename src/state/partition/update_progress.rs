@@ -58,12 +58,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         connection,
         longest_pause,
     });
-    // Without a client id, the membership may be that of another program on the same host.
-    let client_group = if facts.client.id.is_some() {
-        client.group()
-    } else {
-        None
-    };
+    let client_group = client.group();
 
     let tracker = &mut state.connection_mut(facts.connection).latency;
     tracker.outcome.fetch = if facts.is_complete {
