@@ -7,14 +7,14 @@ use super::conversation::NewPdu;
 use super::pdu::{Pdu, Summary};
 use crate::net::correlation::Exchange;
 use crate::net::recognize::Side;
-use crate::net::relay::{MessageHash, RelayOutcome, WatchedRequest};
+use crate::net::relay::{MessageHash, ProxyHost, RelayOutcome, WatchedRequest};
 use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
 use crate::state::State;
+use crate::state::connection::PendingRequest;
 use crate::state::connection::copies::{CopyStatus, SuspectedPdu};
 use crate::state::connection::usage::is_workload_api;
-use crate::state::connection::{Connection, PendingRequest};
 use crate::util::name::Endpoint;
-use crate::util::pdu::{Direction, PduId};
+use crate::util::pdu::{ConnectionId, Direction, PduId};
 
 /// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may
 /// forward the PDU, its hash is stored in `pending`.
@@ -38,7 +38,7 @@ pub(super) fn classify(
         (Some(exchange), ..) => classify_response(exchange, pdu, state),
         (None, Some(_), Some((key, _))) if is_watched && summary.direction == Direction::Request => {
             let hash = MessageHash::of(pdu.captured);
-            let request = watched_request(new_pdu.id, hash, pdu, client_side, connection);
+            let request = watched_request(new_pdu.id, hash, pdu.connection, client_side, state);
             pending.hash = Some(hash);
             classify_request(request, key, expects_response, state)
         }
@@ -69,26 +69,35 @@ pub(super) fn classify(
 /// Whether all clients of one kind open their connections with the same request of this API, and get the same response.
 ///
 /// The nodes of a cluster are clients of each other, so such an exchange may be nested in another one by chance. It
-/// proves nothing. Diagnosing it twice does no harm, because it only describes its own connection.
+/// proves nothing there. Diagnosing it twice does no harm, because it only describes its own connection.
 fn is_same_for_all_clients(key: i16) -> bool {
     key == API_VERSIONS_REQUEST.key || key == SASL_HANDSHAKE_REQUEST.key
 }
 
-fn watched_request(id: PduId, hash: MessageHash, pdu: &Pdu, client: Side, connection: &Connection) -> WatchedRequest {
+fn watched_request(
+    id: PduId,
+    hash: MessageHash,
+    connection: ConnectionId,
+    client: Side,
+    state: &State,
+) -> WatchedRequest {
+    let endpoints = state.connection(connection).endpoints;
+    let server = endpoints[client.other() as usize];
     WatchedRequest {
         id,
         hash,
-        connection: pdu.connection,
-        client: connection.endpoints[client as usize].host,
-        server: connection.endpoints[client.other() as usize],
+        connection,
+        sender: ProxyHost::of(endpoints[client as usize].host, &state.names),
+        receiver: ProxyHost::of(server.host, &state.names),
+        server,
     }
 }
 
 /// Compares a request, whose API has this `key`, with the requests that its sender has received.
 fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, state: &mut State) -> CopyStatus {
     let leg = &state.connection(request.connection).copy.proxy;
-    let is_from_proxy = state.connections.copies.proxies.get(&request.client).is_some();
-    let may_be_forwarded = expects_response || state.connections.copies.proxies.get(&request.server.host).is_some();
+    let proxies = &state.connections.copies.proxies;
+    let may_be_forwarded = expects_response || proxies.get(&request.receiver).is_some();
 
     let inbound = state.connections.copies.relayed.find_inbound(&request);
     let status = match inbound {
@@ -96,8 +105,8 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
         Some(_) if leg.is_refuted => CopyStatus::Original,
         Some(_) if leg.is_outbound => CopyStatus::Copy,
         // Where everything runs on one host, a client sends the same ApiVersions or Metadata to each broker at once.
-        Some(inbound) if inbound.client == request.client && !is_workload_api(key) => CopyStatus::Original,
-        Some(_) if is_from_proxy => CopyStatus::Copy,
+        Some(inbound) if inbound.sender == request.sender && !is_workload_api(key) => CopyStatus::Original,
+        Some(inbound) if proxies.get(&inbound.receiver) == Some(&request.sender) => CopyStatus::Copy,
         Some(inbound) if may_be_dual_write(&inbound, &request, state) => CopyStatus::Original,
         Some(_) if expects_response && state.connections.copies.can_suspect() => CopyStatus::Suspected,
         Some(_) => CopyStatus::Original,
@@ -106,47 +115,72 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
     if status == CopyStatus::Original {
         state.connection_mut(request.connection).copy.proxy.is_outbound = false;
         state.clear_suspects(request.connection);
-    } else {
-        state.connections.copies.relayed.add_outbound(&request);
+    } else if let Some(inbound) = &inbound {
+        state.connections.copies.relayed.add_outbound(inbound, &request);
     }
     if let (CopyStatus::Copy, Some(inbound)) = (status, inbound) {
         state.mark_inbound(inbound.connection);
         state.mark_outbound(request.connection);
     }
     if may_be_forwarded {
-        state.connections.copies.relayed.add_inbound(request);
+        state.watch_inbound(request);
     }
     status
 }
 
-/// Whether two identical requests may be those of one program that uses two clusters on its own host.
+/// Compares a ClientHello with those that were sent to a loopback address. Its random bytes (RFC 8446, section 4.1.2) prove
+/// a copy at once, also if the handshake fails or nothing is decrypted.
+pub(super) fn classify_client_hello(captured: &[u8], connection: ConnectionId, client: Side, state: &mut State) {
+    /// The offset at which the random bytes end in the record.
+    const RANDOM_END: usize = 43;
+
+    // A handshake record that starts with a ClientHello. A proxy may split the rest into other segments.
+    let Some(start @ [22, 3, _, _, _, 1, ..]) = captured.get(..RANDOM_END) else {
+        return;
+    };
+    if state.connection(connection).is_copy() {
+        return;
+    }
+    let id = state.capture.pdus.next_id();
+    let hello = watched_request(id, MessageHash::of(start), connection, client, state);
+    if hello.receiver == ProxyHost::Loopback {
+        state.watch_inbound(hello);
+    } else if state.connections.copies.relayed.find_inbound(&hello).is_some() {
+        state.mark_outbound(connection);
+    }
+}
+
+/// Whether two identical requests may be those of one program that uses two clusters, at least one on its own host.
 ///
 /// Two new clusters also give identical responses, so only Metadata tells them from the legs of a proxy: those name the
 /// same cluster, which advertises only one of them. Connections that began before the capture need not show that.
 fn may_be_dual_write(inbound: &WatchedRequest, outbound: &WatchedRequest, state: &State) -> bool {
-    if inbound.client != outbound.client {
+    let has_same_sender = inbound.sender == outbound.sender;
+    if !has_same_sender && inbound.sender != ProxyHost::Loopback {
         return false;
     }
     let servers = [inbound.server, outbound.server];
     let is_advertised = |server: &Endpoint| state.endpoints.advertised.find(*server, &state.names).is_some();
     match servers.map(|server| state.endpoints.servers.get(server).metadata_cluster) {
-        [Some(one), Some(other)] => one != other || servers.iter().all(is_advertised),
-        _ => !state.connection(outbound.connection).transport.gaps.lacks_start,
+        [Some(one), Some(other)] => one != other || (has_same_sender && servers.iter().all(is_advertised)),
+        _ => has_same_sender && !state.connection(outbound.connection).transport.gaps.lacks_start,
     }
 }
 
 /// Returns the status of a response, which is that of its request. The response may also decide about another leg.
 fn classify_response(exchange: &Exchange<PendingRequest>, pdu: &Pdu, state: &mut State) -> CopyStatus {
     if let Some(hash) = exchange.fact.hash {
-        let connection = state.connection(pdu.connection);
-        let request = watched_request(exchange.request, hash, pdu, pdu.sender.other(), connection);
+        let request = watched_request(exchange.request, hash, pdu.connection, pdu.sender.other(), state);
         let (key, _) = exchange.api;
-        let host = request.server.host;
+        let host = request.receiver;
         match state.connections.copies.relayed.on_response(&request, pdu.captured) {
-            Some(RelayOutcome::Nested) if !is_same_for_all_clients(key) => state.confirm_proxy(host),
+            // Nodes on different hosts do not reach each other by a loopback address, so there any exchange is a proof.
+            Some(RelayOutcome::Nested(sender)) if sender != host || !is_same_for_all_clients(key) => {
+                state.confirm_proxy(host, sender);
+            }
             Some(RelayOutcome::Unconfirmed(outbound)) => state.doubt_proxy(host, outbound, false),
             Some(RelayOutcome::Refuted(outbound)) => state.doubt_proxy(host, outbound, true),
-            Some(RelayOutcome::Nested) | None => {}
+            Some(RelayOutcome::Nested(_)) | None => {}
         }
     }
     state.connections.copies.status(exchange.request)

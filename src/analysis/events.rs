@@ -3,8 +3,8 @@
 use std::iter;
 use std::net::{IpAddr, SocketAddr};
 
-use super::encrypted;
 use super::pdu::Pdu;
+use super::{copies, encrypted};
 use crate::checks;
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::diagnosis::engine::Engine;
@@ -201,6 +201,7 @@ fn request_lost_after_idle(connection: &Connection, now: Timestamp) -> Option<Pd
 pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut Engine) -> bool {
     let count_responses = |connection: &Connection| connection.undecrypted().map_or(0, |session| session.responses);
     let id = tls.connection;
+    copies::classify_client_hello(tls.segment.captured, id, tls.sender, state);
     let connection = state.connection_mut(id);
 
     let responses_before = count_responses(connection);

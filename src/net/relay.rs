@@ -8,6 +8,9 @@
 //! The two legs have different sequence numbers, so only the messages can show that they belong together. An outbound
 //! exchange is a copy of an inbound one if the requests have the same bytes, the responses have the same bytes, it
 //! starts at the host at which the inbound one ends, and it is nested within the inbound one in time.
+//!
+//! A loopback address does not say which other addresses its host has. So any host may forward a request to such an
+//! address, as `docker-proxy` does from a published port on localhost to a container.
 
 use std::hash::BuildHasher;
 
@@ -15,7 +18,7 @@ use foldhash::fast::FixedState;
 use smallvec::SmallVec;
 
 use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
+use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
 use crate::util::pdu::{ConnectionId, PduId};
 
 /// The maximum number of different requests that wait for their copy or for their response.
@@ -34,6 +37,26 @@ impl MessageHash {
     }
 }
 
+/// A host that may be a proxy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum ProxyHost {
+    /// The host of the capture, by any of its loopback addresses.
+    Loopback,
+    /// The host with this address.
+    Address(Name),
+}
+
+impl ProxyHost {
+    /// The host that has an address.
+    pub(crate) fn of(address: Name, names: &NameTable) -> ProxyHost {
+        if is_loopback(&names.bytes(address)) {
+            ProxyHost::Loopback
+        } else {
+            ProxyHost::Address(address)
+        }
+    }
+}
+
 /// A request, and the connection on which it was sent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WatchedRequest {
@@ -44,16 +67,28 @@ pub(crate) struct WatchedRequest {
     /// The connection on which it was sent.
     pub(crate) connection: ConnectionId,
     /// The host that has sent it.
-    pub(crate) client: Name,
+    pub(crate) sender: ProxyHost,
+    /// The host that has received it.
+    pub(crate) receiver: ProxyHost,
     /// The address to which it was sent.
     pub(crate) server: Endpoint,
+}
+
+impl WatchedRequest {
+    /// The hosts at which the original may have arrived, if this request is a copy.
+    fn possible_proxies(&self) -> impl Iterator<Item = ProxyHost> {
+        let hosts = [self.sender, ProxyHost::Loopback];
+        // A request that stays on its host does not go to a container.
+        let count = if self.sender == self.receiver { 1 } else { 2 };
+        hosts.into_iter().take(count)
+    }
 }
 
 /// The conclusion about an outbound request from the response to an inbound one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RelayOutcome {
-    /// An outbound exchange was nested in the inbound one, and had the same bytes.
-    Nested,
+    /// An outbound exchange from this host was nested in the inbound one, and had the same bytes.
+    Nested(ProxyHost),
     /// The inbound exchange has ended while the one on this connection has no response, at least not in the capture.
     Unconfirmed(ConnectionId),
     /// The exchange on this connection has got another response, so it only looked like a copy.
@@ -65,6 +100,7 @@ pub(crate) enum RelayOutcome {
 struct OutboundRequest {
     id: PduId,
     connection: ConnectionId,
+    sender: ProxyHost,
     /// The hash of the response, once it was captured.
     response: Option<MessageHash>,
 }
@@ -80,13 +116,15 @@ struct IdenticalRequests {
 #[derive(Debug, Default)]
 pub(crate) struct RelayedRequests {
     /// By the host that may be a proxy, and the hash of the request.
-    requests: BoundedMap<(Name, MessageHash), IdenticalRequests, MAX_REQUESTS>,
+    requests: BoundedMap<(ProxyHost, MessageHash), IdenticalRequests, MAX_REQUESTS>,
 }
 
 impl RelayedRequests {
-    /// Records a request that its server may forward.
-    pub(crate) fn add_inbound(&mut self, request: WatchedRequest) {
-        let identical = self.requests.entry((request.server.host, request.hash));
+    /// Records a request that its server may forward. Identical ones that a close has left without a response are evicted.
+    pub(crate) fn add_inbound(&mut self, request: WatchedRequest, is_open: impl Fn(ConnectionId) -> bool) {
+        let identical = self.requests.entry((request.receiver, request.hash));
+        identical.inbound.retain(|inbound| is_open(inbound.connection));
+        identical.outbound.retain(|outbound| is_open(outbound.connection));
         if identical.inbound.len() < MAX_IDENTICAL {
             identical.inbound.push(request);
         }
@@ -95,7 +133,13 @@ impl RelayedRequests {
     /// The inbound request of which `request` may be the copy: its sender has received the same bytes, and has neither
     /// forwarded them nor responded. Returns `None` if there is no such request.
     pub(crate) fn find_inbound(&self, request: &WatchedRequest) -> Option<WatchedRequest> {
-        let identical = self.requests.get(&(request.client, request.hash))?;
+        request
+            .possible_proxies()
+            .find_map(|proxy| self.find_inbound_at(proxy, request))
+    }
+
+    fn find_inbound_at(&self, proxy: ProxyHost, request: &WatchedRequest) -> Option<WatchedRequest> {
+        let identical = self.requests.get(&(proxy, request.hash))?;
         // Two requests to the same server come from two clients.
         let mut candidates = identical
             .inbound
@@ -104,25 +148,29 @@ impl RelayedRequests {
         candidates.nth(identical.outbound.len()).copied()
     }
 
-    /// Records a request for which [`find_inbound`](Self::find_inbound) has found an inbound one.
-    pub(crate) fn add_outbound(&mut self, request: &WatchedRequest) {
-        let identical = self.requests.entry((request.client, request.hash));
+    /// Records a request for which [`find_inbound`](Self::find_inbound) has found `inbound`.
+    pub(crate) fn add_outbound(&mut self, inbound: &WatchedRequest, request: &WatchedRequest) {
+        let identical = self.requests.entry((inbound.receiver, request.hash));
         identical.outbound.push(OutboundRequest {
             id: request.id,
             connection: request.connection,
+            sender: request.sender,
             response: None,
         });
     }
 
     /// Processes the response to a watched request. Returns `None` if it shows nothing about any outbound request.
     pub(crate) fn on_response(&mut self, request: &WatchedRequest, response: &[u8]) -> Option<RelayOutcome> {
-        if let Some(identical) = self.requests.get_mut(&(request.client, request.hash)) {
+        for proxy in request.possible_proxies() {
+            let Some(identical) = self.requests.get_mut(&(proxy, request.hash)) else {
+                continue;
+            };
             if let Some(outbound) = identical.outbound.iter_mut().find(|outbound| outbound.id == request.id) {
                 outbound.response = Some(MessageHash::of(response));
             }
         }
 
-        let key = (request.server.host, request.hash);
+        let key = (request.receiver, request.hash);
         let identical = self.requests.get_mut(&key)?;
         let outcome = identical.complete_inbound(request.id, response);
         if identical.inbound.is_empty() && identical.outbound.is_empty() {
@@ -143,8 +191,8 @@ impl IdenticalRequests {
         let response = Some(MessageHash::of(response));
         let is_nested = |outbound: &OutboundRequest| outbound.id > request && outbound.response == response;
         if let Some(index) = self.outbound.iter().position(is_nested) {
-            self.outbound.remove(index);
-            return Some(RelayOutcome::Nested);
+            let outbound = self.outbound.remove(index);
+            return Some(RelayOutcome::Nested(outbound.sender));
         }
         if self.outbound.len() <= self.inbound.len() {
             return None;

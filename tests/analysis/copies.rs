@@ -7,7 +7,9 @@ use kafka_protocol::messages::{MetadataRequest, MetadataResponse, RequestHeader,
 use kraft::internals::report::taps::UnfilteredTap;
 use kraft::{NotReadReason, ReadStep, Reader, Report, Verdict, report_from};
 
-use crate::support::accidents::{addresses, latency_shares, later, substance, through_nat, translated, twice};
+use crate::support::accidents::{
+    addresses, latency_shares, later, on_localhost, substance, through_local_proxy, through_nat, translated, twice,
+};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::corpus::bundled;
 use crate::support::frames::{Frame, frames, frames_in, pcap};
@@ -185,6 +187,53 @@ fn both_legs_of_a_real_proxy_give_the_report_of_the_clients_leg() {
         (late.capture.clients, late.verdict),
         (expected.capture.clients, expected.verdict)
     );
+}
+
+#[test]
+fn a_published_port_of_docker_counts_once() {
+    let report = report_of_case("docker-published-port.pcap");
+    let capture = &report.capture;
+    assert_eq!(report.verdict, Verdict::Ok, "{report}");
+    assert_eq!(
+        (capture.records_produced, capture.records_consumed, capture.clients),
+        (15, 15, 2)
+    );
+    assert_eq!(report.tables["clients"].len(), 2);
+    assert_eq!(report.tables["servers"].len(), 1);
+}
+
+#[test]
+fn a_client_that_fails_behind_a_published_port_has_one_entry() {
+    for name in [
+        "report-poison-pill",
+        "clients-no-sasl-kafkajs",
+        "tls-expired-certificate",
+    ] {
+        let once = case(name);
+        let expected = report_of(&Vec::from_iter(once.iter().map(on_localhost)));
+        let report = report_of(&through_local_proxy(&once));
+        assert_eq!(report.problems.len() + report.warnings.len(), 1, "{name}: {report}");
+        assert_eq!(substance(&report), substance(&expected), "{name}");
+    }
+}
+
+#[test]
+fn a_client_on_localhost_is_only_forwarded_if_the_capture_proves_it() {
+    let messages = |legs: TwoLegs| {
+        let mut frames = frames_in(&legs.writer.finish());
+        for frame in &mut frames {
+            if addresses(frame).is_some_and(|ends| ends.iter().any(|end| end.port() == 40_000)) {
+                *frame = on_localhost(frame);
+            }
+        }
+        report_of(&frames).capture.messages
+    };
+    let legs = || TwoLegs::with_requests(4, 3);
+    assert_eq!(messages(legs().inner_response(0).outer_response()), 2);
+    assert_eq!(messages(legs().outer_response().inner_response(0)), 4, "not nested");
+    assert_eq!(messages(legs().inner_response(6).outer_response()), 4, "other response");
+    let within_one_host = TwoLegs::with_requests(3, 3);
+    assert_eq!(messages(within_one_host.inner_response(0).outer_response()), 4);
 }
 
 /// A program that generates captures gives all clients the same port and the same sequence numbers.

@@ -78,6 +78,34 @@ pub fn through_nat(frames: &[Frame], end: End) -> Vec<Frame> {
     both_sides
 }
 
+/// The frame as part of another connection, on which both ends have the address 127.0.0.1.
+pub fn on_localhost(frame: &Frame) -> Frame {
+    let (time, mut bytes) = frame.clone();
+    if addresses(frame).is_some() {
+        let packet = &mut bytes[ETHERNET_HEADER_LEN..];
+        packet[12..20].copy_from_slice(&[127, 0, 0, 1, 127, 0, 0, 1]);
+        // The sequence number and the acknowledgment number.
+        packet[24] ^= 0x80;
+        packet[28] ^= 0x80;
+    }
+    (time, bytes)
+}
+
+/// Each frame on both legs of a proxy on localhost. The proxy connects from 172.17.0.1 to 172.17.0.2.
+pub fn through_local_proxy(frames: &[Frame]) -> Vec<Frame> {
+    let on_bridge = |frame: &Frame, source: u8, destination: u8| {
+        let (time, mut bytes) = frame.clone();
+        bytes[ETHERNET_HEADER_LEN..][12..20].copy_from_slice(&[172, 17, 0, source, 172, 17, 0, destination]);
+        (time, bytes)
+    };
+    let both_legs = |frame: &Frame| match sender(frame) {
+        Some(End::Client) => vec![on_localhost(frame), on_bridge(frame, 1, 2)],
+        Some(End::Server) => vec![on_bridge(frame, 2, 1), on_localhost(frame)],
+        None => vec![frame.clone()],
+    };
+    frames.iter().flat_map(both_legs).collect()
+}
+
 /// The frames in the order in which dumpcap writes them if each direction has an interface of its own: in batches of
 /// 250 ms, of which those of `first` come first.
 pub fn on_two_interfaces(frames: &[Frame], first: End) -> Vec<Frame> {

@@ -6,12 +6,12 @@ use std::collections::VecDeque;
 use foldhash::{HashMap, HashSet};
 
 use crate::facts::client::ClientKey;
-use crate::net::relay::RelayedRequests;
+use crate::net::relay::{ProxyHost, RelayedRequests, WatchedRequest};
 use crate::state::State;
 use crate::state::connection::Connection;
 use crate::state::latency::breakdown::{BreakdownKey, ConnectionRole};
 use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
+use crate::util::name::Endpoint;
 use crate::util::pdu::{ConnectionId, PduId};
 
 /// The maximum number of PDUs that are suspected at a time. Further ones count as originals.
@@ -81,8 +81,8 @@ pub(crate) struct SuspectedPdu {
 pub(crate) struct Copies {
     /// The requests that a proxy may be forwarding.
     pub(crate) relayed: RelayedRequests,
-    /// The hosts that are proven to forward requests.
-    pub(crate) proxies: BoundedMap<Name, (), MAX_PROXIES>,
+    /// The hosts that are proven to forward requests, each with the address from which it has last done so.
+    pub(crate) proxies: BoundedMap<ProxyHost, ProxyHost, MAX_PROXIES>,
     /// The PDUs that are copies, or were ever suspected.
     statuses: HashMap<PduId, CopyStatus>,
     /// The PDUs that are suspected now.
@@ -206,15 +206,19 @@ impl<T> OriginalsOnly<T> {
 }
 
 impl State {
-    /// Records that an exchange has proven `host` to be a proxy. The PDUs that it was suspected of forwarding are then
-    /// copies.
-    pub(crate) fn confirm_proxy(&mut self, host: Name) {
-        self.connections.copies.proxies.insert(host, ());
-        for suspect in self
-            .connections
-            .copies
-            .decide(CopyStatus::Copy, |suspect| suspect.client.host == host)
-        {
+    /// Records a request that its server may forward.
+    pub(crate) fn watch_inbound(&mut self, request: WatchedRequest) {
+        let all = &self.connections.all;
+        let is_open = |id: ConnectionId| all.get(id.0).is_some_and(|connection| !connection.is_closed());
+        self.connections.copies.relayed.add_inbound(request, is_open);
+    }
+
+    /// Records that an exchange has proven `host` to be a proxy that connects from `sender`. The PDUs that it was
+    /// suspected of forwarding are then copies.
+    pub(crate) fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
+        self.connections.copies.proxies.insert(host, sender);
+        let is_forwarded = |suspect: &SuspectedPdu| ProxyHost::of(suspect.client.host, &self.names) == sender;
+        for suspect in self.connections.copies.decide(CopyStatus::Copy, is_forwarded) {
             self.mark_outbound(suspect.connection);
             self.retract_client_connection(&suspect);
         }
@@ -222,7 +226,7 @@ impl State {
 
     /// Records that a request on the connection `id`, which comes from `host`, was not proven to be a copy after all.
     /// Further requests from that host need a new proof. If `is_refuted`, those on this connection always count.
-    pub(crate) fn doubt_proxy(&mut self, host: Name, id: ConnectionId, is_refuted: bool) {
+    pub(crate) fn doubt_proxy(&mut self, host: ProxyHost, id: ConnectionId, is_refuted: bool) {
         self.connections.copies.proxies.remove(&host);
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_outbound = false;
