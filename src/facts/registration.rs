@@ -8,16 +8,12 @@ use crate::bytes::tape::{ByteRange, StructView};
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST};
 use crate::schema::values::{SECURITY_PROTOCOLS, ValueNames};
 use crate::util::name::{Endpoint, Name, NameKind, NameTable};
-use crate::util::text::truncate_utf8;
 
 /// The maximum number of log directories that are stored per registration or heartbeat.
 pub(crate) const MAX_DIRECTORIES: usize = 64;
 
 /// The maximum number of features that are stored per registration. Kafka has seven.
 const MAX_FEATURES: usize = 64;
-
-/// The length in bytes to which the host name of a listener is truncated, because it appears in findings.
-const MAX_HOST_LENGTH: usize = 64;
 
 /// The ids of a broker's log directories. Up to four need no allocation.
 pub(crate) type Directories = SmallVec<[[u8; 16]; 2]>;
@@ -43,7 +39,7 @@ pub(super) fn first_listener(view: &StructView, fields: &ListenerFields, names: 
     let listener = view.structs(fields.listeners).next()?;
     let host = listener.text(fields.host).filter(|host| !host.is_empty())?;
     Some(Endpoint {
-        host: names.intern(NameKind::Host, truncate_utf8(host, MAX_HOST_LENGTH)),
+        host: names.intern(NameKind::Host, host),
         port: listener.int(fields.port)?.try_into().ok()?,
     })
 }
