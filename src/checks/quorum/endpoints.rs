@@ -120,7 +120,7 @@ fn shared_address(context: &Context, out: &mut Recorder) {
         one,
         other
     );
-    let remedy = "Is it a load balancer or a service? List each controller in controller.quorum.bootstrap.servers";
+    let remedy = "Is it a load balancer or a service? List each controller in controller.quorum.voters or controller.quorum.bootstrap.servers";
     let finding = SHARED_ADDRESS
         .says(cause, remedy)
         .of(quorum_of(context))

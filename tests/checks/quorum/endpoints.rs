@@ -24,7 +24,7 @@ pub const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: None,
         text: "[::]:9093 leads to several controllers: 1 and 2. Is it a load balancer or a service? List each controller in \
-               controller.quorum.bootstrap.servers",
+               controller.quorum.voters or controller.quorum.bootstrap.servers",
     },
 ];
 
