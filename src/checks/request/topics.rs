@@ -10,7 +10,9 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::say;
 use crate::facts::errors::{ResponseError, TopicPartition};
+use crate::schema::CoordinatorTopic;
 use crate::schema::messages::METADATA_RESPONSE;
+use crate::state::State;
 use crate::state::partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
 use crate::thresholds::{BRIEF, LONG};
 use crate::util::name::Name;
@@ -33,7 +35,8 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
     let is_of_streams = [&b"-repartition"[..], b"-changelog"]
         .iter()
         .any(|end| context.state.names.bytes(topic).ends_with(end));
-    let finding = if error.code == UNKNOWN_TOPIC && context.now - began >= LONG && !is_of_streams {
+    let is_created_by_user = !is_of_streams && !is_internal(topic, context.state);
+    let finding = if error.code == UNKNOWN_TOPIC && context.now - began >= LONG && is_created_by_user {
         let cause = say!(
             "Topic {topic} does not exist, but {client} keeps requesting it",
             topic,
@@ -57,6 +60,11 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
             .of(Component::Client(context.client, None))
             .once(),
     )
+}
+
+/// Whether a topic is that of a coordinator, which the brokers create themselves.
+pub(super) fn is_internal(topic: Name, state: &State) -> bool {
+    CoordinatorTopic::from_name(&state.names.bytes(topic)).is_some()
 }
 
 /// Ends the notes about topics that have existed since, with leaders, whoever has learned it.

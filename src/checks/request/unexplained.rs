@@ -1,6 +1,7 @@
 //! The words for any error of any API: who cannot do what, and what Kafka says about it.
 
 use super::operations::purpose;
+use super::topics::is_internal;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::{error_message, said, sender, user_or_client};
 use crate::diagnosis::component::Component;
@@ -10,9 +11,11 @@ use crate::diagnosis::recorder::{OpenEpisode, Recorder};
 use crate::diagnosis::rule::{Rule, rules};
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, api_name, say};
 use crate::facts::errors::{ResponseError, TopicPartition};
-use crate::schema::error_codes::{ClientReaction, ErrorCode};
+use crate::schema::error_codes::{ClientReaction, ErrorCode, code};
 use crate::schema::errors::client_reaction;
+use crate::schema::messages::{OFFSET_COMMIT_REQUEST, SYNC_GROUP_REQUEST, TXN_OFFSET_COMMIT_REQUEST};
 use crate::state::State;
+use crate::state::partition::topic::UNKNOWN_TOPIC;
 
 rules! {
     cause REQUEST_FAILED = "request_failed", Warn, Response, "Request failed", repeats_error;
@@ -53,7 +56,7 @@ pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
                 about = episode.involved.target.map(|target| say!(" for {target}", target)),
                 often = Extent::HowOften
             );
-            episode.failure.words = Some((text, known(code).remedy));
+            episode.failure.words = Some((text, advice(api, code, episode.involved.target, state)));
         }
         true
     });
@@ -84,7 +87,7 @@ pub(super) fn describe(context: &Context, error: &ResponseError, episode: &OpenE
     };
     if !episode.knows(&finding) {
         finding.text = cause(context, error);
-        finding.remedy = remedy(error, is_retriable);
+        finding.remedy = remedy(context, error, is_retriable);
     }
     Some(finding)
 }
@@ -108,8 +111,8 @@ fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
 }
 
 /// Kafka's name of the error, by which people search, and where to look.
-fn remedy(rejection: &ResponseError, is_retriable: bool) -> Sentence {
-    let advice = known(rejection.code).remedy;
+fn remedy(context: &Context, rejection: &ResponseError, is_retriable: bool) -> Sentence {
+    let advice = advice(context.kind.key, rejection.code, rejection.target(), context.state);
     if advice.is_empty() {
         return say!("The error is {error}", error = Argument::Error(rejection.code));
     }
@@ -119,4 +122,24 @@ fn remedy(rejection: &ResponseError, is_retriable: bool) -> Sentence {
         Argument::Error(rejection.code)
     };
     say!("The error is {error}. {advice}", error, advice)
+}
+
+/// Where to look for the reason of an error. Some codes have a meaning of their own for a coordinator (Kafka's
+/// `GroupMetadataManager`) or for its topic.
+fn advice(api: i16, error: i64, target: Option<TopicPartition>, state: &State) -> &'static str {
+    const REQUEST_TIMED_OUT: i64 = code("REQUEST_TIMED_OUT");
+    const REBALANCE_IN_PROGRESS: i64 = code("REBALANCE_IN_PROGRESS");
+
+    match error {
+        REQUEST_TIMED_OUT if [OFFSET_COMMIT_REQUEST.key, TXN_OFFSET_COMMIT_REQUEST.key].contains(&api) => {
+            "The coordinator cannot write to __consumer_offsets in time: check the replicas of that topic"
+        }
+        REBALANCE_IN_PROGRESS if api == SYNC_GROUP_REQUEST.key => {
+            "If no member has joined or left, check that the coordinator can write to __consumer_offsets"
+        }
+        UNKNOWN_TOPIC if target.is_some_and(|target| is_internal(target.topic, state)) => {
+            "Brokers create this topic on first use, if there are enough for its replication factor"
+        }
+        _ => known(error).remedy,
+    }
 }

@@ -1,17 +1,23 @@
 //! Tests `src/checks/request/unexplained.rs`.
 
 use kafka_protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{
-    AlterConfigsRequest, AlterConfigsResponse, CreateTopicsRequest, EnvelopeRequest, EnvelopeResponse, ResponseHeader,
-    UnregisterBrokerRequest, UnregisterBrokerResponse, UpdateFeaturesRequest, UpdateFeaturesResponse,
+    AlterConfigsRequest, AlterConfigsResponse, CreateTopicsRequest, EnvelopeRequest, EnvelopeResponse, MetadataRequest,
+    MetadataResponse, ResponseHeader, SyncGroupRequest, SyncGroupResponse, TopicName, UnregisterBrokerRequest,
+    UnregisterBrokerResponse, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 
 use crate::checks::pair::Pair;
 use crate::decode::nested::{create_topics, encoded, principal};
+use crate::support::consumer::offset_commit;
+use crate::support::findings::last_finding_text;
+use crate::support::reports::report;
 use crate::support::scenario::{HOST_1, Scenario};
 use crate::support::scenes::administration::{connect_admin, create_topics_response};
-use crate::support::scenes::clients::produce;
+use crate::support::scenes::clients::{connect_client, produce};
+use crate::support::scenes::group::{billing_id, join_group};
 
 pub const PAIRS: &[Pair] = &[
     Pair {
@@ -83,6 +89,57 @@ pub const PAIRS: &[Pair] = &[
         text: "Client admin cannot create topic orders: the topic exists already. The error is TOPIC_ALREADY_EXISTS (36)",
     },
 ];
+
+#[test]
+fn only_a_commit_that_times_out_points_to_the_offsets_topic() {
+    let mut scenario = Scenario::new();
+    let connection = join_group(&mut scenario, "a", 0);
+    let (request, response) = offset_commit("a", 5, 7);
+    scenario.request(connection, 8, &request);
+    scenario.respond(connection, &response);
+    let text = last_finding_text(&scenario, "retriable_error");
+    assert!(text.contains("cannot write to __consumer_offsets in time"), "{text}");
+
+    produce(&mut scenario, 7, None);
+    let text = last_finding_text(&scenario, "retriable_error");
+    assert!(text.ends_with("with acks=all, their followers"), "{text}");
+}
+
+#[test]
+fn a_failed_sync_is_not_blamed_on_the_members() {
+    let mut scenario = Scenario::new();
+    let connection = join_group(&mut scenario, "a", 0);
+    scenario.request(connection, 3, &SyncGroupRequest::default().with_group_id(billing_id()));
+    scenario.respond(connection, &SyncGroupResponse::default().with_error_code(27));
+    let text = last_finding_text(&scenario, "retriable_error");
+    assert!(text.ends_with("can write to __consumer_offsets"), "{text}");
+}
+
+#[test]
+fn nobody_is_told_to_create_an_internal_topic() {
+    let remedy_for = |name: &'static str| {
+        let mut scenario = Scenario::new();
+        let connection = connect_client(&mut scenario, "shop");
+        let topic = MetadataResponseTopic::default()
+            .with_name(Some(TopicName(name.into())))
+            .with_error_code(3);
+        for _ in 0..6 {
+            scenario.pause(5000);
+            scenario.request(connection, 9, &MetadataRequest::default());
+            scenario.respond(
+                connection,
+                &MetadataResponse::default().with_topics(vec![topic.clone()]),
+            );
+        }
+        report(&scenario).problems[0].remedy.to_string()
+    };
+    assert_eq!(remedy_for("__orders"), "Check the name, or create the topic");
+    assert_eq!(
+        remedy_for("__consumer_offsets"),
+        "The error is UNKNOWN_TOPIC_OR_PARTITION (retriable). Brokers create this topic on first use, if there are enough \
+         for its replication factor"
+    );
+}
 
 fn update_features(scenario: &mut Scenario, error: i16) {
     let connection = connect_admin(scenario);
