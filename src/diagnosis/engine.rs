@@ -89,7 +89,7 @@ impl Engine {
     }
 
     /// The causes of the open episodes of one detail of a component.
-    pub(super) fn open_causes(&self, component: Component, detail: Detail) -> impl Iterator<Item = &Rc<LoggedFinding>> {
+    pub(crate) fn open_causes(&self, component: Component, detail: Detail) -> impl Iterator<Item = &Rc<LoggedFinding>> {
         let episodes = self.open.of_detail(component, detail).iter();
         episodes
             .flat_map(|episode| &episode.causes)

@@ -6,6 +6,7 @@
 
 use super::duplicates::for_duplicates;
 use super::features::{inverted_ranges, lacks_metadata_version, unsupported_levels};
+use super::heartbeat::EPOCH_UNKNOWN;
 use super::listeners::unknown_protocol;
 use super::request::{COPIED, duplicate_directory, foreign_directory, reserved_directory};
 use crate::bytes::tape::ByteRange;
@@ -13,20 +14,22 @@ use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::checks::twins::{self, same_id};
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
+use crate::diagnosis::sentence::{Argument, Extent, Sentence, say, seconds};
 use crate::facts::message::RequestInfo;
 use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
 use crate::facts::registration::{Registration, RegistrationOrigin};
 use crate::schema::error_codes;
-use crate::schema::messages::BROKER_REGISTRATION_RESPONSE as RESPONSE;
+use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_RESPONSE as RESPONSE};
 use crate::state::State;
+use crate::state::capture::gaps::Senders;
 use crate::state::cluster::DEFAULT_SESSION_TIMEOUT;
 use crate::state::cluster::broker::Broker;
 use crate::state::cluster::life_cycle::MAX_LIFE_CYCLES;
+use crate::thresholds::{LONG, RESPONSE_TIMEOUT};
 use crate::util::name::Name;
 use crate::util::pdu::PduId;
 use crate::util::time::TimeDelta;
@@ -43,12 +46,15 @@ rules! {
         "Registration is invalid, likely its log directories";
     cause CONTROLLER_FAILED = "controller_failed", Error, Response,
         "Controller failed while processing the registration";
-    symptom EPOCH_CHANGED = "epoch_changed", Warn, Sequence, "Broker epoch of a running process has changed";
+    symptom EPOCH_CHANGED = "epoch_changed", Warn, Sequence, "Broker epoch of a running process has changed", can_end;
     note THROTTLED = "registration_throttled", Note, Response, "Request was throttled by a quota";
 }
 
 const THROTTLE_TIME: u16 = RESPONSE.ord("ThrottleTimeMs");
 const EPOCH: u16 = RESPONSE.ord("BrokerEpoch");
+
+/// The detail of the episodes that a successful heartbeat ends.
+const HEARTBEATS: Detail = Detail::Api(BROKER_HEARTBEAT_REQUEST.key);
 
 const NONE: i64 = error_codes::code("NONE");
 const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
@@ -75,13 +81,19 @@ fn cause(context: &Context) -> Option<Finding> {
     }
 }
 
-/// Adds the brokers that are still registering.
+/// Adds the brokers that are still registering, and judges each change of an epoch by the heartbeats after it.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for ((cluster, id), _) in state.cluster.brokers.iter().rev().take(MAX_LIFE_CYCLES) {
         if let Some(failure) = not_registered(cluster, id, state) {
             out.failure(Component::broker(Some(cluster), id, state), failure);
         }
     }
+    // A broker that has retried its registration gets an epoch for each request, and normally goes on with the last one.
+    out.revise(&[&EPOCH_CHANGED], |episode, engine| {
+        let mut causes = engine.open_causes(episode.component, HEARTBEATS);
+        episode.failure.is_uncertain = !causes.any(|cause| *cause.rule == EPOCH_UNKNOWN);
+        true
+    });
 }
 
 /// The failure of a broker that has requested its registration, and has been neither accepted nor rejected.
@@ -91,16 +103,26 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
     }
     let broker = state.broker(cluster, id)?;
     let attempt = broker.last_attempt?;
-    let is_stuck = state.retrying_since(cluster, id).is_some();
     let mut failure = Failure::new(&CANNOT_REGISTER, state.capture.pdus.pdu_ref(attempt.request)?)
         .since(state.capture.pdus.pdu_ref(attempt.first)?)
-        .lasting(Persistence::Final)
-        .uncertain(!is_stuck);
+        .lasting(Persistence::Final);
     failure.attempts = u32::from(attempt.retries) + 1;
-    if !is_stuck {
+    if let Some(idle) = time_without_retry(cluster, id, state) {
+        failure.involved.error = attempt.error;
+        let text = say!(
+            "Broker {id} is not registered: its request got {response}, and it then fetched the metadata log for {seconds} s \
+             without sending the leader another one",
+            id,
+            response = attempt.error.map_or(Argument::Term("no response"), Argument::Error),
+            seconds = seconds(idle)
+        );
+        let remedy = "See its log, and restart it. It exits by itself after initial.broker.registration.timeout.ms";
+        return Some(failure.saying(text, remedy));
+    }
+    if state.retrying_since(cluster, id).is_none() {
         let text = say!("The capture does not show that broker {id} was accepted", id);
         let remedy = "Capture for longer, or on the machine of the broker";
-        return Some(failure.saying(text, remedy));
+        return Some(failure.saying(text, remedy).uncertain(true));
     }
     let Some(error) = broker.registration_error.map(Argument::Error) else {
         let text = say!(
@@ -120,6 +142,34 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
     );
     let remedy = "Check that the quorum has a leader, and that the broker knows all controllers";
     Some(failure.saying(text, remedy))
+}
+
+/// The time for which a broker has fetched the metadata log since its last attempt to register. Returns `None` unless
+/// a retry is overdue, or if the broker may have been accepted.
+///
+/// Only the leader serves the log. So these fetches prove that the broker is alive, and that the capture has its traffic
+/// with the one controller that can accept it.
+fn time_without_retry(cluster: Name, id: i32, state: &State) -> Option<TimeDelta> {
+    let broker = state.broker(cluster, id)?;
+    let attempt = broker.last_attempt?;
+    let logged = state.log(cluster).and_then(|log| log.brokers.get(&id));
+    let is_in_log = logged.is_some_and(|logged| logged.incarnation == attempt.incarnation);
+    let has_heartbeat = broker
+        .heartbeat
+        .is_some_and(|heartbeat| heartbeat.request > attempt.request);
+    let attempted_at = state.capture.pdus.frame_ref(attempt.request)?;
+    if is_in_log || has_heartbeat || !state.would_show(Senders::Nodes, attempted_at) {
+        return None;
+    }
+
+    let served = state.cluster.quorums.node(cluster, id)?.served?;
+    let idle = served.last.time - served.first.time.max(attempt.time);
+    let limit = if attempt.error.is_some() {
+        LONG
+    } else {
+        RESPONSE_TIMEOUT
+    };
+    if idle >= limit { Some(idle) } else { None }
 }
 
 /// The registration that is answered: the request, and what it asked for.
@@ -392,7 +442,8 @@ fn epoch_changed(context: &Context, out: &mut Recorder) {
                      STALE_BROKER_EPOCH (77), see KAFKA-16952",
                 id
             );
-            out.report(EPOCH_CHANGED.at(found.range(), cause, "").citing(before.response));
+            let finding = EPOCH_CHANGED.at(found.range(), cause, "").citing(before.response);
+            out.report_for(HEARTBEATS, finding);
         }
     }
 }

@@ -7,11 +7,12 @@ use std::collections::VecDeque;
 use smallvec::SmallVec;
 
 use crate::facts::quorum::{Vote, VoterChange};
+use crate::state::occurrences::Occurrences;
 use crate::state::timeline::changes::{Change, ElectionRound};
 use crate::thresholds::{BRIEF, LONG_FETCH_PAUSE, STOP_AFTER_REMOVAL};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{ConnectionId, PduId};
+use crate::util::pdu::{ConnectionId, FrameRef, PduId};
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// A normal election has fewer rejected votes than this.
@@ -62,7 +63,7 @@ pub enum QuorumRole {
     Replica,
     /// A node that fetches the log and is not a voter, like every broker.
     Observer,
-    /// A voter, while there is no leader.
+    /// A voter, while there is no leader or the capture does not show that it follows one.
     Voter,
     /// A voter that follows the leader.
     Follower,
@@ -259,6 +260,8 @@ pub struct NodeState {
     pub(crate) has_fetch_error: bool,
     /// The progress in fetching the log.
     pub(crate) progress: Option<NodeProgress>,
+    /// The latest successful Fetch responses for the node, since the last long pause between two of them.
+    pub(crate) served: Option<Occurrences>,
     /// The last Fetch requests.
     pub(crate) fetches: LastLogFetches,
     /// The leader that the node was last redirected to, and has not fetched from since.
@@ -297,6 +300,7 @@ impl NodeState {
             last_seen_at: time,
             has_fetch_error: false,
             progress: None,
+            served: None,
             fetches: LastLogFetches::default(),
             redirected_to: None,
             stopped_after_redirect_to: None,
@@ -339,6 +343,14 @@ impl NodeState {
     pub fn lag(&self) -> Option<i64> {
         let progress = self.progress?;
         Some(progress.high_watermark?.saturating_sub(progress.offset).max(0))
+    }
+
+    /// Records a successful Fetch response for the node.
+    pub(super) fn record_served(&mut self, at: FrameRef) {
+        let earlier = self
+            .served
+            .filter(|served| at.time - served.last.time < LONG_FETCH_PAUSE);
+        self.served = Some(Occurrences::after(earlier, at));
     }
 
     /// Records that the node knows this epoch.

@@ -484,6 +484,7 @@ impl QuorumUpdater<'_> {
         }
 
         if let Some(replica) = replica {
+            self.node(replica).record_served(facts.pdu_ref().frame_ref());
             self.state
                 .cluster
                 .quorums

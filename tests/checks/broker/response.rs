@@ -7,6 +7,7 @@ use crate::checks::pair::Pair;
 use crate::support::batches::{batch, record, register_at, unfence};
 use crate::support::edit::bytes_before;
 use crate::support::findings::last_finding_text;
+use crate::support::reports::{first_cell, problem_rules, report};
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 use crate::support::scenes::broker::{
     REGISTRATION_VERSION, exchange_api_versions, exchange_heartbeat, exchange_registration, register_broker,
@@ -409,6 +410,77 @@ fn a_captured_api_versions_response_is_not_called_missing() {
     scenario.respond(connection, &rejected(35));
     let text = last_finding_text(&scenario, "unsupported_feature");
     assert!(!text.contains("no ApiVersions response"), "{text}");
+}
+
+#[test]
+fn a_broker_that_fetches_the_log_but_does_not_retry_its_registration_is_a_problem() {
+    let mut scenario = after_not_controller();
+    keep_fetching(&mut scenario, 19);
+    assert!(problem_rules(&scenario).is_empty());
+    keep_fetching(&mut scenario, 2);
+    assert_eq!(
+        report(&scenario).problems[0].text,
+        "Broker 1 is not registered: its request got NOT_CONTROLLER (41), and it then fetched the metadata log for 20 s \
+         without sending the leader another one"
+    );
+}
+
+#[test]
+fn a_broker_may_have_registered_with_a_leader_that_is_not_captured() {
+    let mut scenario = after_not_controller();
+    keep_fetching(&mut scenario, 2);
+    scenario.pause(60_000);
+    // The captured controller has become the leader, and the next heartbeat is not due yet.
+    keep_fetching(&mut scenario, 1);
+    assert!(problem_rules(&scenario).is_empty());
+
+    let connection = scenario.connect(HOST_1);
+    exchange_heartbeat(&mut scenario, connection, &heartbeat(1, 7), &unfenced());
+    keep_fetching(&mut scenario, 30);
+    assert!(!problem_rules(&scenario).contains(&"cannot_register".to_owned()));
+}
+
+#[test]
+fn a_new_epoch_is_only_a_problem_while_heartbeats_are_rejected() {
+    let mut scenario = Scenario::new();
+    register_again(&mut scenario, 1, 9);
+    assert_eq!(report(&scenario).verdict, kraft::Verdict::Ok);
+
+    let connection = scenario.connect(HOST_1);
+    exchange_heartbeat(
+        &mut scenario,
+        connection,
+        &heartbeat(1, 7),
+        &unfenced().with_error_code(77),
+    );
+    assert_eq!(problem_rules(&scenario), ["stale_broker_epoch", "epoch_changed"]);
+
+    exchange_heartbeat(&mut scenario, connection, &heartbeat(1, 9), &unfenced());
+    assert_eq!(report(&scenario).verdict, kraft::Verdict::Ok);
+}
+
+#[test]
+fn the_longest_dns_name_is_registered_whole() {
+    let host: &str = format!("{}local", "cluster.".repeat(31)).leak();
+    let mut scenario = Scenario::new();
+    register_broker(&mut scenario, &second_process_at(host), 7);
+    assert_eq!(first_cell(&scenario, "brokers", "Address"), format!("{host}:9092"));
+}
+
+fn after_not_controller() -> Scenario {
+    let mut scenario = Scenario::new();
+    exchange_registration(&mut scenario, &registration(1), &rejected(41));
+    scenario
+}
+
+/// Broker 1 fetches the metadata log from the leader once per second.
+fn keep_fetching(scenario: &mut Scenario, seconds: u32) {
+    let connection = scenario.connect(HOST_1);
+    for _ in 0..seconds {
+        scenario.pause(1000);
+        scenario.request(connection, 12, &log_fetch_request(1, 40));
+        scenario.respond(connection, &log_fetch_response(0, (3000, 7), 40, Vec::new()));
+    }
 }
 
 fn register_security_protocol(scenario: &mut Scenario, protocol: i16, code: i16) {
