@@ -2,8 +2,14 @@
 
 use kraft::internals::state::cluster::quorum::QuorumRole;
 
+use crate::support::batches::{batch_at_time, fence, record};
 use crate::support::corpus::{captures, name};
 use crate::support::dissection::{DissectedCapture, dissect_capture};
+use crate::support::reports::{cells, first_cell, rows};
+use crate::support::scenario::{HOST_1, Scenario};
+use crate::support::scenes::quorum::{
+    fetch_log, log_election, log_fetch_request, log_fetch_response, resign, reveal_leader,
+};
 
 #[derive(Debug, PartialEq)]
 struct Node {
@@ -127,4 +133,32 @@ fn nodes_that_cannot_fetch_lag_behind() {
         lags,
         [(1, zero), (2, Some(16)), (3000, None), (3001, zero), (3002, zero)]
     );
+}
+
+#[test]
+fn a_silent_voter_is_not_listed_as_a_follower() {
+    let states_after = |milliseconds| {
+        let mut scenario = Scenario::new();
+        log_election(&mut scenario, &[1, 2, 3]);
+        let connection = scenario.connect(HOST_1);
+        fetch_log(&mut scenario, connection, 3, 41, 41);
+        resign(&mut scenario, (1, 7), &[2, 3]);
+        scenario.pause(milliseconds);
+        reveal_leader(&mut scenario, (2, 8));
+        let mut states = cells(&rows(&scenario, "quorum", |_| true), &["Node", "State"]);
+        states.sort();
+        states
+    };
+    assert_eq!(states_after(1000)[..3], ["1 | follower", "2 | leader", "3 | follower"]);
+    assert_eq!(states_after(60_000)[..3], ["1 | resigned", "2 | leader", "3 | voter"]);
+}
+
+#[test]
+fn the_log_shows_the_state_of_a_broker_that_registered_before_the_capture() {
+    let mut scenario = Scenario::new();
+    let connection = log_election(&mut scenario, &[1, 2, 3]);
+    let records = batch_at_time(scenario.time_ms(), 41, 0, 1, &record(0, &fence(5, 7)));
+    scenario.request(connection, 12, &log_fetch_request(9, 41));
+    scenario.respond(connection, &log_fetch_response(0, (1, 7), 42, records));
+    assert_eq!(first_cell(&scenario, "brokers", "State"), "fenced");
 }

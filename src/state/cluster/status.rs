@@ -69,7 +69,12 @@ impl State {
     /// The status of a process according to the metadata log, if the log has its broker id.
     fn status_from_log(&self, process: &BrokerProcess) -> Option<BrokerStatus> {
         let cluster = process.cluster.or_else(|| self.cluster.quorums.only_cluster())?;
-        Some(self.log(cluster)?.brokers.get(&process.broker)?.status())
+        if let Some(logged) = self.log(cluster)?.brokers.get(&process.broker) {
+            return Some(logged.status());
+        }
+        // The broker has registered before the captured part of the log.
+        let key = (self.distinct_cluster(cluster), process.broker);
+        Some(self.cluster.life_cycles.get(&key)?.status)
     }
 
     /// Brings the last reported status of a broker up to date with the end of the capture.
@@ -207,14 +212,19 @@ impl State {
             };
         };
 
-        let role = self.cluster.quorums.role(node.cluster, node.node);
         let node_state = self.cluster.quorums.node(node.cluster, node.node);
+        let is_silent = node_state.is_some_and(|state| self.now - state.last_seen_at > STALE);
+        let has_resigned = node_state.is_some_and(|state| state.epoch >= 0 && state.has_ended_epoch(state.epoch));
+        let role = match self.cluster.quorums.role(node.cluster, node.node) {
+            QuorumRole::Follower if is_silent && has_resigned => QuorumRole::Resigned,
+            QuorumRole::Follower if is_silent => QuorumRole::Voter,
+            role => role,
+        };
         let lag = match role {
             QuorumRole::Leader | QuorumRole::Resigned => None,
             // A node that has stopped fetching does not see the records that were appended since.
-            _ => node_state
-                .filter(|state| self.now - state.last_seen_at <= STALE)
-                .and_then(NodeState::lag),
+            _ if is_silent => None,
+            _ => node_state.and_then(NodeState::lag),
         };
         QuorumNodeStatus {
             role,
