@@ -7,6 +7,7 @@ pub mod entry;
 pub(crate) mod events;
 pub(crate) mod evidence;
 pub(crate) mod filter;
+mod headline;
 mod html;
 pub mod marks;
 pub(crate) mod mask;

@@ -43,7 +43,10 @@ fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
 fn only_a_healthy_report_begins_with_no_problems_detected() {
     in_parallel(&all_captures(), |capture| {
         let report = tshark_report(capture);
-        let beginning = match report.verdict {
+        let beginning: &str = match report.verdict {
+            Verdict::Warnings if report.capture.messages == 0 => {
+                &format!("{}.\nNo Kafka message was read.\nKafka, ", report.warnings[0].text)
+            }
             Verdict::Ok => "No problems detected.\nKafka, ",
             Verdict::Incomplete => "No problems in the traffic that could be read.\nKafka, ",
             Verdict::Warnings => "No problems, but there are warnings.\nKafka, ",

@@ -2,6 +2,7 @@
 
 mod changes;
 mod events;
+mod headline;
 mod html;
 mod mask;
 mod numbers;

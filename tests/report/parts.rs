@@ -100,7 +100,7 @@ fn the_report_names_a_bootstrap_server_that_refuses_connections() {
         "{kafka_port}"
     );
     assert!(
-        other_port.verdict == Verdict::NoKafka && other_port.to_string().contains("No Kafka messages found"),
+        other_port.verdict == Verdict::NoKafka && other_port.to_string().contains("this may not concern Kafka"),
         "{other_port}"
     );
 }

@@ -20,10 +20,12 @@ use self::axis::TimeAxis;
 use self::limits::{PageLimits, omitted_note};
 use self::section::{PageSection, links};
 use super::events::{ShownEvent, split_by_importance};
+use super::headline::Headline;
 use super::overview::MAX_OVERVIEW_ROWS;
 use super::text::lines::pluralize;
-use super::text::report::{MASKED, verdict_text, with_full_stop};
+use super::text::report::{MASKED, with_full_stop};
 use super::{EVENTS_TABLE, Report, Verdict};
+use crate::state::capture::coverage::Frontend;
 
 /// The maximum size of a page in bytes. Ticket systems and mail servers accept that much.
 const MAX_PAGE_BYTES: usize = 1_900_000;
@@ -81,7 +83,7 @@ fn page(report: &Report, source: Option<&str>, limits: PageLimits) -> io::Result
                 meta http-equiv="Content-Security-Policy" content=(CONTENT_SECURITY_POLICY);
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 link rel="icon" href="data:,";
-                title { (source.as_deref().unwrap_or("Kafka")) ": " (headline(report)) }
+                title { (source.as_deref().unwrap_or("Kafka")) ": " (limits.truncate(&headline(report).title)) }
                 style { (PreEscaped(include_str!("page.css"))) }
             }
             body {
@@ -117,13 +119,13 @@ fn diagnosis_sections(report: &Report, limits: PageLimits) -> io::Result<Vec<Pag
     Ok(sections)
 }
 
-/// The verdict in a few words.
-fn headline(report: &Report) -> String {
-    let Some(text) = verdict_text(report.verdict) else {
-        return format!("{} found", pluralize(report.problems.len() as u64, "problem"));
-    };
-    let (first_sentence, _) = text.split_once(". ").unwrap_or((text, ""));
-    first_sentence.to_owned()
+/// The verdict in words. Unlike the text report, the page also has a headline for problems.
+fn headline(report: &Report) -> Headline {
+    Headline::of(report, Frontend::CommandLine).unwrap_or_else(|| Headline {
+        title: format!("{} found", pluralize(report.problems.len() as u64, "problem")),
+        detail: None,
+        footnote: None,
+    })
 }
 
 fn verdict(report: &Report, source: Option<&str>) -> Markup {
@@ -132,14 +134,13 @@ fn verdict(report: &Report, source: Option<&str>) -> Markup {
         Verdict::Ok => "healthy",
         Verdict::Warnings | Verdict::Incomplete | Verdict::NoKafka => "warning",
     };
-    let text = verdict_text(report.verdict);
+    let headline = headline(report);
     html! {
         header class=(class) {
-            h1 { (headline(report)) }
+            h1 { (PageLimits::DEFAULT.truncate(&headline.title)) }
             @if let Some(source) = source { p { b { (source) } } }
-            @if let Some((_, advice)) = text.and_then(|text| text.split_once(". ")) {
-                p { (with_full_stop(advice)) }
-            }
+            @if let Some(detail) = &headline.detail { p { (detail) } }
+            @if let Some(footnote) = headline.footnote { p { (footnote) } }
             @if let Some(line) = report.narrowing_line() { p { b { (PageLimits::DEFAULT.truncate(&line)) } } }
             @if let Some(line) = report.capture_line() { p { (line) } }
             @if report.verdict == Verdict::Ok { p { (report.seen_working()) } }

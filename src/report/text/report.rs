@@ -12,6 +12,7 @@ use crate::diagnosis::component::{ComponentKind, Status};
 use crate::diagnosis::sentence::Certainty;
 use crate::report::entry::{Cause, Entry, MAX_ENTRIES_SHOWN, strip_prefixes};
 use crate::report::events::{Event, ShownEvent, split_by_importance};
+use crate::report::headline::Headline;
 use crate::report::overview::{MAX_OVERVIEW_ROWS, Overview};
 use crate::report::tables::layouts;
 use crate::report::updates::ProblemUpdate;
@@ -27,10 +28,6 @@ const MAX_RELATED_SHOWN: usize = 5;
 
 /// The lines of the screen that the next prompt needs.
 const RESERVED_LINES: usize = 2;
-
-/// The verdict of the Diagnosis window, which has neither options nor a display filter, on a capture without Kafka.
-const NO_KAFKA_IN_WINDOW: &str = "No Kafka messages found. With TLS or an unusual port, name the port in Analyze > Decode As. \
-    A short snap length may hide them, too, and so may a capture without the requests";
 
 /// The notice in a masked report.
 pub(crate) const MASKED: &str =
@@ -354,6 +351,10 @@ impl<'a> ReportWriter<'a> {
         add_not_read(report, &mut self.lines);
         self.add_entries(resolved);
         self.add_entries(notes);
+        if let Some(footnote) = Headline::of(report, self.frontend).and_then(|headline| headline.footnote) {
+            self.lines.blank_line();
+            self.lines.paragraph(NORMAL, "", footnote);
+        }
     }
 
     /// Adds the verdict, unless the list of problems takes its place, and a description of the capture.
@@ -584,14 +585,13 @@ impl<'a> ReportWriter<'a> {
     /// Adds the verdict, unless the list of problems takes its place, and says if it only covers a part of the capture.
     fn add_verdict_line(&mut self) {
         let verdict = self.report.verdict;
-        let text = match (verdict, self.frontend) {
-            (Verdict::NoKafka, Frontend::Gui) => Some(NO_KAFKA_IN_WINDOW),
-            _ => verdict_text(verdict),
-        };
-        if let Some(text) = text {
+        if let Some(headline) = Headline::of(self.report, self.frontend) {
             let color = if verdict == Verdict::Ok { Green } else { Yellow };
             self.lines
-                .paragraph(color.on_default().bold(), "", &with_full_stop(text));
+                .paragraph(color.on_default().bold(), "", &with_full_stop(&headline.title));
+            if let Some(detail) = &headline.detail {
+                self.lines.paragraph(NORMAL, "", detail);
+            }
         }
         if let Some(line) = self.report.narrowing_line() {
             self.lines.paragraph(BOLD, "", &line);
@@ -639,19 +639,6 @@ pub(super) fn add_not_read(report: &Report, lines: &mut Lines) {
 fn add_remedy(remedy: &str, indent: &str, lines: &mut Lines) {
     if !remedy.is_empty() {
         lines.paragraph(NORMAL, indent, &with_full_stop(remedy));
-    }
-}
-
-/// The headline for a verdict. Returns `None` if there are problems, which speak for themselves.
-pub(crate) const fn verdict_text(verdict: Verdict) -> Option<&'static str> {
-    match verdict {
-        Verdict::Problems => None,
-        Verdict::Warnings => Some("No problems, but there are warnings"),
-        Verdict::Ok => Some("No problems detected"),
-        Verdict::Incomplete => Some("No problems in the traffic that could be read"),
-        Verdict::NoKafka => Some(
-            "No Kafka messages found. With TLS or an unusual port, name the port: kraftshark --port, or Decode As in Wireshark. A display filter may hide them, too, and so may a short snap length or a capture without the requests",
-        ),
     }
 }
 

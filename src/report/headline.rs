@@ -1,0 +1,97 @@
+//! The words for the verdict, which the text report, the Diagnosis window and the HTML page share.
+
+use super::entry::Entry;
+use super::{Report, Verdict};
+use crate::diagnosis::component::ComponentKind;
+use crate::state::capture::coverage::Frontend;
+use crate::thresholds::BRIEF;
+
+/// The notes about endpoints that describe no failure.
+const NOTES_ON_PORTS: [&str; 2] = ["unknown_tls", "port_assumed"];
+
+/// The verdict of a report in words.
+pub(super) struct Headline {
+    /// The first sentence, without a full stop.
+    pub(super) title: String,
+    /// The sentences that qualify the title.
+    pub(super) detail: Option<String>,
+    /// Advice that matters less than the entries, and follows them in a text.
+    pub(super) footnote: Option<&'static str>,
+}
+
+impl Headline {
+    /// The headline of a report. Returns `None` if there are problems, which speak for themselves.
+    pub(super) fn of(report: &Report, frontend: Frontend) -> Option<Headline> {
+        let (title, detail) = match (report.verdict, failure_without_messages(report)) {
+            (Verdict::Problems, _) => return None,
+            (_, Some(failure)) => return Some(Headline::of_failure(failure, report, frontend)),
+            (Verdict::Ok, None) => ("No problems detected", None),
+            (Verdict::Warnings, None) => ("No problems, but there are warnings", None),
+            (Verdict::Incomplete, None) => ("No problems in the traffic that could be read", None),
+            (Verdict::NoKafka, None) if report.capture.frames == 0 => {
+                let advice = "Check the interface and the capture filter.";
+                ("The capture has no packets", Some(advice.to_owned()))
+            }
+            (Verdict::NoKafka, None) => {
+                let advice = format!("{} {}", advice_on_ports(frontend), what_hides_messages(frontend));
+                ("No Kafka messages found", Some(advice))
+            }
+        };
+        Some(Headline {
+            title: title.to_owned(),
+            detail,
+            footnote: None,
+        })
+    }
+
+    fn of_failure(failure: &Entry, report: &Report, frontend: Frontend) -> Headline {
+        let detail = if report.verdict == Verdict::Warnings {
+            "No Kafka message was read."
+        } else {
+            "No Kafka message was read, so this may not concern Kafka."
+        };
+        // The parts that were not read have their own advice.
+        let footnote = if report.not_read.is_empty() {
+            Some(advice_on_ports(frontend))
+        } else {
+            None
+        };
+        Headline {
+            title: failure.text.to_string(),
+            detail: Some(detail.to_owned()),
+            footnote,
+        }
+    }
+}
+
+/// The first warning, or else the first note on a failed connection or DNS lookup. Returns `None` if a message was read.
+fn failure_without_messages(report: &Report) -> Option<&Entry> {
+    if report.capture.messages > 0 {
+        return None;
+    }
+    let is_failure = |note: &&Entry| {
+        // Beside encrypted traffic, a brief failure is likely a part of a normal start.
+        let is_blip = report.verdict == Verdict::Incomplete && note.last_time - note.first_time < BRIEF;
+        note.component.kind == ComponentKind::Endpoint && !NOTES_ON_PORTS.contains(&note.symptom.as_str()) && !is_blip
+    };
+    report.warnings.first().or_else(|| report.notes.iter().find(is_failure))
+}
+
+const fn advice_on_ports(frontend: Frontend) -> &'static str {
+    match frontend {
+        Frontend::CommandLine => {
+            "With TLS or an unusual port, name the port: kraftshark --port, or Decode As in Wireshark."
+        }
+        Frontend::Gui => "With TLS or an unusual port, name the port in Analyze > Decode As.",
+    }
+}
+
+/// The other reasons why no messages are found. The Diagnosis window has no display filter.
+const fn what_hides_messages(frontend: Frontend) -> &'static str {
+    match frontend {
+        Frontend::CommandLine => {
+            "A display filter may hide them, too, and so may a short snap length or a capture without the requests."
+        }
+        Frontend::Gui => "A short snap length may hide them, too, and so may a capture without the requests.",
+    }
+}
