@@ -90,6 +90,14 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
 fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
     let id = state.capture.pdus.next_id();
     state.now = pdu.frame.time;
+    let session = &mut state.connection_mut(pdu.connection).session;
+    if header.kind == PduKind::SaslToken && session.sasl_tokens {
+        // A raw token of the server does not say whether it is the last one.
+        session.sasl_turn = match header.direction {
+            Direction::Request => Some(SaslTurn::Server),
+            Direction::Response => None,
+        };
+    }
     if header.direction == Direction::Response {
         return record_response(pdu, id, header, state);
     }

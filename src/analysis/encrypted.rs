@@ -127,11 +127,11 @@ pub(super) struct UnresolvedBroker {
     pub(super) server: Endpoint,
 }
 
-/// Processes a DNS response to the address `querier`. Returns `None` unless the name does not exist and a broker may
+/// Processes a DNS response. `hosts` are its sender and its receiver. Returns `None` unless the name does not exist and a broker may
 /// have advertised it.
 pub(super) fn on_dns_response(
     response: &DnsMessage,
-    querier: Option<IpAddr>,
+    hosts: [IpAddr; 2],
     at: FrameRef,
     state: &mut State,
     engine: &mut Engine,
@@ -150,13 +150,13 @@ pub(super) fn on_dns_response(
         return None;
     }
 
+    let [resolver, querier] = hosts;
     let find_suspect = |clients: &EncryptedClients| {
-        let address = querier?;
         // A resolver on the same machine is queried from a loopback address, which says nothing about the client.
-        let querying_host = if address.is_loopback() {
+        let querying_host = if querier.is_loopback() {
             None
         } else {
-            Some(names.known_host(address)?)
+            Some(names.known_host(querier)?)
         };
         let client_host = clients.recently_connected_host(querying_host, at.time)?;
         Some(SuspectName {
@@ -172,6 +172,7 @@ pub(super) fn on_dns_response(
     Some(UnresolvedBroker {
         event: NetworkEvent::UnknownHost {
             name: suspect.name,
+            resolver: names.host(resolver),
             since: lookup.first,
         },
         client: Endpoint::host_only(suspect.client_host),

@@ -1,7 +1,7 @@
 //! Applies the checks to the TCP, TLS and DNS events around Kafka's messages, and then updates the state.
 
 use std::iter;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 use super::pdu::Pdu;
 use super::{copies, encrypted};
@@ -9,11 +9,10 @@ use crate::checks;
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::diagnosis::engine::Engine;
 use crate::facts::client::ClientKey;
-use crate::net::dns::{DnsKind, DnsMessage};
+use crate::net::dns::DnsMessage;
 use crate::net::framing::{ForeignProtocol, Segment};
-use crate::net::ports::{is_common_broker_port, resembles_default_port};
 use crate::net::recognize::Side;
-use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame};
+use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use crate::net::tls::{TlsEvent, has_application_data};
 use crate::state::State;
 use crate::state::connection::Connection;
@@ -45,6 +44,8 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         }
     }
 
+    let missed_close = id.and_then(|id| close_before_request(frame, state.connection(id)));
+    let frame = missed_close.as_ref().unwrap_or(frame);
     let mut client_side = frame.client.or_else(|| state.connection(id?).client);
     let mut event = frame.event;
     if event == Some(TcpEvent::DataRetransmitted) {
@@ -59,7 +60,7 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
             None => {
                 let server = frame.addresses[client_side.other() as usize];
                 let mut addresses = iter::once(server).chain(frame.translated_server);
-                addresses.any(|address| may_be_kafka_server(address, state))
+                addresses.any(|address| state.may_be_kafka_server(address))
             }
         };
         if is_relevant {
@@ -90,22 +91,20 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
     }
 }
 
-/// Whether anything suggests Kafka at the server of a stream on which nothing was read. Other servers are not even
-/// stored.
-fn may_be_kafka_server(server: SocketAddr, state: &State) -> bool {
-    let host = state.names.known_host(server.ip());
-    let port = server.port();
-    is_common_broker_port(port)
-        || state.capture.ports.is_server_port(port)
-        || state.capture.ports.is_tls_only_port(port)
-        || resembles_default_port(port)
-        || state.endpoints.advertised.has_port(port)
-        || state
-            .endpoints
-            .servers
-            .kind(host, port, state.capture.ports.is_controller_port(port))
-            .is_some()
-        || host.is_some_and(|host| state.endpoints.servers.get(Endpoint { host, port }).is_kafka)
+/// The server's close, if that has come before the first request in `frame` showed that the connection is Kafka's. A proxy
+/// without a backend is that fast.
+fn close_before_request(frame: &TcpFrame, connection: &Connection) -> Option<TcpFrame> {
+    let server = frame.client?.other();
+    let is_missed = frame.has(seen::FIN | seen::RST) && frame.event.is_none() && !connection.is_closed();
+    // A FIN counts as one byte.
+    if !is_missed || frame.sender == server || frame.sent[server as usize]? > 1 {
+        return None;
+    }
+    Some(TcpFrame {
+        event: Some(TcpEvent::Closed),
+        sender: server,
+        ..*frame
+    })
 }
 
 /// Applies the checks to a TCP event, and records what it shows about the server and the network path.
@@ -255,18 +254,15 @@ fn on_tls_event(
     }
 }
 
-/// Processes a DNS response to the address `querier`.
+/// Processes a DNS response. `hosts` are its sender and its receiver.
 pub(crate) fn on_dns_response(
     response: &DnsMessage,
-    querier: Option<IpAddr>,
+    hosts: [IpAddr; 2],
     at: FrameRef,
     state: &mut State,
     engine: &mut Engine,
 ) {
-    if response.kind == DnsKind::NxDomain {
-        state.endpoints.advertised.record_nxdomain(&response.name);
-    }
-    if let Some(unresolved) = encrypted::on_dns_response(response, querier, at, state, engine) {
+    if let Some(unresolved) = encrypted::on_dns_response(response, hosts, at, state, engine) {
         let endpoints = [unresolved.client, unresolved.server];
         let context = event_context(&unresolved.event, at, endpoints, Side::A, None, state);
         checks::on_event(&context, None, None, engine);

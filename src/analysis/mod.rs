@@ -120,17 +120,19 @@ impl Analysis {
 
     /// Processes a DNS message. `hosts` are its sender and its receiver; `None` if the network layer is not IP.
     pub(crate) fn on_dns_message(&mut self, bytes: &[u8], hosts: Option<[IpAddr; 2]>, at: FrameRef) {
-        let Some(message) = DnsMessage::parse(bytes) else {
+        let (Some(message), Some(hosts)) = (DnsMessage::parse(bytes), hosts) else {
             return;
         };
-        let receiver = hosts.map(|[_, receiver]| receiver);
+        let [_, receiver] = hosts;
         if self.recent_dns.is_duplicate(bytes, receiver, at.time) {
             return;
         }
         if matches!(message.kind, DnsKind::Resolved | DnsKind::NxDomain) {
-            events::on_dns_response(&message, receiver, at, &mut self.state, &mut self.engine);
+            events::on_dns_response(&message, hosts, at, &mut self.state, &mut self.engine);
         }
-        if let (Some(hosts), false) = (hosts, self.state.capture.coverage.has_requests) {
+        if !self.state.capture.coverage.has_requests
+            || self.state.endpoints.advertised.find_name(&message.name).is_some()
+        {
             self.state.endpoints.lookups.record(&message, hosts, at);
             self.engine.mark_evidence(at.frame);
         }

@@ -11,6 +11,7 @@ use crate::facts::client::{ClientKey, raft_node_id};
 use crate::facts::message::{Facts, RequestInfo};
 use crate::net::correlation::Exchange;
 use crate::net::framing::ForeignProtocol;
+use crate::net::ports::is_common_broker_port;
 use crate::net::recognize::Side;
 use crate::net::tcp::{TcpEvent, TcpFrame};
 use crate::net::tls::TlsEvent;
@@ -165,7 +166,9 @@ pub enum NetworkEvent {
     UnknownHost {
         /// The host name in the DNS query.
         name: Name,
-        /// When that was.
+        /// The DNS server.
+        resolver: Name,
+        /// The time of the first failure.
         since: Timestamp,
     },
 }
@@ -232,11 +235,21 @@ impl<'a> EventContext<'a> {
     pub(crate) fn failure(&self, symptom: &'static Rule) -> Failure {
         let mut failure = Failure::new(symptom, self.at);
         failure.involved.server = Some(self.server);
-        if self.connection.is_some_and(|connection| connection.client.is_some()) {
-            failure.of_client(self.client)
-        } else {
-            failure
-        }
+        failure.involved.client = self.kafka_client();
+        failure
+    }
+
+    /// The client, if it has sent a Kafka request on the connection.
+    pub(crate) fn kafka_client(&self) -> Option<ClientKey> {
+        self.connection?.client?;
+        Some(self.client)
+    }
+
+    /// Whether the server is a controller: it has responded as one, or has their port in a capture that shows others.
+    pub(crate) fn is_at_controller(&self) -> bool {
+        let has_their_port =
+            self.tcp.is_some_and(|tcp| tcp.is_controller_port) && !is_common_broker_port(self.server.port);
+        self.known_server().is_controller || (has_their_port && self.state.endpoints.servers.has_controllers())
     }
 
     /// The event as one of a series that only means something if it is long. Its episode has no entry until it gets a finding.

@@ -7,6 +7,7 @@ pub mod context;
 mod controller;
 mod delivery;
 pub(crate) mod endpoint;
+mod giving_up;
 mod group;
 mod latency;
 pub(crate) mod protocol;
@@ -16,6 +17,7 @@ mod twins;
 pub(crate) mod words;
 
 use crate::checks::context::{Context, EventContext};
+use crate::checks::giving_up::Achievements;
 use crate::diagnosis::component::{Component, Involved};
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::finding::{EventLabel, Location, Occasion};
@@ -127,8 +129,9 @@ pub(crate) fn at_end(engine: &Engine, state: &State) -> Engine {
 }
 
 fn check_end(state: &State, out: &mut Recorder) {
-    endpoint::at_end(state, out);
-    request::at_end(state, out);
+    let achievements = Achievements::new(state, out);
+    endpoint::at_end(state, &achievements, out);
+    request::at_end(state, &achievements, out);
     quorum::at_end(state, out);
     broker::at_end(state, out);
     group::at_end(state, out);

@@ -84,8 +84,6 @@ pub(crate) struct Failure {
     pub(super) max_gap: TimeDelta,
     /// After a longer time without a failure, the next one starts a new [streak](Episode::streak).
     pub(crate) max_pause: TimeDelta,
-    /// A hash of the circumstances. Only failures in the same manner add up to a streak.
-    pub(crate) manner: u64,
     /// The start of the failure.
     pub(crate) first: Location,
     /// The latest evidence of the failure.
@@ -128,7 +126,6 @@ impl Failure {
             outcome: None,
             max_gap: EPISODE_GAP,
             max_pause: EPISODE_GAP,
-            manner: 0,
             first: at,
             last: at,
             attempts: 1,
@@ -188,6 +185,11 @@ impl Failure {
     pub(crate) fn separate_for(mut self, key: impl Hash) -> Failure {
         self.variant = hash_of(key);
         self
+    }
+
+    /// Whether the failure is [separate for](Failure::separate_for) this key.
+    pub(crate) fn is_for(&self, key: impl Hash) -> bool {
+        self.variant == hash_of(key)
     }
 
     /// Sets the client that shows the failure.
@@ -334,7 +336,7 @@ pub(crate) struct Episode {
     pub(super) frames: FrameSet,
     /// The findings that explain or describe the episode.
     pub(crate) causes: SmallVec<[FindingId; 2]>,
-    /// The latest attempts that have failed with the same outcome, error code and manner. A cause may wait for them to add up.
+    /// The latest attempts that have failed with the same outcome and error code. A cause may wait for them to add up.
     pub(crate) streak: Occurrences,
     /// The clients of an endpoint in the first attempts of that streak, for a cause that is found late.
     pub(super) earlier_clients: Vec<ClientKey>,
@@ -374,7 +376,7 @@ impl Episode {
         Episode {
             component,
             frames: failure.frames(),
-            failed_connections: failure.outcome.is_some().into(),
+            failed_connections: if failure.outcome.is_some() { failure.attempts } else { 0 },
             earlier_clients: Vec::new(),
             has_mixed_errors: false,
             streak: failure.seen(),
@@ -409,8 +411,7 @@ impl Episode {
         self.failed_connections += u32::from(failure.outcome.is_some());
         self.has_mixed_errors |= failure.involved.error != self.involved.error;
         let is_alike = failure.outcome.is_none_or(|outcome| Some(outcome) == self.outcome)
-            && failure.involved.error == self.involved.error
-            && failure.manner == self.manner;
+            && failure.involved.error == self.involved.error;
         if !is_alike || failure.last.at.time - self.last.at.time > failure.max_pause {
             self.streak = failure.seen();
             self.earlier_clients.clear();

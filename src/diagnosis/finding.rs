@@ -127,11 +127,6 @@ impl Finding {
         self
     }
 
-    /// Whether the finding has this rule, and is shown [once per](Finding::once_per) this key.
-    pub(crate) fn is(&self, rule: &Rule, key: impl Hash) -> bool {
-        self.rule == rule && self.once_per == Some(hash_of(key))
-    }
-
     /// How sure the finding is.
     pub(crate) fn certainty(&self) -> Certainty {
         self.rule.certainty.max(self.text.certainty())

@@ -22,7 +22,7 @@ const TYPE_A: [u8; 2] = [0, 1];
 const TYPE_AAAA: [u8; 2] = [0, 28];
 
 /// The meaning of a DNS message for its name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum DnsKind {
     /// The message is a query.
     Query,
@@ -76,7 +76,8 @@ impl DnsMessage {
         let kind = match header[3] & 0x0f {
             _ if !is_response => DnsKind::Query,
             NOERROR if has_records => DnsKind::Resolved,
-            NOERROR if is_truncated || query_type == TYPE_AAAA => DnsKind::Inconclusive,
+            // A resolver asks for both types, and may go on searching for an IPv6 address after it has found another one.
+            _ if is_truncated || query_type == TYPE_AAAA => DnsKind::Inconclusive,
             NOERROR => DnsKind::NoAddress,
             NXDOMAIN => DnsKind::NxDomain,
             _ => DnsKind::ServerError,
@@ -85,16 +86,23 @@ impl DnsMessage {
     }
 }
 
+/// A queried name, and then each name that it may be with a search domain: `a.b.c`, `a.b` and `a`.
+pub(crate) fn without_search_domains(name: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::successors(Some(name), |name| {
+        Some(&name[..name.iter().rposition(|byte| *byte == b'.')?])
+    })
+}
+
 /// The DNS messages that were captured last.
 #[derive(Debug, Default)]
 pub(crate) struct RecentDnsMessages {
     /// When each message was sent to each host.
-    times: BoundedMap<(MessageHash, Option<IpAddr>), Timestamp, 256>,
+    times: BoundedMap<(MessageHash, IpAddr), Timestamp, 256>,
 }
 
 impl RecentDnsMessages {
     /// Records a message to `receiver`. Returns whether the same packet was just captured on another interface.
-    pub(crate) fn is_duplicate(&mut self, message: &[u8], receiver: Option<IpAddr>, time: Timestamp) -> bool {
+    pub(crate) fn is_duplicate(&mut self, message: &[u8], receiver: IpAddr, time: Timestamp) -> bool {
         /// A new query has another id, and a resolver waits much longer than this before it repeats one.
         const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(10);
 

@@ -15,6 +15,9 @@ pub(crate) const ASSUMED_PORTS: RangeInclusive<u16> = 9090..=9098;
 /// The lowest port that Linux gives to clients.
 pub(crate) const FIRST_EPHEMERAL_PORT: u16 = 32_768;
 
+/// The port of Prometheus and of many metrics endpoints. Strimzi's controllers have it, too.
+pub(crate) const PROMETHEUS: u16 = 9090;
+
 /// ZooKeeper's client port.
 pub(crate) const ZOOKEEPER: u16 = 2181;
 
@@ -71,7 +74,8 @@ impl Ports {
 /// Whether controllers often use `port`. Kafka's samples have 9093, and people who need more ports take 9094, 19093,
 /// 9193 and the like. 9093 itself is excluded, because the user can configure whether it is a controller port.
 pub(crate) const fn is_common_controller_port(port: u16) -> bool {
-    port > 9000 && port % 100 >= 90 && !is_common_broker_port(port) && port != DEFAULT_CONTROLLER_PORT
+    let may_be_random = port >= FIRST_EPHEMERAL_PORT && !resembles_default_port(port);
+    port > 9000 && port % 100 >= 90 && !may_be_random && !is_common_broker_port(port) && port != DEFAULT_CONTROLLER_PORT
 }
 
 /// Whether brokers usually use `port` (9092, 19092 and so on), so that nobody expects a controller there.

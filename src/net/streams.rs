@@ -177,6 +177,7 @@ impl TcpStream {
         TcpFrame {
             event: segment.analysis.event,
             completeness: self.tcp.completeness,
+            syns: self.tcp.syns,
             frame_ref: segment.frame,
             sender: segment.sender,
             client: self.tcp.client,

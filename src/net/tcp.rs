@@ -158,6 +158,8 @@ pub struct TcpFrame {
     pub event: Option<TcpEvent>,
     /// The bits of [`seen`], up to and including this frame.
     pub completeness: u8,
+    /// The number of SYNs before any response, up to 255.
+    pub syns: u8,
     /// The number and time of the frame.
     pub frame_ref: FrameRef,
     /// The sender of the frame.

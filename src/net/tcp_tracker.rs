@@ -56,9 +56,11 @@ struct SideState {
 #[derive(Debug, Default)]
 pub(crate) struct TcpTracker {
     /// The bits of [`seen`].
-    pub(super) completeness: u8,
+    pub(crate) completeness: u8,
+    /// The number of SYNs before any response, up to 255.
+    pub(crate) syns: u8,
     /// The side that has opened the connection. `None` if the handshake was not captured.
-    pub(super) client: Option<Side>,
+    pub(crate) client: Option<Side>,
     /// Whether the client's first data was TLS.
     pub(crate) is_tls: bool,
     /// Whether the client's first data was a PROXY protocol header.
@@ -133,6 +135,9 @@ impl TcpTracker {
             analysis.event = Some(TcpEvent::SynAfterAccept);
         } else if !analysis.is_old {
             analysis.event = self.event_of(flags_before, sender, analysis.payload.kind);
+        }
+        if matches!(analysis.event, Some(TcpEvent::Syn | TcpEvent::SynRetransmitted)) {
+            self.syns = self.syns.saturating_add(1);
         }
         analysis
     }

@@ -115,7 +115,11 @@ impl EvidenceLog {
     /// The messages and connection events that show a problem, in capture order.
     pub(crate) fn evidence_for(&self, problem: &Diagnosed, state: &State) -> Vec<EvidenceItem> {
         let headline = &problem.headline;
-        let occasion = &headline.occasion;
+        let mut occasion = &headline.occasion;
+        // A cause that is found at the end of the capture has no event of its own.
+        if let (None, None, Some(symptom)) = (occasion.event, occasion.location.pdu, &problem.symptom) {
+            occasion = &symptom.occasion;
+        }
         let mut relevant: Vec<&MessageDigest> = Vec::new();
         relevant.extend(problem.recovery().and_then(|recovery| self.get(recovery.pdu?)));
         relevant.extend(self.last_records(occasion));

@@ -293,7 +293,7 @@ fn a_tshark_that_fails_or_stops_early_does_not_replace_the_report() {
 
 #[test]
 fn a_warning_does_not_pass_the_check_without_kafka_messages() {
-    let outcome = wait_for(start(&["--check", "captures/faults/own-service-not-ready.pcap"]));
-    assert!(outcome.stdout.contains("there are warnings"), "{}", outcome.stdout);
+    let outcome = wait_for(start(&["--check", "captures/faults/tls-rejected-on-9090.pcap"]));
+    assert!(outcome.stdout.contains("\nWarnings\n"), "{}", outcome.stdout);
     assert_eq!(outcome.status, 3);
 }

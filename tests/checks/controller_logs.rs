@@ -259,12 +259,12 @@ const FAILURE_FINDINGS: &[(&str, &str, &str)] = &[
 const CONNECTION_FINDINGS: &[(&str, &str, &str)] = &[
     (
         "controller-down",
-        "controller_refuses_connections",
+        "controller_unreachable",
         "Controller 127.0.0.1:9093 refuses all connections. ",
     ),
     (
         "dead-port",
-        "controller_refuses_connections",
+        "controller_unreachable",
         "127.0.0.1:9099 refuses all connections",
     ),
     ("deaf-port", "controller_unreachable", "127.0.0.1:9099 does not respond"),
@@ -292,7 +292,7 @@ const ALLOWED_FINDINGS: &[(&str, &str)] = &[
     ("full-disk", "log_dir_offline"),
     ("controller-id", "duplicate_controller_id"),
     // The controllers that have crashed.
-    ("no-majority", "controller_refuses_connections"),
+    ("no-majority", "controller_unreachable"),
     // The broker retries before the first response arrives, and Kafka 3.3 registers it again.
     ("no-commit", "epoch_changed"),
     // The broker waits for a response that never arrives.

@@ -16,17 +16,9 @@ use crate::support::sections::{ReportSection, listed_rules};
 /// Recordings in which a problem is resolved: the file, the section just before the recovery, and the rule. The
 /// controllers are down for less than 20 s, which is only a warning.
 const RECOVERING: [(&str, ReportSection, &str); 5] = [
-    (
-        "problem-controller-down.pcap",
-        Warnings,
-        "controller_refuses_connections",
-    ),
+    ("problem-controller-down.pcap", Warnings, "controller_unreachable"),
     ("problem-silent-controller.pcap", Warnings, "controller_unresponsive"),
-    (
-        "problem-controller-down-3.3.pcap",
-        Warnings,
-        "controller_refuses_connections",
-    ),
+    ("problem-controller-down-3.3.pcap", Warnings, "controller_unreachable"),
     ("problem-fast-restart.pcap", Problems, "duplicate_registration"),
     ("problem-no-commit-3.3.pcap", Problems, "majority_not_fetching"),
 ];

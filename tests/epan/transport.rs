@@ -139,10 +139,14 @@ fn a_port_that_was_given_back_has_no_findings() {
 fn tls_on_a_plaintext_listener_is_reported() {
     let file = tshark().readable_copy(Path::new("captures/faults/tls-against-plaintext.pcap"));
     let finding_rows = finding_rows(&file, &["-2"]);
-    let [first] = &finding_rows[..] else {
+    let [first, repeated] = &finding_rows[..] else {
         panic!("{finding_rows:?}")
     };
-    let text = "10.1.0.1:9093 closed a TLS connection without a response. Compare security.protocol with the listener, and see the server log";
+    let text = "10.1.0.1:9093 closed the connection before any response to the TLS ClientHello. Check that this listener uses TLS, and see the server log";
+    assert!(
+        repeated[0] == "19" && repeated[2].contains("likely speaks plaintext"),
+        "{repeated:?}"
+    );
     assert!(first[0] == "5" && first[2].ends_with(text), "{first:?}");
 }
 
@@ -153,7 +157,11 @@ fn tls_to_a_plaintext_broker_is_only_reported_on_ports_of_kafka() {
         let moved = with_ports_mapped(&capture, |old| if old == 9192 { port } else { old });
         finding_rows(&tshark().write(&format!("tls-to-{port}.pcap"), &moved), &[]).len()
     };
-    assert_eq!([9092, 31492].map(findings), [1, 0]);
+    assert_eq!(
+        [9092, 31492].map(findings),
+        [2, 0],
+        "the first close, and then its cause"
+    );
 }
 
 #[test]
@@ -172,12 +180,12 @@ fn a_listener_that_requires_sasl_closes_plain_connections() {
         "{last}"
     );
     assert!(
-        first.contains("10.1.0.1:9093 closed the connection instead of responding."),
+        first.contains("10.1.0.1:9093 closed the connection before any response to BrokerRegistration."),
         "{first}"
     );
 }
 
-/// Only a server that does not respond is reported. A client that stops authenticating may simply have exited.
+/// Only a server that does not respond is reported. A client that stops authenticating, or stops waiting once, may simply have exited.
 #[test]
 fn unfinished_sasl_authentication_is_reported() {
     let request = |key: i16, version: i16, body: &[u8]| {
@@ -193,7 +201,12 @@ fn unfinished_sasl_authentication_is_reported() {
     let handshake = request(17, 1, b"\0\x06GSSAPI");
     let accepted = with_size_prefix(b"\0\0\0\x01\0\0\0\0\0\x01\0\x06GSSAPI");
     let authenticate = request(36, 0, b"\0\0\0\x05token");
-    let ends = [(End::Client, true), (End::Server, true), (End::Client, false)];
+    let ends = [
+        (End::Client, true),
+        (End::Client, true),
+        (End::Server, true),
+        (End::Client, false),
+    ];
     let mut writer = CaptureWriter::new();
     let closed = ends
         .into_iter()
@@ -218,14 +231,14 @@ fn unfinished_sasl_authentication_is_reported() {
     writer.close(&connection, End::Client);
     let file = tshark().write("logins.pcap", &writer.finish());
     let messages = [
-        "10.20.0.2:9093 did not respond to SASL authentication before the client closed the connection. If this \
-         repeats, check its load, and the service that verifies credentials (LDAP, OAuth, Kerberos)",
-        "10.20.0.2:9093 closed the connection during SASL authentication. See its log for the reason",
+        "10.20.0.2:9093 did not respond to SASL authentication before the client closed the connection. Check the \
+         load of the server, and the service that verifies credentials (LDAP, OAuth, Kerberos)",
+        "10.20.0.2:9093 closed the connection during SASL authentication. See the server log for the reason",
     ];
     for passes in [&[][..], &["-2"]] {
         let finding_rows = finding_rows(&file, passes);
         assert_eq!(finding_rows.len(), messages.len(), "{passes:?}: {finding_rows:?}");
-        for ((row, frame), messages) in finding_rows.iter().zip(&closed).zip(messages) {
+        for ((row, frame), messages) in finding_rows.iter().zip(&closed[1..]).zip(messages) {
             assert!(
                 row[0] == frame.to_string() && row[2].ends_with(messages),
                 "{passes:?}: {row:?}"

@@ -70,7 +70,7 @@ fn encrypted_exchange(writer: &mut CaptureWriter, port: u16, protocol: Option<&s
 
 #[test]
 fn a_dns_server_that_does_not_respond_is_named() {
-    let words = "DNS server 10.82.0.254, which 10.82.0.14 asked for controller-1.kafka.prod.svc.cluster.local 12 times";
+    let words = "10.82.0.14 failed to resolve controller-1.kafka.prod.svc.cluster.local 12 times in 66 s: the DNS server 10.82.0.254 has no response";
     assert_notes(&report_of(&recorded("dns-blocked")), Verdict::NoKafka, &[words]);
     let first_queries = &frames_in(&recorded("dns-blocked"))[..2];
     assert_notes(&report_of(&pcap(first_queries)), Verdict::NoKafka, &[]);
@@ -112,7 +112,7 @@ fn a_syn_is_not_ignored_if_its_client_goes_on() {
     assert_notes(
         &ignored,
         Verdict::NoKafka,
-        &["tried to connect to 10.20.0.2:7000 3 times"],
+        &["cannot connect to 10.20.0.2:7000: its SYN went unanswered 3 times"],
     );
     let accepted = from_client(written(|writer| {
         refuse(writer, 7000, 3);
@@ -122,11 +122,11 @@ fn a_syn_is_not_ignored_if_its_client_goes_on() {
 }
 
 #[test]
-fn a_lasting_failure_on_an_assumed_port_is_a_warning() {
+fn a_lasting_failure_on_an_assumed_port_is_at_least_a_warning() {
     let assumption = ["ports 9090 to 9098 are assumed"];
     assert_notes(
         &report_of(&recorded("own-service-not-ready")),
-        Verdict::Warnings,
+        Verdict::Problems,
         &assumption,
     );
     let refused = |port, attempts| report_of(&written(|writer| refuse(writer, port, attempts)));
@@ -173,7 +173,11 @@ fn a_client_hello_is_read_across_segments() {
             writer.close(&connection, End::Server);
         }))
     };
-    assert_notes(&unanswered(None), Verdict::NoKafka, &["got no TLS response"]);
+    assert_notes(
+        &unanswered(None),
+        Verdict::NoKafka,
+        &["before any response to the TLS ClientHello"],
+    );
     assert_notes(&unanswered(Some("h2")), Verdict::NoKafka, &[]);
 }
 

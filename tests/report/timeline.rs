@@ -120,7 +120,7 @@ fn a_refused_address_is_shown_with_the_response_that_advertised_it() {
     expect_test::expect![[r#"
         8 orders-app (127.0.0.1) -> 127.0.0.1:9192 Metadata v13 request
         12 orders-app (127.0.0.1) <- 127.0.0.1:9192 Metadata v13 response
-        29 orders-app (127.0.0.1) <- 127.0.0.1:9999 TCP: refuses the connection
+        17 orders-app (127.0.0.1) <- 127.0.0.1:9999 TCP: refuses the connection
     "#]]
     .assert_eq(&proof(&report("faults/clients-wrong-address").problems[0]));
 }

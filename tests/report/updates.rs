@@ -10,13 +10,13 @@ use crate::support::corpus::{bundled, captures, name};
 const EXPLAINED_LATER: [(&str, &str, &str); 3] = [
     (
         "problem-dead-port-3.3.pcap",
-        "no_controller_found",
-        "controller_refuses_connections",
+        "connection_refused",
+        "controller_unreachable",
     ),
     (
         "problem-no-majority.pcap",
-        "no_controller_found",
-        "controller_refuses_connections",
+        "connection_refused",
+        "controller_unreachable",
     ),
     (
         "problem-stopped-process-3.3.pcap",

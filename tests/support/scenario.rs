@@ -169,6 +169,7 @@ impl Scenario {
             sent: [Some(100); 2],
             unacknowledged: [Some(0); 2],
             lost_segment_size: [0; 2],
+            syns: 1,
             follows_gap: false,
             gaps: StreamGaps {
                 captured_sides: [true; 2],

@@ -1,29 +1,45 @@
 //! A client finds no broker at the addresses that it was given.
 
+use crate::checks::giving_up::{Achievements, mark_given_up};
+use crate::diagnosis::finding::Finding;
+use crate::net::dns::DnsKind;
+use crate::state::connection::Connection;
+use crate::state::endpoint::lookups::LookupSeries;
+use crate::state::endpoint::server::is_ipv6;
+use crate::util::pdu::FindingId;
+use std::net::IpAddr;
+
+use foldhash::{HashMap, HashSet};
+
 use super::encrypted;
+use super::step::{CANNOT_CONNECT, FailedStep, UNKNOWN_HOST};
+use super::unidentified::is_serious;
 use crate::checks::context::{Context, EventContext, is_node};
 use crate::checks::words::{describe_shared_address, the_client};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
 use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, say};
+use crate::diagnosis::sentence::say;
 use crate::facts::client::ClientKey;
 use crate::facts::metadata::{self, BrokerAddress, BrokerList};
 use crate::schema::messages::METADATA_RESPONSE as METADATA;
 use crate::state::State;
-use crate::state::client::{BootstrapAttempts, Client};
-use crate::thresholds::{BOOTSTRAP_INTERVAL, GIVING_UP, LATE_RESPONSE, REPEATED};
-use crate::util::name::{Endpoint, NameKind};
+use crate::state::client::Client;
+use crate::thresholds::{
+    BOOTSTRAP_INTERVAL, BRIEF, GIVING_UP, LATE_RESPONSE, MAX_SEARCH_DOMAIN_DELAY, REPEATED, RESTART,
+};
+use crate::util::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
 
 rules! {
-    symptom NEVER_CONNECTS = "never_connects", "Client keeps requesting metadata but connects to no broker", state;
-    symptom UNKNOWN_HOST = "unknown_host", "DNS does not know the name of a server";
+    symptom NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
     symptom CLIENT_AT_CONTROLLER = "client_at_controller", "Client is connected to a controller, not a broker";
     cause ADVERTISED_NAME = "advertised_name", Warn, Response,
-        "Client does not connect to the address that a broker advertises";
+        "Client cannot resolve, or does not connect to, the address that a broker advertises";
     note BROKERS_SHARE_ADDRESS = "brokers_share_address", Note, Sequence, "Several brokers advertise the same address";
 }
+
+const CHECK_NAMES: &str = "Check advertised.listeners of the brokers: clients must be able to resolve each name";
 
 /// Checks the addresses in a Metadata or FindCoordinator response.
 pub(super) fn on_addresses(context: &Context, out: &mut Recorder) {
@@ -31,35 +47,15 @@ pub(super) fn on_addresses(context: &Context, out: &mut Recorder) {
     shared_address(context, out);
 }
 
-/// Checks a failed DNS lookup of a client whose Metadata responses are encrypted.
-pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
-    let Some((name, server)) = encrypted::unresolvable_name(context) else {
-        return;
-    };
-    let text = say!(
-        "{host} looked up {name} in DNS {often}, but the name does not exist",
-        host = context.host(),
-        name,
-        often = Extent::HowOften
-    );
-    let remedy = "Check advertised.listeners of the brokers";
-
-    let failure = Failure::new(&UNKNOWN_HOST, context.at)
-        .saying(text, remedy)
-        .lasting(Persistence::Final)
-        .outcome("not resolved");
+/// The cause of a failed DNS lookup of a client whose Metadata responses are encrypted.
+pub(super) fn name_behind_tls(context: &EventContext) -> Option<Finding> {
+    let (name, server) = encrypted::unresolvable_name(context)?;
     let cause = say!(
         "{server} likely advertises {name}, which DNS cannot resolve",
         server,
         name
     );
-    let remedy = "Check advertised.listeners of the brokers: clients must be able to resolve each name";
-    let endpoint = Component::Endpoint {
-        client_host: context.client.host,
-        server: Endpoint::host_only(name),
-    };
-    out.failure(endpoint, failure)
-        .because(ADVERTISED_NAME.says(cause.likely(), remedy));
+    Some(ADVERTISED_NAME.says(cause.likely(), CHECK_NAMES))
 }
 
 /// Records that DNS has resolved the name of the recorder's endpoint after all.
@@ -67,9 +63,23 @@ pub(crate) fn on_name_resolved(out: &mut Recorder) {
     out.recovery(out.occasion().component, Detail::Whole, any_of(&[&UNKNOWN_HOST]));
 }
 
-/// Judges the clients by whether they have found a broker.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    out.resolve(&[&NEVER_CONNECTS], is_at_work);
+/// Judges each advertised address by what has happened to it, and the clients by whether they have found a broker.
+pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
+    let hosts = ClientHosts::new(state, achievements);
+    for (host, lookups) in state.endpoints.lookups.failures() {
+        unresolved_name(host, lookups, &hosts, state, out);
+    }
+    out.revise(&[&UNKNOWN_HOST, &CANNOT_CONNECT], |episode, _| {
+        if host_at_unreached_address(episode, state)
+            .is_some_and(|host| hosts.get(host).is_some_and(HostProgress::has_given_up))
+        {
+            mark_given_up(&mut episode.failure);
+        }
+        true
+    });
+
+    judge_unused_addresses(state, achievements, out);
+
     for (key, client) in state.clients.all.iter() {
         if let Some(failure) = at_controller(key, client, state) {
             out.failure(Component::Client(key, None), failure);
@@ -77,117 +87,267 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     }
 }
 
-/// An advertised address to which a client never connects.
-struct UnusedAddress {
-    address: Endpoint,
-    /// The broker that advertises the address.
-    broker: i32,
-    /// Whether DNS does not know the host name.
-    is_unresolvable: bool,
-}
-
-/// Detects a response to a client that keeps asking where the brokers are, and never connects to one. That is how a
-/// client behaves if it cannot resolve their names.
-fn unused_address(context: &Context) -> Option<UnusedAddress> {
-    if !context.errors.is_empty() || context.state.endpoints.advertised.has_failed_connection {
-        return None;
-    }
-    // Without TCP headers, the capture would not show an attempt to connect.
-    if context.state.connection(context.connection).transport.gaps.lacks_tcp {
-        return None;
-    }
-    let client = context.known_client()?;
-    let search = client.bootstrap?;
-    let needs_broker = client.topic.is_some() || client.has_producer_id_or_coordinator;
-    let is_long = search.count + 1 >= REPEATED && context.now - search.began >= GIVING_UP;
-    if !needs_broker
-        || !is_long
-        || !search.is_ongoing(context.now)
-        || context.state.activity_of(client).next().is_some()
+/// Keeps the clients that have not connected to a broker, unless a failed lookup or connection says more.
+fn judge_unused_addresses(state: &State, achievements: &Achievements, out: &mut Recorder) {
+    let serious = out
+        .episodes()
+        .filter(|episode| is_serious(episode) && !episode.may_be_intended);
+    let failing: HashSet<Name> = serious
+        .filter_map(|episode| host_at_unreached_address(episode, state))
+        .collect();
+    let fails_on_localhost = failing.iter().any(|host| is_loopback(&state.names.bytes(*host)));
+    let mut working_paths = HashSet::default();
+    for connection in state
+        .connections()
+        .filter(|connection| connection.usage.activity.is_some())
     {
-        return None;
+        working_paths.insert((
+            connection.endpoints[connection.likely_client() as usize].host,
+            connection.server(),
+        ));
     }
 
-    let BrokerAddress { id, host, port } = metadata::first_address(context.kind.id, &context.message)?;
-    let is_unresolvable = context.state.endpoints.advertised.is_nxdomain(host);
-    if !is_unresolvable && !is_in_vain(context, client, search) {
-        return None;
-    }
-    Some(UnusedAddress {
-        address: Endpoint {
-            host: context.name(NameKind::Host, host),
-            port,
-        },
-        broker: id,
-        is_unresolvable,
-    })
+    out.revise(&[&NEVER_CONNECTS], |episode, _| {
+        let Some(client) = episode.component.client() else {
+            return false;
+        };
+        if fails_on_localhost || failing.contains(&client.host) {
+            return false;
+        }
+        let keeps_asking = !episode.causes.is_empty();
+        episode.failure.may_be_intended = !keeps_asking;
+        // Docker forwards a published port from localhost, so there that address is right.
+        let is_forwarded =
+            achievements.has_begun_work(client) || working_paths.contains(&(client.host, episode.involved.server));
+        keeps_asking || (!is_forwarded && wants_broker(client, episode, state))
+    });
+    out.resolve(&[&NEVER_CONNECTS], |episode, _| {
+        episode
+            .component
+            .client()
+            .is_some_and(|client| achievements.has_begun_work(client))
+    });
 }
 
-fn never_connects(context: &Context, out: &mut Recorder) {
-    let Some(UnusedAddress {
-        address,
-        broker,
-        is_unresolvable,
-    }) = unused_address(context)
-    else {
-        return;
+/// How far the clients of a host have got after they were given the addresses of the brokers.
+#[derive(Clone, Copy, Default)]
+struct HostProgress {
+    /// Whether a client has sent more than its bootstrap requests.
+    is_at_work: bool,
+    /// The last frame of the clients that have exited without doing so.
+    exit_frame: Option<u32>,
+    /// The latest of the clients.
+    client: Option<ClientKey>,
+}
+
+impl HostProgress {
+    const fn has_given_up(self) -> bool {
+        self.exit_frame.is_some() && !self.is_at_work
+    }
+}
+
+/// The hosts of Kafka's clients.
+struct ClientHosts<'a> {
+    names: &'a NameTable,
+    by_address: HashMap<Name, HostProgress>,
+    /// All hosts together. Traffic to localhost comes from localhost, whichever address its client has used before.
+    any: HostProgress,
+}
+
+impl<'a> ClientHosts<'a> {
+    fn new(state: &'a State, achievements: &Achievements) -> ClientHosts<'a> {
+        let mut by_address = HashMap::default();
+        let mut any = HostProgress::default();
+        for (key, _) in state.clients.all.iter() {
+            let is_at_work = achievements.has_begun_work(key);
+            let mut exit_frame = None;
+            if !is_at_work && achievements.has_exited_without_result(key) {
+                let last_frames = state
+                    .connections_of(key)
+                    .filter_map(|connection| state.last_frame_of(connection));
+                exit_frame = last_frames.map(|last| last.frame).max();
+            }
+            for host in [by_address.entry(key.host).or_default(), &mut any] {
+                host.is_at_work |= is_at_work;
+                host.client = Some(key);
+                host.exit_frame = host.exit_frame.max(exit_frame);
+            }
+        }
+        ClientHosts {
+            names: &state.names,
+            by_address,
+            any,
+        }
+    }
+
+    /// The progress of a host, or `None` if it has no client.
+    fn get(&self, host: Name) -> Option<HostProgress> {
+        if is_loopback(&self.names.bytes(host)) {
+            return Some(self.any);
+        }
+        self.by_address.get(&host).copied()
+    }
+}
+
+/// Records failed lookups, if they are those of a client for an advertised name.
+fn unresolved_name(
+    host: IpAddr,
+    lookups: &LookupSeries,
+    hosts: &ClientHosts,
+    state: &State,
+    out: &mut Recorder,
+) -> Option<FindingId> {
+    let (server, id) = state.endpoints.advertised.find_name(&lookups.name)?;
+    let client_host = state.names.host(host);
+    let progress = hosts.get(client_host)?;
+    let seen = lookups.messages;
+    let name = state.names.intern(NameKind::Host, &lookups.name);
+    let has_resolved = state.endpoints.lookups.has_resolved(host, &lookups.name);
+    let is_unanswered = lookups.kind == DnsKind::Query;
+
+    let is_recent =
+        state.now - seen.last.time <= MAX_SEARCH_DOMAIN_DELAY && progress.exit_frame < Some(seen.last.frame);
+    let may_try_next_domain = seen.count == 1 && is_recent;
+    let may_be_other_host = progress.is_at_work && lookups.name.len() > state.names.bytes(server.host).len();
+    let has_other_resolver = has_resolved && is_unanswered;
+    if may_try_next_domain || may_be_other_host || has_other_resolver || state.has_announced_shutdown(id) {
+        return None;
+    }
+
+    let mut failure =
+        FailedStep::of_lookups(lookups, &state.names).failures(client_host, Endpoint::host_only(name), seen);
+    if !progress.is_at_work {
+        failure.involved.client = progress.client;
+    }
+    let mut remedy = CHECK_NAMES;
+    if has_resolved || progress.is_at_work {
+        if seen.duration() < RESTART {
+            return None;
+        }
+        failure.may_be_intended = true;
+        remedy = "Check whether that broker is down: Kubernetes and Docker then remove its name. Otherwise check advertised.listeners";
+    } else if state.now - seen.first.time >= BRIEF {
+        // Resolvers cache the failure, so the client may keep trying without another query.
+        failure = failure.lasting(Persistence::Final);
+    }
+    let mut episode = out.failure(Component::Endpoint { client_host, server }, failure);
+    if is_unanswered {
+        return None;
+    }
+    let cause = say!(
+        "Broker {id} advertises {address}, which DNS cannot resolve",
+        id,
+        address = server
+    );
+    episode.because(ADVERTISED_NAME.says(cause, remedy))
+}
+
+/// The client's host, if an open episode is about an advertised address that nobody has reached.
+fn host_at_unreached_address(episode: &Episode, state: &State) -> Option<Name> {
+    let Component::Endpoint { client_host, server } = episode.component else {
+        return None;
     };
+    // An address that only shares its port with an advertised name may be a spare bootstrap server. After an IPv6
+    // address, the client may be about to try IPv4.
+    let advertised = state.endpoints.advertised.find(server, &state.names);
+    let is_advertised = advertised
+        .is_some_and(|found| (found.is_certain && !is_ipv6(server, &state.names)) || episode.attempts >= REPEATED);
+    let is_unreached =
+        *episode.symptom == CANNOT_CONNECT && is_advertised && !state.endpoints.servers.get(server).is_up;
+    if episode.is_open() && (is_unreached || *episode.symptom == UNKNOWN_HOST) {
+        Some(client_host)
+    } else {
+        None
+    }
+}
+
+/// Whether a client has named a topic or a group, or has stayed after it got all topics. A tool that lists them exits at once.
+fn wants_broker(key: ClientKey, episode: &Failure, state: &State) -> bool {
+    let has_asked = state
+        .clients
+        .get(key)
+        .is_some_and(|client| client.topic.is_some() || client.coordinator_group.is_some());
+    let has_stayed = |connection: &Connection| {
+        let span = connection.usage.first_request_at.zip(state.last_frame_of(connection));
+        span.is_some_and(|(first, last)| last.time - first >= BRIEF)
+    };
+    (has_asked || state.connections_of(key).any(has_stayed)) && state.would_show(key.into(), episode.first.at)
+}
+
+/// Checks a response to a client that has not got to work. The capture may lack its lookups and its connection attempts,
+/// because of a filter or because they are on another host.
+fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
+    let client = context.known_client()?;
+    // Without TCP headers, the capture would not show an attempt to connect.
+    let lacks_tcp = context.state.connection(context.connection).transport.gaps.lacks_tcp;
+    if lacks_tcp || !context.errors.is_empty() || context.state.activity_of(client).next().is_some() {
+        return None;
+    }
+    let BrokerAddress { id, host, port } = metadata::first_address(context.kind.id, &context.message)?;
+    let is_own_host = is_loopback(host) && !context.is_local;
+    let keeps_asking = keeps_asking(context, client);
+    let is_for_topic_or_group = || {
+        context.kind.id != METADATA.id
+            || metadata::partition_counts(&context.message, &context.state.names)
+                .next()
+                .is_some()
+    };
+    let is_misdirected = is_own_host && is_for_topic_or_group();
+    if !keeps_asking && !is_misdirected {
+        return None;
+    }
+
+    let host = context.name(NameKind::Host, host);
+    let address = Endpoint { host, port };
+    let text = say!(
+        "{who} got metadata from {server}, but was not seen using {address}, which broker {id} advertises",
+        who = the_client(context.client),
+        server = context.server,
+        address,
+        id
+    );
+    let remedy = if is_own_host {
+        "For a remote client, that is its own host or container: check advertised.listeners of the brokers"
+    } else {
+        "Check that it can resolve this name, and advertised.listeners of the brokers"
+    };
+    let mut failure = Failure::new(&NEVER_CONNECTS, context.pdu_ref())
+        .saying(text, remedy)
+        .lasting(Persistence::Final);
+    failure.involved.server = Some(context.server);
+    let mut episode = out.failure(Component::Client(context.client, None), failure);
+    if !keeps_asking {
+        return None;
+    }
     let cause = say!(
         "{client} does not connect to {address}, which broker {id} advertises",
         client = context.client,
         address,
-        id = broker
+        id
     );
-    let (cause, remedy) = if is_unresolvable {
-        (
-            cause,
-            "DNS cannot resolve this name: check advertised.listeners of the brokers",
-        )
-    } else {
-        (
-            cause.symptom(),
-            "Check that it can resolve this name, and advertised.listeners of the brokers",
-        )
-    };
-    let cause = ADVERTISED_NAME.says(cause, remedy).once_per(address.host);
-
-    let text = say!(
-        "{who} keeps asking where the brokers are, but has not connected to {address}",
-        who = the_client(context.client),
-        address
-    );
-    let remedy = "Check that it can resolve this name, and advertised.listeners of the brokers";
-
-    let failure = Failure::new(&NEVER_CONNECTS, context.pdu_ref())
-        .saying(text, remedy)
-        .lasting(Persistence::Final);
-    out.failure(Component::Client(context.client, None), failure)
-        .because(cause);
+    episode.because(ADVERTISED_NAME.says(cause.symptom(), remedy).once_per(host))
 }
 
-/// Whether a client wants to get to a broker, and is not there. A health check asks again and again, too, but at its leisure.
-fn is_in_vain(context: &Context, known: &Client, search: BootstrapAttempts) -> bool {
-    let is_in_hurry =
-        search.count >= 2 * REPEATED && context.now - search.began <= BOOTSTRAP_INTERVAL * i64::from(search.count);
-    let advertiser = context
-        .state
-        .endpoints
-        .advertised
-        .find(context.server, &context.state.names);
-    // Kafka's own client opens a second connection when it knows the broker by its address.
-    let is_second = |id: &&_| **id != context.connection && !context.state.connection(**id).is_closed();
-    let is_there = advertiser.is_some_and(|it| it.is_certain || known.connections.iter().any(|id| is_second(&id)));
-    (known.has_producer_id_or_coordinator || is_in_hurry) && !is_there
-}
-
-/// The client has found a broker after all.
-fn is_at_work(episode: &Episode, state: &State) -> bool {
-    let Some(client) = episode.component.client() else {
+/// Whether a client keeps asking where the brokers are. If nothing is seen of its attempts, only this tells it from one that
+/// works with another broker. A health check asks again and again, too, but at its leisure.
+fn keeps_asking(context: &Context, client: &Client) -> bool {
+    let state = context.state;
+    let Some(search) = client.bootstrap.filter(|search| search.is_ongoing(context.now)) else {
         return false;
     };
-    state
-        .connections_of(client)
-        .any(|connection| connection.usage.activity.is_some())
+    let duration = context.now - search.began;
+    if search.count + 1 < REPEATED || duration < GIVING_UP || state.endpoints.advertised.has_failed_connection {
+        return false;
+    }
+    let is_in_hurry = search.count >= 2 * REPEATED && duration <= BOOTSTRAP_INTERVAL * i64::from(search.count);
+    // Kafka's own client opens a second connection when it knows the broker by its address.
+    let has_second = client
+        .connections
+        .iter()
+        .any(|id| *id != context.connection && !state.connection(*id).is_closed());
+    let advertiser = state.endpoints.advertised.find(context.server, &state.names);
+    let is_there = advertiser.is_some_and(|advertiser| advertiser.is_certain || has_second);
+    !is_there && (client.has_producer_id_or_coordinator || (client.topic.is_some() && is_in_hurry))
 }
 
 /// A proxy that understands Kafka may stand for all brokers.

@@ -2,9 +2,7 @@
 
 use super::churn;
 use super::encrypted::{self, server_name};
-use super::foreign::FOREIGN_RESPONSE;
-use super::suspect::Suspect;
-use super::tls::HANDSHAKE_FAILED;
+use super::step::{Ending, FailedStep, REJECTED_OUTCOME, Step};
 use super::waiting::{is_closed_after_records, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
@@ -12,7 +10,7 @@ use crate::checks::words::the_client;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::{Finding, LoggedFinding, hash_of};
+use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
@@ -24,13 +22,12 @@ use crate::state::State;
 use crate::state::connection::Connection;
 use crate::state::connection::session::SaslTurn;
 use crate::state::connection::usage::is_workload_api;
-use crate::state::endpoint::server::ServerKind;
 use crate::state::occurrences::Occurrences;
-use crate::thresholds::{EPISODE_GAP, REPEATED, SAME_EVENT};
+use crate::thresholds::{EPISODE_GAP, FAILED_AUTHENTICATION_DELAY, REPEATED, SAME_EVENT};
 use crate::util::pdu::FindingId;
+use crate::util::time::TimeDelta;
 
 rules! {
-    symptom CLOSED_EARLY = "closed_early", "Server closes new connections before it serves a request";
     symptom DISCONNECTED = "disconnected", "Server closes the connection instead of responding";
     cause PROXY_HEADER_REJECTED = "proxy_header_rejected", Error, Protocol,
         "Server closes connections that begin with a PROXY protocol header", of_connection;
@@ -38,13 +35,7 @@ rules! {
         "Client uses a version that Kafka 4 has dropped", of_connection;
     note REQUEST_TOO_LARGE = "request_too_large", Error, Sequence,
         "Broker closes connections at large requests", of_connection;
-    cause CLOSED_AFTER_API_VERSIONS = "closed_after_api_versions", Note, Sequence,
-        "Server closed the connection at the first request after ApiVersions", of_connection, observation;
     cause SASL_REQUIRED = "sasl_required", Error, Sequence, "Listener likely requires SASL", of_connection;
-    cause SASL_CLOSED = "sasl_closed", Note, Sequence,
-        "Server closed the connection during SASL authentication", of_connection, observation;
-    cause TLS_CLOSED = "tls_closed_without_response", Note, Sequence,
-        "Server closed a TLS connection without a response", of_connection, observation;
     cause TLS_TO_PLAINTEXT_LISTENER = "tls_to_plaintext_listener", Error, Sequence,
         "TLS client on a plaintext listener", of_connection;
     cause CLOSED_WITHOUT_RESPONSE = "closed_without_response", Note, Sequence,
@@ -53,43 +44,18 @@ rules! {
         "SASL authentication was not completed", of_connection, can_end, observation;
 }
 
-/// Checks the end of a connection. `known_cause` is one that an earlier check has found in the same event.
+/// Checks the end of a connection that is beyond its setup. `known_cause` is one that an earlier check has found in the
+/// same event.
 pub(super) fn on_close(context: &EventContext, known_cause: Option<FindingId>, out: &mut Recorder) {
-    // Some clients try other requests after their first one has failed.
-    let earlier = out
-        .current(context.endpoint(), &CLOSED_EARLY)
-        .and_then(|episode| out.log.get(*episode.causes.last()?))
-        .cloned();
     let known_cause = known_cause.or_else(|| cause_across_connections(context, out));
-
-    let (component, mut failure) = if let Some((api, failure)) = disconnected(context) {
-        (Component::Client(context.client, Some(api)), failure)
-    } else if let Some(failure) = closed_early(context, out) {
-        (context.endpoint(), failure)
-    } else {
+    let Some((api, failure)) = disconnected(context) else {
         return;
     };
-    let stage = (
-        context.asks_versions(),
-        context.tcp.map(|tcp| tcp.is_tls),
-        encrypted::is_closed_at_request(context),
-        encrypted::closed_after_response(context).is_some(),
-    );
-    failure.manner = hash_of(stage);
-    let mut episode = out.failure(component, failure);
+    let mut episode = out.failure(Component::Client(context.client, Some(api)), failure);
     episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
-    if known_cause.is_some() {
-        return;
-    }
-    let Some(cause) = cause(context, episode.streak, earlier.as_deref()) else {
-        return;
-    };
-    match earlier {
-        // This is one more of the new connections that the endpoint has, only with another first request.
-        Some(earlier) if earlier.text.wording() == cause.text.wording() && *episode.symptom == DISCONNECTED => {
-            episode.explained_by(Some(earlier.id));
-        }
-        _ => _ = episode.because(cause),
+    if known_cause.is_none() {
+        let cause = cause(context, Step::Request(api), episode.streak);
+        episode.because(cause);
     }
 }
 
@@ -98,7 +64,7 @@ fn cause_across_connections(context: &EventContext, out: &mut Recorder) -> Optio
     if context.pending_sasl_step() == Some(SaslTurn::Client) {
         return incomplete_login(context, out);
     }
-    if context.closed_by_server().is_none() || too_old(context, false).is_some() {
+    if context.closed_by_server().is_none() || too_old(context).is_some() {
         return None;
     }
     match rejected_size(context) {
@@ -107,31 +73,22 @@ fn cause_across_connections(context: &EventContext, out: &mut Recorder) -> Optio
     }
 }
 
-/// The cause of the closes in `streak`. `earlier` is the latest cause that new connections of the same host have had.
-fn cause(context: &EventContext, streak: Occurrences, earlier: Option<&LoggedFinding>) -> Option<Finding> {
+/// The cause of the closes in `streak`, which are all at the same step.
+pub(super) fn cause(context: &EventContext, step: Step, streak: Occurrences) -> Option<Finding> {
     // A second proxy that expects the header, and has no broker behind it, looks the same unless it was seen working.
     if context.tcp?.has_proxy_header && context.is_unanswered() && !context.known_server().accepts_proxy_header {
         return proxy_header(context);
     }
-    if let Some(is_delayed) = encrypted::closed_after_response(context) {
-        return login_over_tls(context, is_delayed, streak);
-    }
-    if encrypted::is_closed_at_request(context) {
-        return no_login_over_tls(context, streak);
-    }
-    let closes_at_once = earlier.is_some_and(|cause| cause.is(&CLOSED_WITHOUT_RESPONSE, true));
-    if let Some(cause) = too_old(context, closes_at_once) {
-        return Some(cause);
-    }
-    if rejected_size(context).is_some() || context.pending_sasl_step() == Some(SaslTurn::Client) {
-        return None;
-    }
-    let was_greeted_before =
-        earlier.is_some_and(|cause| [&CLOSED_AFTER_API_VERSIONS, &SASL_REQUIRED].contains(&cause.rule));
-    no_login(context, was_greeted_before, streak)
-        .or_else(|| during_login(context))
-        .or_else(|| no_tls(context, streak))
-        .or_else(|| closes(context, closes_at_once))
+    let cause = match step {
+        Step::ClientHello => no_tls(context, streak),
+        Step::Sasl => token_rejected(context),
+        Step::EncryptedResponse => login_over_tls(context, streak),
+        Step::EncryptedRequest => no_login(context, streak),
+        Step::Request(_) if rejected_size(context).is_some() => return too_old(context),
+        Step::Request(_) => too_old(context).or_else(|| no_login(context, streak)),
+        _ => None,
+    };
+    cause.or_else(|| describe_close(context, step))
 }
 
 /// The API key and the failure of a request at which the server closes the connection. If it does so before the client
@@ -167,65 +124,59 @@ fn disconnected(context: &EventContext) -> Option<(i16, Failure)> {
     Some((api, failure))
 }
 
-/// The failure of a new connection that the server ends although the client waits for a response.
-fn closed_early(context: &EventContext, engine: &Engine) -> Option<Failure> {
-    let is_final = if is_closed_unserved(context, engine) {
-        is_turned_away(context, engine)
-    } else if let Some(is_delayed) = encrypted::closed_after_response(context) {
-        is_delayed
-    } else if encrypted::is_closed_at_request(context) {
-        false
-    } else {
-        return None;
+/// Makes the failure of a new connection final, if its server rejects the client rather than stops.
+pub(super) fn weigh(mut failure: Failure, failed: FailedStep, context: &EventContext, engine: &Engine) -> Failure {
+    let is_final = match failed.step {
+        Step::EncryptedResponse => encrypted::closed_after_response(context) == Some(true),
+        Step::Sasl if is_at_raw_token(context) => {
+            failure.outcome = Some(REJECTED_OUTCOME);
+            true
+        }
+        _ => is_turned_away(context, failed, engine),
     };
-    let text = say!(
-        "{server} closed a new connection from {host} before serving it, {often}",
-        server = context.server,
-        host = context.host(),
-        often = Extent::HowOften
-    );
-    let remedy = "See the server log, and compare `security.protocol` with the listener";
-
-    let failure = context.failure(&CLOSED_EARLY).saying(text, remedy).outcome("closed");
     // Only a report knows who is turned away, so that must not change where an episode and its expert items begin.
-    Some(if is_final {
+    if is_final {
         failure.lasting(Persistence::Final).max_gap(EPISODE_GAP)
     } else {
         failure
-    })
-}
-
-fn is_closed_unserved(context: &EventContext, engine: &Engine) -> bool {
-    // The client answers for a request with which it works, because its other connections may be served.
-    let is_waiting = match context.pending_request() {
-        Some(request) => request.fact.info.is_controller_request() || !is_workload_api(request.api.0),
-        None => context.is_unanswered(),
-    };
-    context.closed_by_server().is_some() && is_waiting && is_unserved(context, engine)
-}
-
-/// Whether a connection was captured from its start, and has had no regular response although its handshake has not failed.
-pub(super) fn is_unserved(context: &EventContext, engine: &Engine) -> bool {
-    let is_served = context
-        .connection
-        .is_some_and(|connection| connection.usage.first_regular_response.is_some() || connection.usage.is_one_way);
-    let has_failed = [&HANDSHAKE_FAILED, &FOREIGN_RESPONSE]
-        .iter()
-        .any(|symptom| engine.current(context.endpoint(), symptom).is_some());
-    context.tcp.is_some_and(|tcp| tcp.has(seen::SYN)) && !is_served && !has_failed && !context.may_lack_answer()
+    }
 }
 
 /// Whether a server that responds to ApiVersions keeps closing the connections of a host that it has never served. It is
 /// not restarting: then it would close them all at once, and not respond on the next ones.
-fn is_turned_away(context: &EventContext, engine: &Engine) -> bool {
+fn is_turned_away(context: &EventContext, failed: FailedStep, engine: &Engine) -> bool {
     let endpoint = context.endpoint();
     let has_responded = context
         .connection
         .is_some_and(|connection| connection.exchanges.has_seen_response());
-    let is_repeated = engine
-        .current(endpoint, &CLOSED_EARLY)
-        .is_some_and(|episode| episode.attempts >= REPEATED && context.at.time - episode.first.at.time >= SAME_EVENT);
+    let is_repeated = engine.open_episodes(endpoint, Detail::Whole).iter().any(|episode| {
+        episode.is_for(failed) && episode.attempts >= REPEATED && context.at.time - episode.first.at.time >= SAME_EVENT
+    });
     has_responded && is_repeated && !engine.has_worked(endpoint)
+}
+
+/// Whether the client has sent its SASL token without a SaslAuthenticate request, as it does after SaslHandshake v0.
+fn is_at_raw_token(context: &EventContext) -> bool {
+    context
+        .connection
+        .is_some_and(|connection| connection.session.sasl_tokens)
+}
+
+/// A raw token has no response with an error code (KIP-152), so a broker rejects it by closing the connection.
+fn token_rejected(context: &EventContext) -> Option<Finding> {
+    let cause = say!(
+        "SASL authentication of {client} failed at {server}",
+        client = context.client,
+        server = context.server
+    );
+    let remedy = "After SaslHandshake v0, a broker gives no reason. Check user and password, and the broker log";
+    is_at_raw_token(context).then(|| SASL_FAILED.says(cause, remedy))
+}
+
+/// Whether more than the port shows that a connection is meant for Kafka.
+fn is_for_kafka(context: &EventContext) -> bool {
+    let has_spoken_kafka = context.kafka_client().is_some() || context.pending_sasl_step().is_some();
+    has_spoken_kafka || context.known_server().is_kafka || context.is_at_controller()
 }
 
 /// Makes an episode final if all attempts of its client have failed. With acks=0, no attempt is known to succeed.
@@ -245,20 +196,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     });
 }
 
-fn during_login(context: &EventContext) -> Option<Finding> {
-    if context.pending_sasl_step()? != SaslTurn::Server {
-        return None;
-    }
-    let cause = say!(
-        "{server} closed the connection during SASL authentication",
-        server = context.server
-    );
-    Some(SASL_CLOSED.says(cause, "See its log for the reason"))
-}
-
 /// Counts the connections that end while the client has to send the next step of its authentication.
 fn incomplete_login(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
-    if context.may_lack_answer() || Suspect::controller(context).is_none() {
+    if context.may_lack_answer() || !context.tcp?.has(seen::SYN | seen::SYN_ACK) {
         return None;
     }
     let mut episode = out.failure(context.endpoint(), context.tally(&SASL_INCOMPLETE).outcome("closed"));
@@ -278,7 +218,7 @@ fn incomplete_login(context: &EventContext, out: &mut Recorder) -> Option<Findin
 fn proxy_header(context: &EventContext) -> Option<Finding> {
     let server = context.server;
     // The server may close the connection before the first request shows that it is meant for Kafka.
-    if Suspect::kafka(context).is_some() || is_common_broker_port(server.port) {
+    if is_for_kafka(context) || context.tcp?.is_controller_port || is_common_broker_port(server.port) {
         let cause = say!(
             "{server} likely does not expect the PROXY protocol header that {proxy} sends",
             server,
@@ -291,7 +231,8 @@ fn proxy_header(context: &EventContext) -> Option<Finding> {
     None
 }
 
-fn login_over_tls(context: &EventContext, is_delayed: bool, streak: Occurrences) -> Option<Finding> {
+fn login_over_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+    let is_delayed = encrypted::closed_after_response(context)?;
     let cause = say!(
         "{server} likely rejects the SASL authentication of {client}",
         server = server_name(context),
@@ -300,20 +241,6 @@ fn login_over_tls(context: &EventContext, is_delayed: bool, streak: Occurrences)
     let remedy = "It ends the encrypted connection after its first responses. Check user and password (`sasl.jaas.config`), \
                   `sasl.mechanism`, and the broker log";
     (is_delayed || streak.count >= REPEATED).then(|| SASL_FAILED.says(cause.likely(), remedy))
-}
-
-/// Before an authentication, a broker only responds to ApiVersions. A broker that stops closes connections like this, too,
-/// but not one after the other.
-fn no_login_over_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
-    let is_repeated = streak.count >= REPEATED && context.known_server().accepted_frame > streak.first.frame;
-    let cause = say!(
-        "{server} likely requires SASL, but {client} does not authenticate",
-        server = server_name(context),
-        client = context.client
-    );
-    let remedy = "It closes each encrypted connection at its first requests. Set `security.protocol` to SASL_SSL, with \
-                  `sasl.mechanism` and a user. Otherwise see the broker log";
-    is_repeated.then(|| SASL_REQUIRED.says(cause.likely(), remedy))
 }
 
 /// The connection, if a broker closes it before it has done anything for the client.
@@ -343,13 +270,9 @@ fn is_closed_at_removed_version(context: &EventContext) -> bool {
     is_removed && is_kafka_4(context)
 }
 
-fn too_old(context: &EventContext, closes_at_once: bool) -> Option<Finding> {
+fn too_old(context: &EventContext) -> Option<Finding> {
     let (key, version) = request_of_client(context)?.api;
     let oldest = removed_in_kafka_4((key, version))?;
-    // A client whose ApiVersions request is not answered may try older and older requests.
-    if context.connection?.session.api_versions.is_none() && closes_at_once {
-        return None;
-    }
     // A client whose version is pinned does not ask the server for its versions.
     let is_pinned = refused(context).is_some_and(|connection| connection.session.api_versions.is_none());
     if !is_pinned && !is_closed_at_removed_version(context) {
@@ -413,117 +336,90 @@ fn too_large(context: &EventContext, bytes: u32, out: &mut Recorder) -> Option<F
     episode.because(REQUEST_TOO_LARGE.says(cause.likely(), remedy))
 }
 
-fn no_login(context: &EventContext, was_greeted_before: bool, streak: Occurrences) -> Option<Finding> {
-    let connection = refused(context)?;
-    let server = context.server;
-
-    let is_greeted = connection.is_stuck_after_api_versions()
-        && connection.session.mechanism.is_none()
-        && request_of_client(context).is_some();
-    // Some clients ask for the versions only on their first connection.
-    let is_again = was_greeted_before
-        && context.is_unanswered()
-        && context.pending_request().is_some()
-        && !context.asks_versions()
-        && context.pending_sasl_step().is_none();
-    if !is_greeted && !is_again {
-        return None;
-    }
-    if streak.count >= REPEATED {
-        let cause = say!(
-            "{server} likely requires SASL, but {client} does not authenticate",
-            server,
-            client = context.client
+/// Before an authentication, a broker only responds to ApiVersions. A broker that stops closes connections like this, too,
+/// but not one after the other.
+fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+    let (fits, remedy) = if encrypted::is_closed_at_request(context) {
+        (
+            context.known_server().accepted_frame > streak.first.frame,
+            "It closes each encrypted connection at its first requests. Set `security.protocol` to SASL_SSL, with \
+             `sasl.mechanism` and a user. Otherwise see the broker log",
         )
-        .likely();
-        let remedy = "Set `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), `sasl.mechanism`, and a user for this client";
-        return Some(SASL_REQUIRED.says(cause, remedy));
-    }
+    } else {
+        let connection = refused(context)?;
+        let waited = context.at.time - request_of_client(context)?.sent_at;
+        (
+            connection.session.mechanism.is_none()
+                && !connection.usage.is_served
+                && is_closed_by_kafka(context, waited),
+            "Set `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), `sasl.mechanism`, and a user for this client",
+        )
+    };
     let cause = say!(
-        "{server} closed the connection at the first request after ApiVersions",
-        server
+        "{server} likely requires SASL, but {client} does not authenticate",
+        server = server_name(context),
+        client = context.client
     );
-    Some(CLOSED_AFTER_API_VERSIONS.says(
-        cause,
-        "Compare `security.protocol` with the listener, and see the server log",
-    ))
+    (fits && streak.count >= REPEATED).then(|| SASL_REQUIRED.says(cause.likely(), remedy))
+}
+
+/// Whether Kafka itself closes a connection at a request that has `waited` for this time, and not a proxy or a limit.
+fn is_closed_by_kafka(context: &EventContext, waited: TimeDelta) -> bool {
+    // Some clients send ApiVersions only on their first connection, and others never.
+    let mut connections = context.state.connections_of(context.client).chain(context.connection);
+    let is_greeted =
+        connections.any(|other| other.server() == Some(context.server) && other.is_stuck_after_api_versions());
+    is_greeted || (FAILED_AUTHENTICATION_DELAY..SAME_EVENT).contains(&waited)
 }
 
 fn no_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
-    if !context.is_unanswered() {
-        return None;
-    }
     let server = context.server;
     let known = context.known_server();
-    let by_port = || {
-        Suspect::of(context)
-            .filter(|suspect| suspect.kind == ServerKind::UsualPort && resembles_default_port(server.port))
-    };
-    let suspect = Suspect::kafka(context)
-        .or_else(by_port)
-        .filter(|suspect| suspect.is_tls)?;
-    let is_usual = suspect.kind == ServerKind::UsualPort;
     if known.is_plaintext {
         let cause = say!("{server} speaks plaintext, but the client speaks TLS", server);
         let remedy = "Check `security.protocol` and listener.security.protocol.map";
         return Some(TLS_TO_PLAINTEXT_LISTENER.says(cause, remedy));
-    } else if streak.count >= REPEATED && (suspect.is_certain || (is_usual && known.accepted <= streak.count)) {
-        let cause = say!("{server} likely speaks plaintext, but the client speaks TLS", server).likely();
-        let remedy = "Use its port for TLS, or set security.protocol=PLAINTEXT";
-        return Some(TLS_TO_PLAINTEXT_LISTENER.says(cause, remedy));
-    } else if suspect.is_certain || !is_usual {
-        // On a controller port it is suspicious, whoever uses it.
-        let cause = say!("{server} closed a TLS connection without a response", server);
-        return Some(TLS_CLOSED.says(
-            cause,
-            "Compare `security.protocol` with the listener, and see the server log",
-        ));
     }
-    None
+    let closes_all = resembles_default_port(server.port) && known.accepted <= streak.count;
+    let cause = say!("{server} likely speaks plaintext, but the client speaks TLS", server);
+    let remedy = "Use its port for TLS, or set security.protocol=PLAINTEXT";
+    (streak.count >= REPEATED && (is_for_kafka(context) || closes_all))
+        .then(|| TLS_TO_PLAINTEXT_LISTENER.says(cause.likely(), remedy))
 }
 
-fn closes(context: &EventContext, closes_at_once: bool) -> Option<Finding> {
-    if context.asks_controller_in_vain() {
+/// The expert item for a new connection that is closed for an unknown reason.
+fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
+    let is_greeted = context.connection.is_some_and(Connection::is_stuck_after_api_versions);
+    let is_new =
+        context.tcp?.has(seen::SYN | seen::SYN_ACK) && (is_greeted || context.is_unanswered() || step == Step::Sasl);
+    let is_dissected = context.connection.and_then(Connection::undecrypted).is_some();
+    if !is_new || !(is_for_kafka(context) || is_dissected) || context.asks_controller_in_vain() {
         return None;
     }
-    let is_greeted = context.connection.is_some_and(Connection::is_stuck_after_api_versions);
-    let suspect =
-        Suspect::kafka(context).filter(|suspect| is_greeted || (context.is_unanswered() && !suspect.is_tls))?;
     let server = context.server;
-    let at_once = !is_greeted && (context.asks_versions() || closes_at_once);
-
-    let (cause, remedy) = if !at_once {
-        (
-            say!("{server} closed the connection instead of responding", server),
-            "See the server log",
-        )
-    } else if context.known_server().is_kafka {
-        (
-            say!(
-                "{server} has served clients, but now closes new connections at once",
-                server
-            ),
-            "See the server log. It names the limit if a host has too many connections (max.connections.per.ip)",
-        )
-    } else if server.port == ZOOKEEPER {
-        (
-            say!(
-                "{server} closes connections at once: it is likely ZooKeeper, not a broker",
-                server
-            )
-            .likely(),
-            "Name a broker in `bootstrap.servers`. Its port is usually 9092",
-        )
+    if server.port == ZOOKEEPER && !is_greeted {
+        let cause = say!(
+            "{server} closes connections at once: it is likely ZooKeeper, not a broker",
+            server
+        );
+        let remedy = "Name a broker in `bootstrap.servers`. Its port is usually 9092";
+        return Some(CLOSED_WITHOUT_RESPONSE.says(cause, remedy));
+    }
+    if step == Step::ApiVersions && context.known_server().is_kafka {
+        let cause = say!(
+            "{server} has served clients, but now closes new connections at once",
+            server
+        );
+        let remedy =
+            "See the server log. It names the limit if a host has too many connections (max.connections.per.ip)";
+        return Some(CLOSED_WITHOUT_RESPONSE.says(cause, remedy));
+    }
+    let cause = say!("{server} closed the connection {when}", server, when = step.when());
+    let lacks_sasl = refused(context).is_some_and(|connection| connection.session.mechanism.is_none());
+    let remedy = if lacks_sasl && matches!(step, Step::Request(_)) {
+        "See the server log. If the listener requires SASL, set `security.protocol` for it"
     } else {
-        (
-            say!(
-                "{server} closes connections at once, instead of responding to ApiVersions",
-                server
-            ),
-            "Find out which program listens there, and see its log",
-        )
+        FailedStep::new(step, Ending::ByServer).remedy()
     };
-    suspect
-        .is_certain
-        .then(|| CLOSED_WITHOUT_RESPONSE.says(cause, remedy).once_per(at_once))
+    Some(CLOSED_WITHOUT_RESPONSE.says(cause, remedy))
 }

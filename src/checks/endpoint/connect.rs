@@ -1,19 +1,17 @@
-//! A server does not accept connections: it refuses them, or does not respond to the SYN.
+//! The causes for a server that refuses connections, or does not respond to the SYN.
 
-use super::suspect::Suspect;
-use crate::checks::context::{EventContext, NetworkEvent};
-use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::diagnosis::episode::{Detail, Failure};
+use super::step::CANNOT_CONNECT;
+use crate::checks::context::EventContext;
+use crate::diagnosis::episode::{Episode, Failure};
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::{Recorder, any_of};
+use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, Sentence, say};
-use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
+use crate::diagnosis::sentence::{Sentence, say};
+use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, may_be_typo_of, resembles_default_port};
 use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
-use crate::state::State;
 use crate::state::client::encrypted::BootstrapContact;
 use crate::state::endpoint::advertised::AdvertisedBroker;
-use crate::state::endpoint::server::ServerKind;
+use crate::state::endpoint::server::{ServerKind, is_ipv6};
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{
     BRIEF, LATE_RESPONSE, NODE_RETRY_INTERVAL, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS,
@@ -22,8 +20,6 @@ use crate::util::name::{Endpoint, is_loopback};
 use crate::util::time::Timestamp;
 
 rules! {
-    symptom CANNOT_CONNECT = "cannot_connect", "Connection attempts fail";
-    symptom HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake";
     cause NO_BROKER_FOUND = "no_broker_found", Note, Sequence,
         "Client likely cannot reach a bootstrap server", of_connection, observation;
     cause ADVERTISED_ADDRESS = "advertised_address", Warn, Sequence,
@@ -32,162 +28,78 @@ rules! {
         "Clients cannot reach a broker", of_connection, observation;
     cause CONNECTION_REFUSED = "connection_refused", Note, Sequence,
         "Connection to a controller was refused", of_connection, observation;
-    cause NO_CONTROLLER_FOUND = "no_controller_found", Note, Sequence,
-        "Connections to a usual port of controllers are refused", of_connection, observation;
-    cause CONTROLLER_REFUSES = "controller_refuses_connections", Warn, Sequence,
-        "Controller refuses all connections", of_connection, observation;
-    cause SYN_UNANSWERED = "syn_unanswered", Note, Sequence,
-        "Controller did not respond to a connection attempt", of_connection, observation;
     cause CONTROLLER_UNREACHABLE = "controller_unreachable", Warn, Sequence,
-        "Controller does not respond to connection attempts", of_connection, observation;
+        "Controller refuses connections, or does not respond to them", of_connection, observation;
 }
 
 /// Where to look if nothing has ever responded at the address of a controller.
-const CHECK_ADDRESS: &str = "Check that a controller listens at this address of controller.quorum.bootstrap.servers";
+const CHECK_ADDRESS: &str = "Check this address in controller.quorum.voters or controller.quorum.bootstrap.servers";
 
-/// The minimum number of attempts in that time. Kafka retries within a second; TCP doubles its intervals.
+/// The minimum number of attempts for a controller to count as unreachable. Kafka retries within a second; TCP doubles its intervals.
 const REFUSALS: u32 = 8;
 const SYNS: u32 = 4;
 
-/// Checks the TCP handshake.
-pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
-    let endpoint = context.endpoint();
-    match context.event {
-        NetworkEvent::Tcp(TcpEvent::Accepted) => out.recovery(endpoint, Detail::Whole, any_of(&[&CANNOT_CONNECT])),
-        NetworkEvent::Tcp(TcpEvent::Refused | TcpEvent::SynRetransmitted) => on_failed_attempt(context, out),
-        NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => {
-            let text = say!(
-                "{host} repeated its SYN to {server} after the SYN-ACK {often}, without completing the connection",
-                host = context.host(),
-                server = context.server,
-                often = Extent::HowOften
-            );
-            let remedy = "The SYN-ACK does not arrive, or not from the address that the client has called. Check the route back, and any NAT";
-
-            let failure = context.failure(&HANDSHAKE_INCOMPLETE).saying(text, remedy);
-            out.failure(endpoint, failure.outcome("incomplete"));
-        }
-        _ => {}
-    }
-}
-
-fn on_failed_attempt(context: &EventContext, out: &mut Recorder) {
-    let Some(mut failure) = cannot_connect(context) else {
-        return;
-    };
-    let endpoint = context.endpoint();
+/// Sets how soon a failed connection attempt counts. Returns `None` if the server is a broker that has shut down in order.
+pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Recorder) -> Option<Failure> {
     let state = context.state;
-    // A client that gets through over IPv4 each time has not failed.
-    let previous = out
-        .current(endpoint, &CANNOT_CONNECT)
-        .map(|episode| episode.last.at.time);
-    if previous.is_some_and(|time| {
-        state
-            .endpoints
-            .servers
-            .works_over_ipv4(context.server, time, &state.names)
-    }) {
-        out.retract(endpoint, &CANNOT_CONNECT);
-    }
-
-    let server = IntendedServer::of(context);
-    // Nodes retry within a second, so a longer pause lies between two outages.
-    if matches!(server, IntendedServer::Controller) && is_refused(context) {
-        failure.max_pause = BRIEF;
-    }
-    let mut episode = out.failure(endpoint, failure);
-    let streak = episode.streak;
-    let cause = match server {
-        IntendedServer::BehindTls(contact) => advertised_over_tls(context, contact, streak),
-        IntendedServer::Bootstrap => bootstrap(context, streak),
-        IntendedServer::Advertised(advertiser) => advertised(context, advertiser, streak),
-        IntendedServer::Controller if is_refused(context) => refused(context, streak),
-        IntendedServer::Controller => unanswered(context, streak),
-    };
-    episode.because(cause.map(|cause| cause.once_per(streak.first.frame)));
-}
-
-/// The kind of server that a client wants to reach. That decides which causes are possible.
-enum IntendedServer {
-    /// A broker that an encrypted Metadata response may have named.
-    BehindTls(BootstrapContact),
-    Bootstrap,
-    Advertised(AdvertisedBroker),
-    Controller,
-}
-
-impl IntendedServer {
-    fn of(context: &EventContext) -> IntendedServer {
-        if context.known_server().is_controller {
-            IntendedServer::Controller
-        } else if let Some(contact) = encrypted_contact(context) {
-            IntendedServer::BehindTls(contact)
-        } else if is_bootstrap_server(context) {
-            IntendedServer::Bootstrap
-        } else {
-            advertiser(context).map_or(IntendedServer::Controller, IntendedServer::Advertised)
-        }
-    }
-}
-
-/// Withdraws the guess that an address is a controller's, if a broker has turned out to advertise it.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    out.withdraw(&NO_CONTROLLER_FOUND, |cause| {
-        let advertised = cause
-            .occasion
-            .involved
-            .server
-            .and_then(|server| state.endpoints.advertised.find(server, &state.names));
-        advertised.is_some_and(|advertised| advertised.is_certain)
-    });
-}
-
-fn is_refused(context: &EventContext) -> bool {
-    context.after(TcpEvent::Refused).is_some()
-}
-
-/// The failure of a connection attempt that fails. Returns `None` if the server is a broker that has shut down in order.
-fn cannot_connect(context: &EventContext) -> Option<Failure> {
-    let state = context.state;
+    let servers = &state.endpoints.servers;
+    let tcp = context.tcp?;
     let advertised = state.endpoints.advertised.find(context.server, &state.names);
     let broker = advertised.and_then(|advertised| advertised.broker);
     if broker.is_some_and(|id| state.has_announced_shutdown(id)) {
         return None;
     }
-
-    let failure = context.failure(&CANNOT_CONNECT);
-    let failure = if is_refused(context) {
-        let text = say!(
-            "{server} refused a connection from {host} {often}",
-            server = context.server,
-            host = context.host(),
-            often = Extent::HowOften
-        );
-        let remedy = "Check that the server is running, and that it listens on this address";
-        failure.saying(text, remedy).outcome("refused")
-    } else {
-        let text = say!(
-            "{host} cannot connect to {server}: TCP retransmitted the SYN {often}",
-            host = context.host(),
-            server = context.server,
-            often = Extent::HowOften
-        );
-        let remedy = "Check that the server is running, and the firewalls, NATs and routes in both directions";
-        failure.saying(text, remedy).outcome(NO_RESPONSE_OUTCOME)
-    };
+    // A client that gets through over IPv4 each time has not failed.
+    let previous = out.current(context.endpoint(), &CANNOT_CONNECT);
+    if previous.is_some_and(|previous| servers.works_over_ipv4(context.server, previous.last.at.time, &state.names)) {
+        out.retract(context.endpoint(), &CANNOT_CONNECT);
+    }
 
     let known = context.known_server();
-    let is_controller = known.is_controller || context.tcp.is_some_and(|tcp| tcp.is_controller_port);
-    if !is_controller || !is_refused(context) {
-        return Some(failure);
+    if !is_refused(context) {
+        // The first retransmission has counted this connection.
+        if tcp.syns > 2
+            && out
+                .current(context.endpoint(), &CANNOT_CONNECT)
+                .is_some_and(|it| it.outcome == failure.outcome)
+        {
+            failure.outcome = None;
+        }
+    } else if known.is_controller || tcp.is_controller_port {
+        // Controllers start in any order, and a quorum goes on working while one of several restarts.
+        let now = context.at.time;
+        let is_replaced = servers.has_other_controller_responded(context.server, now - BRIEF, now);
+        failure.grace = if known.is_up && !is_replaced { RESTART } else { PATIENCE };
     }
-    // Controllers start in any order, and a quorum goes on working while one of several restarts.
-    let now = context.at.time;
-    let is_replaced = state
-        .endpoints
-        .servers
-        .has_other_controller_responded(context.server, now - BRIEF, now);
-    Some(failure.normal_for(if known.is_up && !is_replaced { RESTART } else { PATIENCE }))
+    // Nodes retry within a second, so a longer pause lies between two outages.
+    let may_be_controller = servers
+        .kind(Some(context.server.host), context.server.port, tcp.is_controller_port)
+        .is_some();
+    if is_refused(context) && may_be_controller && servers.has_controllers() && advertised.is_none() {
+        failure.max_pause = BRIEF;
+    }
+    Some(failure)
+}
+
+/// The cause of the latest attempts of an episode. It depends on the kind of server that the client wants to reach.
+pub(super) fn cause(context: &EventContext, episode: &Episode) -> Option<Finding> {
+    let streak = episode.streak;
+    let cause = if context.known_server().is_controller {
+        controller(context, episode)
+    } else if let Some(contact) = encrypted_contact(context) {
+        advertised_over_tls(context, contact, streak)
+    } else if is_bootstrap_server(context) {
+        bootstrap(context, streak)
+    } else if let Some(advertiser) = advertiser(context) {
+        advertised(context, advertiser, streak)
+    } else {
+        controller(context, episode)
+    };
+    Some(cause?.once_per(streak.first.frame))
+}
+
+fn is_refused(context: &EventContext) -> bool {
+    context.after(TcpEvent::Refused).is_some()
 }
 
 /// The cause and the remedy, if a client takes localhost for ::1 and does not try 127.0.0.1.
@@ -249,8 +161,7 @@ fn advertiser(context: &EventContext) -> Option<AdvertisedBroker> {
     {
         return Some(found);
     }
-    let may_be_controller = context.tcp?.is_controller_port && context.state.endpoints.servers.has_controllers();
-    if !context.known_server().is_kafka || !context.state.clients.has_any_bootstrapped || may_be_controller {
+    if !context.known_server().is_kafka || !context.state.clients.has_any_bootstrapped || context.is_at_controller() {
         return None;
     }
     Some(AdvertisedBroker {
@@ -269,7 +180,22 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
     } = advertiser;
     // If the address has worked, or clients work with other brokers, it is likely right: the broker may be restarting.
     let is_right = context.known_server().is_up || context.state.clients.has_any_bootstrapped;
-    if streak.count < REPEATED || streak.duration() < if is_right { RESTART } else { SAME_EVENT } {
+    let is_repeated = streak.count >= REPEATED;
+    let is_enough = if is_right {
+        is_repeated && streak.duration() >= RESTART
+    } else if is_ipv6(context.server, &context.state.names) {
+        // The client may be about to try IPv4.
+        is_repeated
+            && (streak.duration() >= SAME_EVENT
+                || context
+                    .state
+                    .endpoints
+                    .servers
+                    .has_failed_over_ipv4(context.server, &context.state.names))
+    } else {
+        is_repeated || is_certain
+    };
+    if !is_enough {
         return None;
     }
 
@@ -303,73 +229,63 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
     Some(ADVERTISED_ADDRESS.says(cause, remedy))
 }
 
-/// The cause and the remedy for a controller that has refused connections for too long.
-fn nobody_listens(context: &EventContext, suspect: Suspect, since: Timestamp) -> (Sentence, &'static str) {
+/// The cause for a server that is a controller, or to which a client connects as nodes do.
+fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
     let server = context.server;
-    if let ServerKind::NearControllerPort(port) = suspect.kind {
-        let cause = say!(
-            "{server} refuses all connections, but another controller uses port {port}",
-            server,
-            port
-        );
-        return (cause, CHECK_ADDRESS);
-    }
-    if !suspect.was_up {
-        return (say!("{server} refuses all connections", server), CHECK_ADDRESS);
-    }
-    let remedy = if context
-        .state
-        .endpoints
-        .servers
-        .has_other_controller_responded(server, since, context.at.time)
-    {
-        "Check whether it is down, and see its log. Another controller leads"
-    } else {
-        "Check whether it is down, and see its log. No other controller responds"
-    };
-    (say!("Controller {server} refuses all connections", server), remedy)
-}
-
-fn refused(context: &EventContext, streak: Occurrences) -> Option<Finding> {
-    // That a broker is restarted is no problem of its clients' configuration.
-    let server = context.server;
-    let suspect = Suspect::of(context).filter(|suspect| suspect.kind != ServerKind::Kafka)?;
-    let is_node = !suspect.was_up && is_at_pace(&streak);
-    let is_known = (suspect.is_certain || is_node) && suspect.kind != ServerKind::UsualPort;
-    if is_known
-        && streak.count >= REFUSALS
-        && !suspect.is_spared(context, &streak)
-        && is_too_long(context, suspect, &streak)
-    {
-        let (cause, remedy) = nobody_listens(context, suspect, streak.first.time);
-        return Some(CONTROLLER_REFUSES.says(cause, remedy));
-    } else if suspect.is_certain {
-        let cause = say!("{server} refused connections (RST): nothing listened there", server);
-        let remedy = "Check whether this controller was running at the time";
-        return Some(CONNECTION_REFUSED.says(cause, remedy));
-    } else if is_node {
-        // Several clients on one host retry as often as one node.
-        let cause = say!(
-            "{server} refuses all connections, on a port that controllers often use",
-            server
-        );
-        let remedy = "Check that a controller listens there. If clients connect there, check advertised.listeners";
-        return Some(NO_CONTROLLER_FOUND.says(cause, remedy));
-    }
-    None
-}
-
-/// Whether attempts come at the interval of Kafka's nodes. If only the port indicates a controller, this tells them from other programs.
-pub(crate) fn is_at_pace(streak: &Occurrences) -> bool {
-    streak.count >= 6
-        && streak.duration() >= LATE_RESPONSE
-        && streak.duration() <= NODE_RETRY_INTERVAL * i64::from(streak.count)
-}
-
-/// Whether a server has refused connections for too long, since there are controllers or since there are none.
-fn is_too_long(context: &EventContext, suspect: Suspect, streak: &Occurrences) -> bool {
+    let streak = episode.streak;
+    let is_refused = is_refused(context);
     let servers = &context.state.endpoints.servers;
-    let patience = if suspect.was_up {
+    let kind = servers.kind(Some(server.host), server.port, context.tcp?.is_controller_port)?;
+    let is_node = !context.known_server().is_up && is_like_node(kind, server, is_refused, &streak);
+    let is_certain = context.is_at_controller();
+
+    if (is_certain || is_node) && kind != ServerKind::UsualPort && is_down(context, &streak) {
+        return Some(controller_unreachable(context, kind, streak.first.time));
+    }
+    // A client that backs off is still refused, so its attempts go on counting.
+    if !is_refused || !(is_certain || is_node || !episode.causes.is_empty()) {
+        return None;
+    }
+    let cause = say!("{server} refused connections (RST): nothing listened there", server);
+    let remedy = if is_certain {
+        "Check whether this controller was running at the time"
+    } else {
+        "Check that the server is running, and its address in the quorum's configuration or in advertised.listeners"
+    };
+    Some(CONNECTION_REFUSED.says(cause, remedy))
+}
+
+/// Whether attempts look like those of a node. If only the port indicates a controller, this tells them from other programs.
+pub(super) fn is_like_node(kind: ServerKind, server: Endpoint, is_answered: bool, attempts: &Occurrences) -> bool {
+    let duration = attempts.duration();
+    match kind {
+        // TCP sets the pace of the SYNs, and any program lets it send several.
+        ServerKind::NearControllerPort(port) if !is_answered => {
+            may_be_typo_of(server.port, port) && duration >= WRONG_ADDRESS
+        }
+        ServerKind::ConfiguredPort if !is_answered => attempts.count >= 2 * SYNS,
+        _ => {
+            attempts.count >= 6
+                && duration >= LATE_RESPONSE
+                && duration <= NODE_RETRY_INTERVAL * i64::from(attempts.count)
+        }
+    }
+}
+
+/// Whether a controller has not accepted connections for longer than its start or restart would explain.
+fn is_down(context: &EventContext, streak: &Occurrences) -> bool {
+    let servers = &context.state.endpoints.servers;
+    let now = context.at.time;
+    let was_up = context.known_server().is_up;
+    let is_replaced = was_up && servers.has_other_controller_responded(context.server, streak.first.time, now);
+    if is_replaced && streak.duration() < PATIENCE {
+        return false;
+    }
+    if !is_refused(context) {
+        return streak.count >= SYNS && streak.duration() >= WRONG_ADDRESS;
+    }
+
+    let patience = if was_up {
         RESTART
     } else if servers.has_controllers() && !context.state.cluster.quorums.awaits_voter() {
         // All controllers are known, and this is not one of them.
@@ -378,38 +294,49 @@ fn is_too_long(context: &EventContext, suspect: Suspect, streak: &Occurrences) -
         // Brokers may be started before their controllers.
         PATIENCE
     };
-    context.at.time
-        - streak
-            .first
-            .time
-            .max(servers.controllers_since.unwrap_or(Timestamp::MIN))
-        >= patience
+    let since = streak
+        .first
+        .time
+        .max(servers.controllers_since.unwrap_or(Timestamp::MIN));
+    streak.count >= REFUSALS && now - since >= patience
 }
 
-fn unanswered(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Timestamp) -> Finding {
     let server = context.server;
-    let suspect = Suspect::controller(context)?;
-    let lasts = streak.duration() >= WRONG_ADDRESS && streak.count >= SYNS && !suspect.is_spared(context, &streak);
-    let cause = say!("{server} does not respond to connection attempts", server);
-    match suspect.kind {
-        ServerKind::NearControllerPort(port) if lasts && !suspect.was_up => {
-            let cause = say!(
-                "{server} does not respond, but another controller uses port {port}",
-                server,
-                port
-            );
-            return Some(CONTROLLER_UNREACHABLE.says(cause, CHECK_ADDRESS));
-        }
-        ServerKind::NearControllerPort(_) => {}
-        // Any program repeats its SYN several times.
-        _ if lasts && (suspect.is_certain || streak.count >= 2 * SYNS) => {
-            let remedy = "Check that the controller has this address, and that it can be reached through all firewalls";
-            return Some(CONTROLLER_UNREACHABLE.says(cause, remedy));
-        }
-        _ if suspect.is_certain => return Some(SYN_UNANSWERED.says(cause, "")),
-        _ => {}
+    let servers = &context.state.endpoints.servers;
+    let is_refused = is_refused(context);
+    let fails = if is_refused {
+        "refuses all connections"
+    } else {
+        "does not respond to connection attempts"
+    };
+    if let ServerKind::NearControllerPort(port) = kind {
+        let cause = say!(
+            "{server} {fails}, but a controller uses port {port}",
+            server,
+            fails,
+            port
+        );
+        return CONTROLLER_UNREACHABLE.says(cause, CHECK_ADDRESS);
     }
-    None
+    let remedy = if !is_refused {
+        say!("Check that the controller has this address, and that it can be reached through all firewalls")
+    } else if !context.known_server().is_up {
+        say!(
+            "Check that the controller is running. {address}",
+            address = CHECK_ADDRESS
+        )
+    } else if servers.has_other_controller_responded(server, since, context.at.time) {
+        say!("Check whether it is down, and see its log. Another controller leads")
+    } else {
+        say!("Check whether it is down, and see its log. No other controller responds")
+    };
+    let cause = if is_refused && context.known_server().is_up {
+        say!("Controller {server} {fails}", server, fails)
+    } else {
+        say!("{server} {fails}", server, fails)
+    };
+    CONTROLLER_UNREACHABLE.says(cause, remedy)
 }
 
 /// The broker that has responded to this host over TLS, if the server of the event may be another one of its cluster.

@@ -89,7 +89,7 @@ pub(crate) fn unanswered_request(context: &EventContext) -> Option<(Endpoint, Ti
     }
 }
 
-/// How long a client has waited for the response to its ClientHello or its first request. A broker sends both at once.
+/// How long a client has waited for a late ServerHello, or in vain after its first request. A broker responds to both at once.
 fn unanswered_at_start(context: &EventContext) -> Option<TimeDelta> {
     let session = session(context).filter(|session| session.has_client_hello && session.responses == 0)?;
     let late_hello = session.hello_latency.filter(|latency| *latency >= HANG);
@@ -98,11 +98,22 @@ fn unanswered_at_start(context: &EventContext) -> Option<TimeDelta> {
     }
     // This is only known if both directions were captured.
     context.closed_by_client()?.unacknowledged[context.side as usize]?;
-    let is_first = context.is_unanswered() || (session.hello_latency.is_some() && session.has_short_record);
+    let is_first = session.hello_latency.is_some() && session.has_short_record;
     let waited = session
         .pending_request
         .map(|request| context.at.time - request.started_at);
     late_hello.or(waited.filter(|waited| is_first && *waited >= SHORTEST_CONNECT_TIMEOUT))
+}
+
+/// How long a client has waited for any response to its ClientHello, if that is long enough for a timeout.
+pub(super) fn hello_timeout(context: &EventContext) -> Option<TimeDelta> {
+    let session = session(context).filter(|session| session.has_client_hello && session.hello_latency.is_none())?;
+    let waited = context.at.time - session.pending_request?.started_at;
+    if waited >= SHORTEST_CONNECT_TIMEOUT {
+        Some(waited)
+    } else {
+        None
+    }
 }
 
 /// The server, if a client tries again after an overdue request. Waiting alone is no sign: JoinGroup may take minutes.
@@ -153,13 +164,11 @@ pub(super) fn has_lost_request(context: &EventContext) -> bool {
 /// A name that a client keeps looking up in vain after its first responses, and the server of those. A program may look for
 /// other names, too, so the name must be like a broker's, or its client must not get to any broker.
 pub(crate) fn unresolvable_name(context: &EventContext) -> Option<(Name, Endpoint)> {
-    let NetworkEvent::UnknownHost { name, since } = *context.event else {
+    let NetworkEvent::UnknownHost { name, since, .. } = *context.event else {
         return None;
     };
     let contact = context.state.clients.encrypted.contacts.get(&context.client.host)?;
-    let bytes = context.state.names.bytes(name);
-    let label = String::from_utf8_lossy(first_label(&bytes));
-    let is_like_broker = label.contains("kafka") || label.contains("broker");
+    let is_like_broker = is_like_broker(&context.state.names.bytes(name));
     // A resolver has tried all its search domains by then.
     let is_repeated = context.at.time - since >= LATE_RESPONSE;
     if is_repeated && (is_like_broker || !contact.has_moved_on) {
@@ -167,4 +176,10 @@ pub(crate) fn unresolvable_name(context: &EventContext) -> Option<(Name, Endpoin
     } else {
         None
     }
+}
+
+/// Whether a host name suggests a broker.
+pub(super) fn is_like_broker(name: &[u8]) -> bool {
+    let label = String::from_utf8_lossy(first_label(name));
+    label.contains("kafka") || label.contains("broker")
 }

@@ -1,5 +1,8 @@
 //! An endpoint works if connections are accepted, their handshakes succeed, and their requests get a response in time. A
 //! client that sends nothing is a probe.
+//!
+//! [`setup`] gives the one account of how far a new connection has got, in the words of [`step`]. The causes are in
+//! [`addresses`], [`connect`], [`tls`], [`foreign`], [`closed`] and [`unanswered`].
 
 pub(crate) mod addresses;
 mod churn;
@@ -9,15 +12,16 @@ mod encrypted;
 mod foreign;
 mod path;
 mod relevance;
+mod setup;
 mod silent;
-mod suspect;
+mod step;
 mod tls;
 pub(crate) mod unanswered;
 mod unidentified;
 mod waiting;
 
 use crate::checks::context::{Context, EventContext};
-use crate::diagnosis::component::Component;
+use crate::checks::giving_up::Achievements;
 use crate::diagnosis::episode::Detail;
 use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::Rule;
@@ -37,6 +41,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
     foreign::RULES,
     path::RULES,
     silent::RULES,
+    step::RULES,
     tls::RULES,
     unanswered::RULES,
     unidentified::RULES,
@@ -63,8 +68,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
         .first_regular_response
         == Some(context.id)
     {
-        on_served(endpoint, out);
-        foreign::on_served(endpoint, context.client, out);
+        setup::on_served(endpoint, Some(context.client), out);
         unanswered::on_served(context, out);
     }
     if [METADATA_RESPONSE.id, FIND_COORDINATOR_RESPONSE.id].contains(&context.kind.id) {
@@ -87,60 +91,46 @@ pub(crate) fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
         REPEATED
     };
     if session.responses == enough {
-        on_served(endpoint, out);
+        setup::on_served(endpoint, None, out);
     }
-}
-
-/// A new connection that is served ends all that can go wrong before. It says nothing about large messages.
-fn on_served(endpoint: Component, out: &mut Recorder) {
-    out.success(endpoint);
-    let symptoms = [
-        &connect::CANNOT_CONNECT,
-        &connect::HANDSHAKE_INCOMPLETE,
-        &tls::HANDSHAKE_FAILED,
-        &closed::CLOSED_EARLY,
-        &closed::SASL_INCOMPLETE,
-        &unanswered::NO_FIRST_RESPONSE,
-        &unanswered::ENCRYPTED_UNANSWERED,
-    ];
-    out.recovery(endpoint, Detail::Whole, any_of(&symptoms));
 }
 
 /// Checks an event of TCP, TLS or DNS. One event has one cause, so the checks that know more come first, and none guesses
 /// after a `violation` of the protocol.
 pub(super) fn on_event(context: &EventContext, violation: Option<FindingId>, out: &mut Recorder) {
-    addresses::on_event(context, out);
-    connect::on_event(context, out);
+    setup::on_progress(context, out);
     tls::on_event(context, out);
-    foreign::on_event(context, out);
     let cause = violation.or_else(|| path::on_event(context, out));
     if cause.is_none() {
         unanswered::on_encrypted_event(context, out);
     }
-
-    if context.closed_by_client().is_some() {
-        unanswered::on_client_close(context, cause, out);
-        churn::on_client_close(context, out);
+    if setup::has_failed_before(context, out) {
+        return;
     }
 
-    // With TLS, a client may close first after the server's alert.
-    if context.after(TcpEvent::Closed).is_some() {
+    if let Some((api, failure)) = unanswered::abandoned(context) {
+        unanswered::on_abandoned(context, api, failure, cause, out);
+    } else if let Some(failed) = setup::failed_step(context, out) {
+        setup::on_failure(context, failed, cause, out);
+    } else if context.after(TcpEvent::Closed).is_some() {
         closed::on_close(context, cause, out);
-        if !out.skips_report {
-            churn::on_close(context, out);
-            silent::on_close(context, out);
-        }
+    }
+
+    churn::on_client_close(context, out);
+    if context.after(TcpEvent::Closed).is_some() && !out.skips_report {
+        churn::on_close(context, out);
+        silent::on_close(context, out);
     }
 }
 
 /// Adds the missing responses, and judges the episodes by what else the capture shows.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    addresses::at_end(state, out);
-    connect::at_end(state, out);
+pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
+    setup::at_end(state, out);
     path::at_end(state, out);
     churn::at_end(out);
     closed::at_end(state, out);
-    relevance::at_end(state, out);
+    relevance::at_end(state, achievements, out);
+    addresses::at_end(state, achievements, out);
     silent::at_end(state, out);
     unanswered::at_end(state, out);
     unidentified::at_end(state, out);

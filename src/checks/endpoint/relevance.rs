@@ -1,25 +1,23 @@
 //! Decides at the end which of the failing endpoints are Kafka's, and how much their failures matter.
 
-use foldhash::HashSet;
-
-use super::addresses::UNKNOWN_HOST;
-use super::closed::CLOSED_EARLY;
-use super::connect::{CANNOT_CONNECT, HANDSHAKE_INCOMPLETE, is_at_pace};
-use super::foreign::FOREIGN_RESPONSE;
+use super::connect::is_like_node;
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
-use super::tls::HANDSHAKE_FAILED;
-use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED, NO_FIRST_RESPONSE};
+use super::step::{
+    CANNOT_CONNECT, CLOSED_EARLY, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, HANDSHAKE_INCOMPLETE,
+    NO_FIRST_RESPONSE, REFUSED_OUTCOME, Step, UNKNOWN_HOST, is_at_client_hello,
+};
+use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
+use crate::checks::giving_up::{Achievements, mark_given_up};
 use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::episode::{Episode, Failure, Persistence};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
-use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, may_be_typo_of, resembles_default_port};
+use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use crate::state::State;
-use crate::state::endpoint::server::ServerKind;
-use crate::thresholds::{BRIEF, REPEATED, WRONG_ADDRESS};
-use crate::util::name::Endpoint;
+use crate::thresholds::{BRIEF, REPEATED};
+use crate::util::name::{Endpoint, is_loopback};
 use crate::util::time::TimeDelta;
 
 /// The symptoms that are recorded for any server that may be Kafka's.
@@ -36,7 +34,7 @@ static OF_ANY_SERVER: [&Rule; 9] = [
 ];
 
 /// Drops the endpoints that may not be Kafka's, and judges the others by what else their hosts have reached.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
     // If only one direction was captured, every connection seems to fail.
     if state.byte_account().is_one_way() {
         out.revise(&OF_ANY_SERVER, |_, _| false);
@@ -47,47 +45,95 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         return;
     }
 
-    let mut served_hosts = HashSet::default();
-    for component in out.working() {
-        if let Component::Endpoint { client_host, .. } = component {
-            served_hosts.insert(client_host);
-        }
-    }
     out.revise(&OF_ANY_SERVER, |episode, _| match episode.component {
         Component::Endpoint { client_host, server } if episode.is_open() => {
-            // Clients try all addresses of a host name in turn.
-            if state
-                .endpoints
-                .servers
-                .works_over_ipv4(server, episode.last.at.time, &state.names)
-            {
-                return false;
-            }
-            // A failed handshake only lacks a cause if its host has completed another one.
-            let may_have_exited = *episode.symptom == HANDSHAKE_FAILED && episode.causes.is_empty();
-            let is_host_served = served_hosts.contains(&client_host) || may_have_exited;
-            if episode.grace < TimeDelta::MAX && judge_episode(&mut episode.failure, server, is_host_served, state) {
-                return true;
-            }
-            if episode.grace < TimeDelta::MAX && is_assumed(server, state) {
-                // A port proves nothing, so this is a warning at most, and only if it lasts.
-                episode.failure.may_be_intended = true;
-                episode.failure.grace = BRIEF;
-                return true;
-            }
-            // The episode does not count, but its cause is still worth a note.
-            episode.failure.grace = TimeDelta::MAX;
-            !episode.causes.is_empty()
+            judge_open(episode, server, achievements.is_served(client_host), state)
         }
         Component::Endpoint { server, .. } => is_kafka(server, state),
         _ => true,
     });
+
+    let of_setup = [
+        &CANNOT_CONNECT,
+        &CLOSED_EARLY,
+        &NO_FIRST_RESPONSE,
+        &ENCRYPTED_UNANSWERED,
+    ];
+    out.revise(&of_setup, |episode, _| {
+        if episode.is_open() && is_conclusive(episode, state) && achievements.has_given_up(episode) {
+            mark_given_up(&mut episode.failure);
+        }
+        true
+    });
+}
+
+/// Judges an episode that has not ended by what ties its server to Kafka. Returns whether to keep it.
+fn judge_open(episode: &mut Episode, server: Endpoint, is_host_served: bool, state: &State) -> bool {
+    let servers = &state.endpoints.servers;
+    // Clients try all addresses of a host name in turn.
+    if servers.works_over_ipv4(server, episode.last.at.time, &state.names) {
+        return false;
+    }
+    let counts = episode.grace < TimeDelta::MAX;
+    // A failed handshake only lacks a cause if its host has completed another one.
+    let may_have_exited = *episode.symptom == HANDSHAKE_FAILED && episode.causes.is_empty();
+    if counts && weigh_by_host(&mut episode.failure, server, is_host_served || may_have_exited, state) {
+        return true;
+    }
+
+    let are_all_unanswered = state.capture.coverage.has_requests && !servers.is_any_served;
+    let may_be_behind_proxy = are_all_unanswered && state.capture.ports.is_server_port(server.port);
+    let is_refused = episode.outcome == Some(REFUSED_OUTCOME);
+    if counts && (may_be_behind_proxy || is_assumed(server, is_refused, state)) {
+        // A port proves nothing, so this is a warning at most, and only if it lasts.
+        episode.failure.may_be_intended = true;
+        episode.failure.grace = BRIEF;
+        return true;
+    }
+    // The episode does not count, but its cause is still worth a note.
+    episode.failure.grace = TimeDelta::MAX;
+    !episode.causes.is_empty()
+}
+
+/// Whether one failure is enough if its host then gives up. It must be at a Kafka address, and not at a guessed port.
+fn is_conclusive(episode: &Failure, state: &State) -> bool {
+    let Some(server) = episode.involved.server else {
+        return false;
+    };
+    let known = state.endpoints.servers.get(server);
+    // Until then, the server may be starting, and the next attempt may be due.
+    let has_stayed_away = state.capture.clock.observed_time(episode.last.at.time, state.now) >= BRIEF;
+    if *episode.symptom == CANNOT_CONNECT {
+        return is_kafka(server, state) && !known.is_up && has_stayed_away;
+    }
+
+    let is_closed_at = |step| episode.is_for(FailedStep::new(step, Ending::ByServer));
+    // On a published port, `docker-proxy` turns a refusal into a close.
+    let may_be_refusal = is_closed_at(Step::ApiVersions) && is_loopback(&state.names.bytes(server.host));
+    // The clients of a broker that stops go on at another one. While it runs, it responds to anybody's ApiVersions.
+    let may_be_stopping = known.went_down_after(episode.last.at) || (known.is_kafka && is_closed_at(Step::ApiVersions));
+    if may_be_stopping || (may_be_refusal && !has_stayed_away) {
+        return false;
+    }
+    // Scanners and HTTP probes fail at brokers, too.
+    has_kafka_client(episode, server, state) || (is_kafka(server, state) && !is_closed_at(Step::OtherData))
+}
+
+/// Whether a client has sent a Kafka request, or has begun TLS on a port that is configured for Kafka.
+fn has_kafka_client(episode: &Failure, server: Endpoint, state: &State) -> bool {
+    let ports = &state.capture.ports;
+    let is_configured = ports.is_server_port(server.port) || ports.is_tls_only_port(server.port);
+    let has_begun_tls =
+        is_at_client_hello(episode) || episode.is_for(FailedStep::new(Step::EncryptedRequest, Ending::ByServer));
+    episode.involved.client.is_some()
+        || [&HANDSHAKE_FAILED, &ENCRYPTED_UNANSWERED].contains(&episode.symptom)
+        || (is_configured && has_begun_tls)
 }
 
 /// Adapts an episode that has not ended to what else its host has reached. Returns whether it is about Kafka at all.
-fn judge_episode(episode: &mut Failure, server: Endpoint, is_host_served: bool, state: &State) -> bool {
+fn weigh_by_host(episode: &mut Failure, server: Endpoint, is_host_served: bool, state: &State) -> bool {
     let is_handshake = [&HANDSHAKE_FAILED, &FOREIGN_RESPONSE].contains(&episode.symptom);
-    let has_kafka_client = episode.involved.client.is_some() || is_handshake;
+    let has_kafka_client = has_kafka_client(episode, server, state);
     let is_node = is_node_at_controller(episode, server, state);
     if is_host_served {
         // A list of bootstrap servers may have spare addresses.
@@ -117,17 +163,8 @@ fn is_node_at_controller(episode: &Failure, server: Endpoint, state: &State) -> 
     else {
         return false;
     };
-    let attempts = episode.seen();
     let is_syn_unanswered = *episode.symptom == CANNOT_CONNECT && episode.outcome == Some(NO_RESPONSE_OUTCOME);
-    match kind {
-        _ if *episode.symptom == HANDSHAKE_INCOMPLETE => true,
-        // TCP sets the pace of these attempts.
-        ServerKind::NearControllerPort(port) if is_syn_unanswered => {
-            may_be_typo_of(server.port, port) && attempts.duration() >= WRONG_ADDRESS
-        }
-        // If nothing listens, only the pace of the attempts shows that the port is meant for Kafka.
-        _ => is_at_pace(&attempts),
-    }
+    *episode.symptom == HANDSHAKE_INCOMPLETE || is_like_node(kind, server, !is_syn_unanswered, &episode.seen())
 }
 
 /// Whether a server has responded like Kafka, or a broker advertises its address.

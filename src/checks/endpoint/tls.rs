@@ -2,11 +2,10 @@
 
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Detail;
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::{Recorder, any_of};
+use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
+use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::net::certificate::Certificate;
 use crate::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
 use crate::state::connection::Connection;
@@ -14,38 +13,15 @@ use crate::util::name::{Endpoint, NameKind};
 use crate::util::time::Timestamp;
 
 rules! {
-    symptom HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
     cause TLS_HANDSHAKE_FAILED = "tls_handshake_failed", Warn, Sequence, "TLS handshake failed", of_connection;
     event TLS_UNREADABLE = "tls_unreadable", Note, Undecoded,
         "Encrypted connections cannot be read without their secrets", of_connection;
 }
 
-/// Checks an event of TLS.
+/// Checks whether an event shows a connection that cannot be decrypted.
 pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
-    let NetworkEvent::Tls(event) = context.event else {
-        return;
-    };
-    match event {
-        // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
-        TlsEvent::Established if !context.may_lack_answer() => {
-            out.recovery(context.endpoint(), Detail::Whole, any_of(&[&HANDSHAKE_FAILED]));
-        }
-        TlsEvent::Failed(handshake) => {
-            let text = say!(
-                "The handshake of {host} with {server} failed {often}",
-                host = context.host(),
-                server = context.server,
-                often = Extent::HowOften
-            );
-            let remedy = "Compare `security.protocol` and the TLS settings of both sides";
-
-            let failure = context.failure(&HANDSHAKE_FAILED).saying(text, remedy);
-            let cause = cause_of(handshake, context);
-            out.failure(context.endpoint(), failure.outcome("TLS failed"))
-                .because(cause);
-        }
-        TlsEvent::Undecrypted { has_start } => unreadable(context, *has_start, out),
-        _ => {}
+    if let NetworkEvent::Tls(TlsEvent::Undecrypted { has_start }) = context.event {
+        unreadable(context, *has_start, out);
     }
 }
 

@@ -1,16 +1,14 @@
 //! A server responds late or not at all, or its client does not wait for the response.
 
-use super::closed::is_unserved;
 use super::connect::CONTROLLER_UNREACHABLE;
 use super::encrypted;
 use super::path::{MTU_BLACK_HOLE, REQUEST_LOST};
-use super::suspect::Suspect;
+use super::step::{Ending, FailedStep, Step};
 use super::waiting::{given_up, is_response_under_way, request_of_client, why_late};
 use crate::checks::context::{Context, EventContext};
 use crate::checks::words::{NO_RESPONSE_OUTCOME, the_client};
 use crate::checks::words::{SEE_BREAKDOWN, sender};
 use crate::diagnosis::component::Component;
-use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::{Recorder, any_of};
@@ -35,13 +33,10 @@ use crate::util::time::TimeDelta;
 rules! {
     symptom SLOW_RESPONSES = "slow_responses", "Responses are late", consequence;
     symptom NO_RESPONSE = "no_response", "Request has no response at the end of the capture";
-    symptom NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response";
     symptom ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response";
     symptom CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
     note BROKER_HANGS = "broker_hangs", Warn, Sequence,
         "Broker receives requests but does not respond", of_connection, can_end, observation;
-    cause SASL_NO_RESPONSE = "sasl_no_response", Note, Sequence,
-        "SASL authentication got no response", of_connection, observation;
     cause CONTROLLER_UNRESPONSIVE = "controller_unresponsive", Warn, Sequence,
         "Controller accepts connections but does not respond", of_connection, observation;
     cause REQUEST_ABANDONED = "request_abandoned", Note, Sequence,
@@ -51,11 +46,10 @@ rules! {
 }
 
 /// The findings about an endpoint that explain any missing response there.
-static CAUSES_OF_SILENCE: [&Rule; 6] = [
+pub(super) static CAUSES_OF_SILENCE: [&Rule; 5] = [
     &BROKER_HANGS,
     &CONTROLLER_UNRESPONSIVE,
     &CONTROLLER_UNREACHABLE,
-    &SASL_NO_RESPONSE,
     &MTU_BLACK_HOLE,
     &REQUEST_LOST,
 ];
@@ -108,26 +102,30 @@ pub(super) fn on_served(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Checks a connection that its client closes. `known_cause` is one that an earlier check has found in the same event.
-pub(super) fn on_client_close(context: &EventContext, known_cause: Option<FindingId>, out: &mut Recorder) {
-    let (component, failure) = if let Some((api, failure)) = abandoned(context) {
-        (Component::Client(context.client, Some(api)), failure)
-    } else if let Some(failure) = no_first_response(context, out) {
-        (context.endpoint(), failure)
-    } else {
-        return;
-    };
-    let mut episode = out.failure(component, failure);
+/// Records the failure of an [abandoned] request. `known_cause` is one that an earlier check has found in the same event.
+pub(super) fn on_abandoned(
+    context: &EventContext,
+    api: i16,
+    failure: Failure,
+    known_cause: Option<FindingId>,
+    out: &mut Recorder,
+) {
+    let mut episode = out.failure(Component::Client(context.client, Some(api)), failure);
     episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
     if known_cause.is_none() {
-        let streak = episode.streak;
-        let cause = hangs(context)
-            .or_else(|| during_login(context))
-            .or_else(|| silent(context, streak))
-            .or_else(|| why_abandoned(context, streak));
+        let cause = cause(context, episode.streak);
         episode.because(cause);
     }
     episode.inherit(context.endpoint(), Detail::Whole, any_of(&CAUSES_OF_SILENCE));
+}
+
+/// The cause for the connections in `streak`, which their client has closed while it waited.
+pub(super) fn cause(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+    hangs(context)
+        .or_else(|| hangs_at_hello(context, streak))
+        .or_else(|| during_login(context, streak))
+        .or_else(|| silent(context, streak))
+        .or_else(|| why_abandoned(context, streak))
 }
 
 /// Checks whether an event shows that an encrypted request has had no response.
@@ -151,7 +149,7 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
         failure = failure.lasting(Persistence::Final);
     }
     let mut episode = out.failure(context.endpoint(), failure);
-    if waited >= CONNECT_TIMEOUT || (episode.attempts >= REPEATED && episode.seen().duration() >= CONNECT_TIMEOUT) {
+    if is_hang(waited, episode.seen()) {
         let cause = say!("{server} receives encrypted requests but does not respond", server);
         let remedy = "See its log. A thread dump shows where the request hangs";
         episode.because(BROKER_HANGS.says(cause, remedy));
@@ -166,7 +164,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 }
 
 /// The API key and the failure of a request that its client gives up on a connection that has worked.
-fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
+pub(super) fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
+    context.closed_by_client()?;
     let connection = context.connection?;
     let request = context
         .pending_request()
@@ -204,40 +203,35 @@ fn final_after(failure: Failure, limit: TimeDelta) -> Failure {
     }
 }
 
-/// The failure of a new connection that its client gives up.
-fn no_first_response(context: &EventContext, engine: &Engine) -> Option<Failure> {
-    let sent = overdue_request(context, engine);
-    let is_waiting = context.is_unanswered()
-        || (context.pending_sasl_step() == Some(SaslTurn::Server) && !context.may_lack_answer());
-    if sent.is_none() && !(is_waiting && Suspect::controller(context).is_some()) {
-        return None;
+/// Sets how soon a new connection counts that its client gives up. Returns `None` if the client may simply have exited.
+pub(super) fn weigh(failure: Failure, step: Step, context: &EventContext) -> Option<Failure> {
+    if let Some(sent) = overdue_request(context) {
+        return Some(final_after(failure.since(sent), HANG));
     }
-
-    let text = say!(
-        "{host} closed a new connection to {server} that had not been served, {often}",
-        host = context.host(),
-        server = context.server,
-        often = Extent::HowOften
-    );
-    let remedy = "See the log of the server";
-
-    let failure = context.failure(&NO_FIRST_RESPONSE).saying(text, remedy);
-    let failure = match sent {
-        Some(sent) => final_after(failure.since(sent), HANG),
-        // The client may just be impatient, so this only counts for a cause.
-        None => failure.separate_for("early").normal_for(TimeDelta::MAX),
-    };
-    Some(failure.outcome(NO_RESPONSE_OUTCOME))
+    match encrypted::hello_timeout(context) {
+        Some(waited) if waited >= CONNECT_TIMEOUT => return Some(failure.lasting(Persistence::Final)),
+        Some(_) => return Some(failure),
+        None => {}
+    }
+    // The client may just be impatient, so this only counts for a cause.
+    let may_get_cause = step == Step::Sasl || (context.is_unanswered() && is_for_controller(context));
+    may_get_cause.then(|| failure.separate_for("early").normal_for(TimeDelta::MAX))
 }
 
-/// The frame of the request on a new connection, if its response is late.
-fn overdue_request(context: &EventContext, engine: &Engine) -> Option<FrameRef> {
+/// The frame of the request that waits, if its response is late.
+fn overdue_request(context: &EventContext) -> Option<FrameRef> {
     let request = context.pending_request().filter(|request| !request.waits_for_group())?;
     let allowed = context.connection?.fetch.max_wait_of(request.api.0) + LATE_RESPONSE;
-    if !is_unserved(context, engine) || context.at.time - request.sent_at < allowed {
+    if context.at.time - request.sent_at < allowed {
         return None;
     }
     context.state.capture.pdus.frame_ref(request.request)
+}
+
+/// Whether the server is a controller, or gets a Kafka request on the port of one.
+fn is_for_controller(context: &EventContext) -> bool {
+    context.is_at_controller()
+        || (context.kafka_client().is_some() && context.tcp.is_some_and(|tcp| tcp.is_controller_port))
 }
 
 fn hangs(context: &EventContext) -> Option<Finding> {
@@ -251,31 +245,47 @@ fn hangs(context: &EventContext) -> Option<Finding> {
     Some(BROKER_HANGS.says(cause, why_late(request)))
 }
 
-fn during_login(context: &EventContext) -> Option<Finding> {
-    if context.pending_sasl_step()? != SaslTurn::Server {
+/// Whether a client has waited too long for a server that is merely busy: once, or in several `attempts`.
+fn is_hang(waited: TimeDelta, attempts: Occurrences) -> bool {
+    waited >= CONNECT_TIMEOUT || (attempts.count >= REPEATED && attempts.duration() >= CONNECT_TIMEOUT)
+}
+
+fn hangs_at_hello(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+    let has_arrived = context.connection?.transport.retransmitted_at.is_none();
+    if !has_arrived || !is_hang(encrypted::hello_timeout(context)?, streak) {
+        return None;
+    }
+    let cause = say!(
+        "{server} accepts connections but does not respond to the TLS ClientHello",
+        server = encrypted::server_name(context)
+    );
+    Some(BROKER_HANGS.says(cause, "See its log, and that of any proxy in between"))
+}
+
+/// A program that exits closes its connections, too, so one of them says nothing.
+fn during_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+    if context.pending_sasl_step()? != SaslTurn::Server || streak.count == 1 {
         return None;
     }
     let cause = say!(
         "{server} did not respond to SASL authentication before the client closed the connection",
         server = context.server
     );
-    let remedy = "If this repeats, check its load, and the service that verifies credentials (LDAP, OAuth, Kerberos)";
-    Some(SASL_NO_RESPONSE.says(cause, remedy))
+    let remedy = FailedStep::new(Step::Sasl, Ending::ByClient).remedy();
+    Some(REQUEST_ABANDONED.says(cause, remedy))
 }
 
 fn silent(context: &EventContext, streak: Occurrences) -> Option<Finding> {
-    if !context.is_unanswered() {
+    if !context.is_unanswered() || !is_for_controller(context) {
         return None;
     }
-    let suspect = Suspect::controller(context)?;
-
     let cause = say!(
         "{server} accepts connections but does not respond",
         server = context.server
     );
     let remedy = "See its log. A thread dump shows where the request hangs";
     let has_lasted = streak.count >= REPEATED && streak.duration() >= BRIEF;
-    (suspect.is_certain && has_lasted).then(|| CONTROLLER_UNRESPONSIVE.says(cause, remedy))
+    has_lasted.then(|| CONTROLLER_UNRESPONSIVE.says(cause, remedy))
 }
 
 /// The request that a client gives up by closing its connection, after the broker has had it for a while.

@@ -3,22 +3,23 @@
 //! Nothing proves that this traffic is Kafka's, so it only gets notes. A lasting failure on an assumed port is a warning.
 
 use std::cmp::Reverse;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
 
-use super::addresses::UNKNOWN_HOST;
-use super::connect::CANNOT_CONNECT;
-use super::tls::{HANDSHAKE_FAILED, cause_of};
+use super::encrypted::is_like_broker;
+use super::step::{Ending, FailedStep, Step, UNKNOWN_HOST};
+use super::tls::cause_of;
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::{Rule, rules};
-use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Sentence, say};
 use crate::facts::client::ClientKey;
 use crate::net::dns::DnsKind;
+use crate::net::ports::PROMETHEUS;
 use crate::net::recognize::Side;
 use crate::net::tls::TlsEvent;
 use crate::state::State;
@@ -31,7 +32,6 @@ use crate::thresholds::{BRIEF, REPEATED, SHORTEST_CONNECT_TIMEOUT};
 use crate::util::name::{Endpoint, NameKind};
 
 rules! {
-    note DNS_UNANSWERED = "dns_unanswered", "Without readable Kafka: a DNS server does not respond", state;
     note NAME_UNRESOLVED = "name_unresolved", "Without readable Kafka: a host name does not resolve", state;
     note UNKNOWN_TLS = "unknown_tls", "TLS on an unknown port may carry Kafka", state;
     note PORT_ASSUMED = "port_assumed", "Without readable Kafka: a port is assumed to be Kafka's", state;
@@ -45,8 +45,7 @@ const MAX_ENTRIES: usize = 5;
 enum Observation<'a> {
     /// The DNS lookups of this host fail.
     Lookup(IpAddr, &'a LookupSeries),
-    Refused(ClientAndServer, Occurrences),
-    Ignored(ClientAndServer, Occurrences),
+    Connect(ClientAndServer, Occurrences, Ending),
     Handshakes(ClientAndServer, &'a FailedHandshakes, UnidentifiedTls<'a>),
     Tls(UnidentifiedTls<'a>),
 }
@@ -55,7 +54,7 @@ impl Observation<'_> {
     fn seen(&self) -> Occurrences {
         match *self {
             Observation::Lookup(_, series) => series.messages,
-            Observation::Refused(_, attempts) | Observation::Ignored(_, attempts) => attempts,
+            Observation::Connect(_, attempts, _) => attempts,
             Observation::Handshakes(_, failed, _) => failed.attempts,
             Observation::Tls(UnidentifiedTls { tls, .. }) => Occurrences::new(tls.first, tls.first, tls.connections()),
         }
@@ -64,9 +63,7 @@ impl Observation<'_> {
     /// The ends of the connections that fail. `None` if the observation is about something else.
     const fn failing_ends(&self) -> Option<ClientAndServer> {
         match *self {
-            Observation::Refused(ends, _) | Observation::Ignored(ends, _) | Observation::Handshakes(ends, ..) => {
-                Some(ends)
-            }
+            Observation::Connect(ends, ..) | Observation::Handshakes(ends, ..) => Some(ends),
             Observation::Lookup(..) | Observation::Tls(_) => None,
         }
     }
@@ -75,24 +72,25 @@ impl Observation<'_> {
     fn is_warning(&self, state: &State) -> bool {
         let is_rejected = matches!(self, Observation::Handshakes(_, failed, _) if failed.rejection.is_some());
         let is_lasting = is_rejected || self.seen().duration() >= BRIEF;
+        let is_refused = matches!(self, Observation::Connect(.., Ending::ByServer));
         is_lasting
             && self
                 .failing_ends()
-                .is_some_and(|(_, server)| has_assumed_port(server, state))
+                .is_some_and(|(_, server)| suggests_kafka(server, is_refused, state))
     }
 
-    /// The failure without its words. It stays apart from the episodes that other checks have for the same endpoint.
-    fn failure(&self, symptom: &'static Rule, state: &State) -> Failure {
-        let seen = self.seen();
-        let mut failure = Failure::new(symptom, seen.last).since(seen.first);
-        failure.attempts = seen.count;
-        failure.is_uncertain = !self.is_warning(state);
-        failure.may_be_intended = true;
-        failure.separate_for(seen.first.frame).lasting(Persistence::Final)
+    /// Makes the failure of this observation a note, or at most a warning.
+    fn weigh(&self, mut failure: Failure, state: &State) -> Failure {
+        // The table of failed connections is only for those of Kafka.
+        failure.outcome = None;
+        failure
+            .lasting(Persistence::Final)
+            .may_be_intended(true)
+            .uncertain(!self.is_warning(state))
     }
 }
 
-/// Adds the most frequent observations that no other check has reported.
+/// Adds the most frequent observations that no other check has reported. Other failures never crowd out a name like `kafka`.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let mut observations = tls_observations(state);
     if !state.capture.coverage.has_requests {
@@ -100,7 +98,14 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         observations.extend(failed_lookups(state, out));
     }
     observations.retain(|observation| !is_covered(observation, state, out));
-    observations.sort_by_key(|observation| (Reverse(observation.seen().count), observation.seen().first.frame));
+    observations.sort_by_key(|observation| {
+        let may_be_broker = matches!(observation, Observation::Lookup(_, lookups) if is_like_broker(&lookups.name));
+        (
+            !may_be_broker,
+            Reverse(observation.seen().count),
+            observation.seen().first.frame,
+        )
+    });
 
     let (warnings, notes): (Vec<_>, Vec<_>) = observations
         .iter()
@@ -132,46 +137,37 @@ fn tls_observations(state: &State) -> Vec<Observation<'_>> {
     observations
 }
 
-/// Whether a client has waited for a response and tried again. Otherwise, the capture may have ended too early.
-fn is_retried(attempts: &Occurrences) -> bool {
-    attempts.duration() >= SHORTEST_CONNECT_TIMEOUT
-}
-
 /// The servers that refuse or ignore connections.
 fn failed_attempts(state: &State) -> Vec<Observation<'_>> {
+    let survey = &state.endpoints.survey;
     let mut observations = Vec::new();
-    for (ends @ (_, server), attempts) in state.endpoints.survey.refused.iter() {
-        if may_be_sought(server, state) {
-            observations.push(Observation::Refused(ends, *attempts));
+    for (ends @ (_, server), attempts) in survey.refused.iter() {
+        // Both addresses of localhost are one server.
+        let ipv4 = SocketAddr::from((Ipv4Addr::LOCALHOST, server.port()));
+        let is_twin = server.ip() == Ipv6Addr::LOCALHOST && survey.refused.get(&(ipv4.ip(), ipv4)).is_some();
+        if may_be_sought(server, state) && !is_twin {
+            observations.push(Observation::Connect(ends, *attempts, Ending::ByServer));
         }
     }
-    for (ends @ (_, server), attempts) in state.endpoints.survey.ignored.iter() {
-        if may_be_sought(server, state) && is_retried(attempts) {
-            observations.push(Observation::Ignored(ends, *attempts));
+    for (ends @ (_, server), attempts) in survey.ignored.iter() {
+        // Unless the client has waited and tried again, the capture may have ended too early.
+        if may_be_sought(server, state) && attempts.duration() >= SHORTEST_CONNECT_TIMEOUT {
+            observations.push(Observation::Connect(ends, *attempts, Ending::Unanswered));
         }
     }
     observations
 }
 
-/// The queries without a response, and the names that do not resolve with any search domain.
+/// The lookups that fail. Other unknown names do not matter if that of a broker is known to fail.
 fn failed_lookups<'a>(state: &'a State, out: &Recorder) -> Vec<Observation<'a>> {
-    let lookups = &state.endpoints.lookups;
-    let mut observations = Vec::new();
-    for (((host, _), _), queries) in lookups.unanswered.iter() {
-        if is_retried(&queries.messages) {
-            observations.push(Observation::Lookup(host, queries));
-        }
-    }
-    // The name of a broker is already known to fail.
+    let mut failures = state.endpoints.lookups.failures();
     if out.episodes().any(|episode| *episode.symptom == UNKNOWN_HOST) {
-        return observations;
+        failures.retain(|(_, lookups)| lookups.kind == DnsKind::Query);
     }
-    for (key @ (host, _), responses) in lookups.unresolved.iter() {
-        if lookups.resolved.get(&key).is_none() || is_retried(&responses.messages) {
-            observations.push(Observation::Lookup(host, responses));
-        }
-    }
-    observations
+    failures
+        .into_iter()
+        .map(|(host, lookups)| Observation::Lookup(host, lookups))
+        .collect()
 }
 
 /// Whether another check reports the same connections, or their client has got through over IPv4.
@@ -197,7 +193,7 @@ fn is_covered(observation: &Observation, state: &State, out: &Recorder) -> bool 
 }
 
 /// Whether an episode of failed connections is enough for a warning.
-fn is_serious(episode: &Episode) -> bool {
+pub(super) fn is_serious(episode: &Episode) -> bool {
     let length = episode.seen().duration();
     let is_lasting = episode.attempts >= REPEATED || length >= BRIEF || episode.persistence == Persistence::Final;
     episode.words.is_some() && !episode.is_uncertain && length >= episode.grace && is_lasting
@@ -205,29 +201,32 @@ fn is_serious(episode: &Episode) -> bool {
 
 fn record(observation: &Observation, state: &State, out: &mut Recorder) {
     match *observation {
-        Observation::Lookup(host, series) => record_lookup(observation, host, series, state, out),
-        Observation::Refused(ends, _) | Observation::Ignored(ends, _) => {
-            out.failure(endpoint(ends, state), cannot_connect(observation, ends, state));
+        Observation::Lookup(host, lookups) => {
+            let client_host = state.names.host(host);
+            let server = Endpoint::host_only(state.names.intern(NameKind::Host, &lookups.name));
+            let mut failure =
+                FailedStep::of_lookups(lookups, &state.names).failures(client_host, server, lookups.messages);
+            failure.symptom = &NAME_UNRESOLVED;
+            out.failure(
+                Component::Endpoint { client_host, server },
+                observation.weigh(failure, state),
+            );
+        }
+        Observation::Connect(ends @ (host, server), attempts, ending) => {
+            let failed = FailedStep::new(Step::Connect, ending);
+            let failure = failed.failures(state.names.host(host), state.names.endpoint(server), attempts);
+            out.failure(endpoint(ends, state), observation.weigh(failure, state));
         }
         Observation::Handshakes(ends @ (client, _), failed, server) => {
-            let text = say!(
-                "The TLS handshake of {host} with {server} failed {often}{next}",
-                host = Argument::Party(state.names.host(client)),
-                server = server.named(failed.name.as_deref(), state),
-                often = Extent::HowOften,
-                next = if failed.rejection.is_some() {
-                    say!("")
-                } else {
-                    say!(". {advice}", advice = try_port(server.address, state))
-                }
-            );
-            let remedy = if failed.rejection.is_some() {
-                "See the logs of the client and the server"
+            let step = if failed.rejection.is_some() {
+                Step::TlsHandshake
             } else {
-                "The last ClientHello got no TLS response. Check that this listener uses TLS"
+                Step::ClientHello
             };
-            let failure = observation.failure(&HANDSHAKE_FAILED, state).saying(text, remedy);
-            out.failure(endpoint(ends, state), failure)
+            let step = FailedStep::new(step, Ending::by(failed.is_ended_by_client));
+            let by_name = server.named(failed.name.as_deref(), state);
+            let failure = step.failures(state.names.host(client), by_name, failed.attempts);
+            out.failure(endpoint(ends, state), observation.weigh(failure, state))
                 .because(rejection(client, &server, failed, state));
         }
         Observation::Tls(server) => {
@@ -242,8 +241,12 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
                 next = try_port(server.address, state)
             );
             let remedy = "In Wireshark, add the port to the preference kraft.tls.port. To decrypt TLS, see docs/tls.md";
-            let failure = observation.failure(&UNKNOWN_TLS, state).saying(text, remedy);
-            out.failure(endpoint((server.tls.client, server.address), state), failure);
+            let mut failure = Failure::new(&UNKNOWN_TLS, server.tls.first).saying(text, remedy);
+            failure.attempts = server.tls.connections();
+            out.failure(
+                endpoint((server.tls.client, server.address), state),
+                observation.weigh(failure, state),
+            );
         }
     }
 }
@@ -265,24 +268,6 @@ fn endpoint((client, server): ClientAndServer, state: &State) -> Component {
         client_host: state.names.host(client),
         server: state.names.endpoint(server),
     }
-}
-
-fn cannot_connect(observation: &Observation, (client, server): ClientAndServer, state: &State) -> Failure {
-    let host = Argument::Party(state.names.host(client));
-    let server = state.names.endpoint(server);
-    let often = Extent::HowOften;
-    let text = if matches!(observation, Observation::Refused(..)) {
-        say!("{server} refused a connection from {host} {often}", server, host, often)
-    } else {
-        say!(
-            "{host} tried to connect to {server} {often}, and the capture has no TCP response",
-            host,
-            server,
-            often
-        )
-    };
-    let remedy = "If this is Kafka, check the address, that the server is running, and the firewalls in between";
-    observation.failure(&CANNOT_CONNECT, state).saying(text, remedy)
 }
 
 /// The cause of the last failed handshake, if a side has rejected it.
@@ -310,47 +295,16 @@ fn rejection(client: IpAddr, server: &UnidentifiedTls, failed: &FailedHandshakes
     Some(cause)
 }
 
-fn record_lookup(observation: &Observation, client: IpAddr, series: &LookupSeries, state: &State, out: &mut Recorder) {
-    let client_host = state.names.host(client);
-    let host = Argument::Party(client_host);
-    let name = state.names.intern(NameKind::Host, &series.name);
-    let resolver = state.names.host(series.resolver);
-    let often = Extent::HowOften;
-    let failure = if series.kind == DnsKind::Query {
-        let text = say!(
-            "The capture has no response from the DNS server {resolver}, which {host} asked for {name} {often}",
-            resolver,
-            host,
-            name,
-            often
-        );
-        let remedy = "Check that this DNS server is running, and that firewalls and network policies allow port 53";
-        observation.failure(&DNS_UNANSWERED, state).saying(text, remedy)
-    } else {
-        let reason = match series.kind {
-            DnsKind::NxDomain => "says that the name does not exist",
-            DnsKind::NoAddress => "has no address for it",
-            _ => "responds with an error",
-        };
-        let text = say!(
-            "{host} failed to resolve {name} {often}: the DNS server {resolver} {reason}",
-            host,
-            name,
-            often,
-            resolver,
-            reason
-        );
-        let remedy = "If this is a broker or a controller, check the spelling of the name, and its DNS record";
-        observation.failure(&NAME_UNRESOLVED, state).saying(text, remedy)
-    };
-    let server = Endpoint::host_only(name);
-    out.failure(Component::Endpoint { client_host, server }, failure);
+/// Whether a failure is assumed to be Kafka's only because of its port. That nothing listens on the port of Prometheus is
+/// too common for that.
+fn suggests_kafka(server: SocketAddr, is_refused: bool, state: &State) -> bool {
+    has_assumed_port(server, state) && !(is_refused && server.port() == PROMETHEUS)
 }
 
-/// Whether a server is assumed to be Kafka's only because of its port.
-pub(super) fn is_assumed(server: Endpoint, state: &State) -> bool {
+/// Like [`suggests_kafka`], for a server that has a name in the state.
+pub(super) fn is_assumed(server: Endpoint, is_refused: bool, state: &State) -> bool {
     let host = String::from_utf8_lossy(&state.names.bytes(server.host)).parse();
-    host.is_ok_and(|host| has_assumed_port(SocketAddr::new(host, server.port), state))
+    host.is_ok_and(|host| suggests_kafka(SocketAddr::new(host, server.port), is_refused, state))
 }
 
 /// Says that a failure counts only because of its port. A broker's port, or TLS records with the lengths of Kafka's
@@ -362,7 +316,7 @@ fn explain_assumed_port(state: &State, out: &mut Recorder) {
         };
         let is_broker = state.capture.ports.brokers.contains(&server.port)
             || state.clients.encrypted.servers.get(&server).is_some();
-        let is_by_port = !is_broker && is_assumed(server, state);
+        let is_by_port = !is_broker && is_assumed(server, false, state);
         if is_by_port && episode.is_open() && is_serious(episode) {
             Some((episode.first, episode.component, server))
         } else {

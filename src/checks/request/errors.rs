@@ -3,6 +3,7 @@
 use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
 use crate::checks::context::{Context, is_node};
+use crate::checks::giving_up::{Achievements, mark_given_up};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
@@ -14,7 +15,6 @@ use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::facts::message::MessageContent;
 use crate::facts::redirects::NOT_LEADER;
 use crate::facts::sasl::SaslStep;
-use crate::schema::Direction;
 use crate::schema::error_codes::{ClientReaction, code};
 use crate::schema::errors::client_reaction;
 use crate::schema::messages::{CONSUMER_GROUP_DESCRIBE_REQUEST, DESCRIBE_GROUPS_REQUEST};
@@ -23,11 +23,10 @@ use crate::schema::messages::{
     SHARE_FETCH_REQUEST,
 };
 use crate::state::State;
-use crate::state::connection::Connection;
 use crate::state::connection::usage::is_regular_api;
 use crate::state::partition::topic::UNKNOWN_TOPIC;
 use crate::thresholds::STALE;
-use crate::thresholds::{BRIEF, GIVING_UP, LONG, REPEATED};
+use crate::thresholds::{BRIEF, LONG};
 use crate::util::pdu::FindingId;
 use crate::util::time::TimeDelta;
 
@@ -265,7 +264,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
 }
 
 /// Judges retriable errors by what their clients have done since.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
     unexplained::add_words(
         &[&REQUESTS_REJECTED, &REQUESTS_RETRIED, &irreversible::IRREVERSIBLE_ERROR],
         state,
@@ -295,10 +294,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 && is_consuming(client, episode.first, state);
             episode.failure.may_be_intended = CREATION_ERRORS.contains(&code) && episode.seen().duration() < LONG;
         }
-        if episode.is_open() && has_given_up(client, episode, state) {
-            episode.failure.persistence = Persistence::Final;
-            episode.failure.may_be_intended = false;
-            episode.failure.fades = false;
+        if episode.is_open() && achievements.has_given_up(episode) {
+            mark_given_up(&mut episode.failure);
         }
         true
     });
@@ -308,20 +305,4 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 fn is_consuming(client: ClientKey, since: Location, state: &State) -> bool {
     let fetches = state.clients.get(client).and_then(|client| client.fetches);
     fetches.is_some_and(|fetches| fetches.connection.is_some() && Some(fetches.last.pdu) > since.pdu)
-}
-
-/// Whether a client has retried for a while in vain, and has then closed all its connections.
-fn has_given_up(client: ClientKey, episode: &Failure, state: &State) -> bool {
-    let last_error_at = episode.last.at.time;
-    if episode.attempts < REPEATED || last_error_at - episode.first.at.time < GIVING_UP {
-        return false;
-    }
-    let has_ended = |connection: &Connection| {
-        let has_gone_on = connection
-            .usage
-            .activity
-            .is_some_and(|work| work.last_request_at - last_error_at > BRIEF);
-        connection.closed_by() == Some(Direction::Request) && !has_gone_on
-    };
-    state.connections_of(client).next().is_some() && state.connections_of(client).all(has_ended)
 }

@@ -15,6 +15,7 @@ mod versions;
 
 use crate::checks::context::Context;
 use crate::checks::controller;
+use crate::checks::giving_up::Achievements;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
 use crate::schema::Direction;
@@ -48,9 +49,9 @@ pub(super) fn on_message(context: &Context, timeout: Option<FindingId>, out: &mu
 }
 
 /// Judges the errors by what their clients have done since, and adds the notes about clients.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
     topics::at_end(out);
-    errors::at_end(state, out);
+    errors::at_end(state, achievements, out);
     misdirected::at_end(state, out);
     versions::at_end(state, out);
 }

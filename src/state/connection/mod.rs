@@ -42,7 +42,7 @@ use crate::state::latency::LatencyState;
 use crate::state::latency::tracker::LatencyTracker;
 use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::numbered::NumberedList;
-use crate::util::pdu::{ConnectionId, FindingId, PduId};
+use crate::util::pdu::{ConnectionId, FindingId, FrameRef, PduId};
 use crate::util::time::Timestamp;
 
 /// The data that is kept of a request until its response arrives.
@@ -450,6 +450,11 @@ impl State {
             .get_mut(id.0)
             .expect("an evicted connection gets no more data");
         (connection, &mut self.latency)
+    }
+
+    /// The last frame of a connection. Returns `None` without TCP headers.
+    pub(crate) fn last_frame_of(&self, connection: &Connection) -> Option<FrameRef> {
+        Some(self.connections.streams.get(connection.transport.stream?)?.last_frame)
     }
 
     /// All connections that were not evicted, except copies.

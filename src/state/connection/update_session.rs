@@ -57,7 +57,7 @@ pub(crate) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions
     }
 }
 
-/// Applies a SaslHandshake response. After v0, raw tokens follow, which are not Kafka messages and are not tracked.
+/// Applies a SaslHandshake response. After v0, raw tokens follow, which are not Kafka messages.
 pub(crate) fn on_sasl_handshake_response(facts: &Facts, state: &mut State) {
     let expects_authenticate = facts.version > 0 && facts.error_code() == Some(0);
     let session = &mut state.connection_mut(facts.connection).session;

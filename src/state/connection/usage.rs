@@ -31,7 +31,7 @@ pub(crate) struct ConnectionUsage {
     /// The latest response to any request; `None` until there is one.
     pub(crate) last_response: Option<ReceivedResponse>,
     /// Whether the server has responded to anything other than ApiVersions.
-    pub(super) is_served: bool,
+    pub(crate) is_served: bool,
     /// The workload requests of the client; `None` while it only bootstraps.
     pub(crate) activity: Option<Activity>,
     /// Whether the last request gets no response (Produce with `acks=0`).

@@ -4,6 +4,7 @@ use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
 
+use crate::net::dns::without_search_domains;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
 
@@ -20,8 +21,8 @@ pub struct AdvertisedListeners {
     host_name_by_port: BoundedMap<u16, Option<Name>, { 1 << 16 }>,
     /// All advertised ports.
     ports: BoundedMap<u16, (), { 1 << 16 }>,
-    /// For the hash of each advertised host name, whether a DNS server has said that the name does not exist.
-    is_nxdomain_by_host: BoundedMap<u64, bool, MAX_ADDRESSES>,
+    /// For the hash of each advertised host name, the first address with it.
+    by_host_name: BoundedMap<u64, Endpoint, MAX_ADDRESSES>,
     /// Whether a connection to any advertised address has failed.
     pub(crate) has_failed_connection: bool,
 }
@@ -58,16 +59,10 @@ impl AdvertisedListeners {
         self.brokers.evictions()
     }
 
-    /// Records that a DNS server does not know `host`. Names that no broker advertises are ignored.
-    pub fn record_nxdomain(&mut self, host: &[u8]) {
-        if let Some(is_nxdomain) = self.is_nxdomain_by_host.get_mut(&hash_host_name(host)) {
-            *is_nxdomain = true;
-        }
-    }
-
-    /// Whether a DNS server has said that the advertised name `host` does not exist.
-    pub(crate) fn is_nxdomain(&self, host: &[u8]) -> bool {
-        self.is_nxdomain_by_host.get(&hash_host_name(host)) == Some(&true)
+    /// The advertised address and the id of its broker for a name in DNS, which may end in a search domain.
+    pub(crate) fn find_name(&self, name: &[u8]) -> Option<(Endpoint, i32)> {
+        let address = without_search_domains(name).find_map(|name| self.by_host_name.get(&hash_host_name(name)))?;
+        Some((*address, *self.brokers.get(address)?))
     }
 
     /// Records the address of a broker. If several brokers advertise the same address, the first one is kept.
@@ -90,7 +85,8 @@ impl AdvertisedListeners {
         self.ports.insert(port, ());
 
         if ip_address.is_none() {
-            self.is_nxdomain_by_host.entry(hash_host_name(host_text));
+            self.by_host_name
+                .get_or_insert_with(hash_host_name(host_text), || endpoint);
             let only_name = self.host_name_by_port.get_or_insert_with(port, || Some(host));
             if *only_name != Some(host) {
                 *only_name = None;
@@ -131,8 +127,9 @@ impl AdvertisedListeners {
     }
 }
 
-/// Hashes a host name. Host names are case-insensitive.
-fn hash_host_name(name: &[u8]) -> u64 {
+/// Hashes a host name. Host names are case-insensitive, and may end in the dot of the root.
+pub(super) fn hash_host_name(name: &[u8]) -> u64 {
+    let name = name.strip_suffix(b".").unwrap_or(name);
     FixedState::default().hash_one(name.to_ascii_lowercase())
 }
 

@@ -1,10 +1,14 @@
 //! The DNS lookups that fail. In a capture without Kafka messages, they may be the reason why there are none.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
-use crate::net::dns::{DnsKind, DnsMessage};
+use foldhash::HashSet;
+
+use crate::net::dns::{DnsKind, DnsMessage, without_search_domains};
 use crate::state::client::encrypted::lookup_key;
+use crate::state::endpoint::advertised::hash_host_name;
 use crate::state::occurrences::Occurrences;
+use crate::thresholds::SHORTEST_CONNECT_TIMEOUT;
 use crate::util::bounded::BoundedMap;
 use crate::util::pdu::FrameRef;
 
@@ -28,6 +32,11 @@ pub(crate) struct LookupSeries {
 }
 
 impl LookupSeries {
+    /// Whether the host has waited and asked again.
+    fn is_retried(&self) -> bool {
+        self.messages.duration() >= SHORTEST_CONNECT_TIMEOUT
+    }
+
     /// Returns `previous` with one more message.
     fn after(previous: Option<LookupSeries>, message: &DnsMessage, resolver: IpAddr, at: FrameRef) -> LookupSeries {
         let earlier = match previous {
@@ -48,14 +57,43 @@ impl LookupSeries {
 #[derive(Debug, Default)]
 pub(crate) struct Lookups {
     /// The queries since the last response, for each lookup and DNS server.
-    pub(crate) unanswered: BoundedMap<(LookupKey, IpAddr), LookupSeries, MAX_LOOKUPS>,
+    unanswered: BoundedMap<(LookupKey, IpAddr), LookupSeries, MAX_LOOKUPS>,
     /// The negative responses since the last address.
-    pub(crate) unresolved: BoundedMap<LookupKey, LookupSeries, MAX_LOOKUPS>,
-    /// The lookups that have ever returned an address.
-    pub(crate) resolved: BoundedMap<LookupKey, (), MAX_LOOKUPS>,
+    unresolved: BoundedMap<LookupKey, LookupSeries, MAX_LOOKUPS>,
+    /// The hosts that have got an address, each with the hash of the whole name.
+    resolved: BoundedMap<(IpAddr, u64), (), MAX_LOOKUPS>,
 }
 
 impl Lookups {
+    /// The queries without a response, and the names that do not resolve with any search domain, each with its host.
+    ///
+    /// A resolver on localhost, such as Docker's, forwards queries from the host's own address. They count once.
+    pub(crate) fn failures(&self) -> Vec<(IpAddr, &LookupSeries)> {
+        let mut failures = Vec::new();
+        for (((host, _), _), queries) in self.unanswered.iter() {
+            if queries.is_retried() {
+                failures.push((host, queries));
+            }
+        }
+        for ((host, _), responses) in self.unresolved.iter() {
+            if responses.is_retried() || !self.has_resolved(host, &responses.name) {
+                failures.push((host, responses));
+            }
+        }
+
+        let sent_out = failures.iter().filter(|(host, _)| !host.is_loopback());
+        let sent_out: HashSet<u64> = sent_out.map(|(_, series)| lookup_key(&series.name)).collect();
+        failures.retain(|(host, series)| !host.is_loopback() || !sent_out.contains(&lookup_key(&series.name)));
+        failures
+    }
+
+    /// Whether a host has ever got an address for a name, perhaps from a resolver on localhost.
+    pub(crate) fn has_resolved(&self, host: IpAddr, name: &[u8]) -> bool {
+        let has_address =
+            |host| without_search_domains(name).any(|name| self.resolved.get(&(host, hash_host_name(name))).is_some());
+        has_address(host) || has_address(Ipv4Addr::LOCALHOST.into())
+    }
+
     /// Records a query or a response.
     pub(crate) fn record(&mut self, message: &DnsMessage, [sender, receiver]: [IpAddr; 2], at: FrameRef) {
         let name = lookup_key(&message.name);
@@ -70,7 +108,7 @@ impl Lookups {
         self.unanswered.remove(&(key, sender));
         if message.kind == DnsKind::Resolved {
             self.unresolved.remove(&key);
-            self.resolved.insert(key, ());
+            self.resolved.insert((receiver, hash_host_name(&message.name)), ());
         } else if message.kind != DnsKind::Inconclusive {
             let responses = LookupSeries::after(self.unresolved.remove(&key), message, sender, at);
             self.unresolved.insert(key, responses);

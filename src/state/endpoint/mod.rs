@@ -6,6 +6,9 @@ pub(crate) mod server;
 pub(crate) mod survey;
 pub(crate) mod unidentified;
 
+use std::net::SocketAddr;
+
+use crate::net::ports::{is_common_broker_port, resembles_default_port};
 use crate::net::tls_session::TlsSession;
 use crate::state::State;
 use crate::state::endpoint::advertised::AdvertisedListeners;
@@ -23,7 +26,7 @@ pub struct EndpointState {
     pub advertised: AdvertisedListeners,
     /// The connections on which no Kafka message was read.
     pub(crate) survey: Survey,
-    /// The DNS lookups that fail, until a Kafka request is read.
+    /// The DNS lookups that fail. Once a Kafka request is read, only those of advertised names are followed.
     pub(crate) lookups: Lookups,
 }
 
@@ -39,6 +42,24 @@ impl State {
         } else {
             server
         }
+    }
+
+    /// Whether anything suggests Kafka at the server of a stream on which nothing was read. Other servers are not even
+    /// stored.
+    pub(crate) fn may_be_kafka_server(&self, server: SocketAddr) -> bool {
+        let host = self.names.known_host(server.ip());
+        let port = server.port();
+        is_common_broker_port(port)
+            || self.capture.ports.is_server_port(port)
+            || self.capture.ports.is_tls_only_port(port)
+            || resembles_default_port(port)
+            || self.endpoints.advertised.has_port(port)
+            || self
+                .endpoints
+                .servers
+                .kind(host, port, self.capture.ports.is_controller_port(port))
+                .is_some()
+            || host.is_some_and(|host| self.endpoints.servers.get(Endpoint { host, port }).is_kafka)
     }
 
     /// Whether the traffic shows that an address is a broker's, whatever its port suggests.

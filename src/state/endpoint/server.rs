@@ -71,10 +71,6 @@ pub(crate) enum ServerKind {
     ConfiguredPort,
     /// A controller on the same host listens on this other port.
     NearControllerPort(u16),
-    /// A client authenticates with SASL, as it does with Kafka servers.
-    Sasl,
-    /// The server has responded to requests, or a Kafka client has sent it ApiVersions. It may be a broker.
-    Kafka,
     /// The port is [common](is_common_controller_port) for controllers. There is no other evidence.
     UsualPort,
 }
@@ -102,7 +98,8 @@ struct Ipv4Attempts {
     failed_at: Option<Timestamp>,
 }
 
-fn is_ipv6(address: Endpoint, names: &NameTable) -> bool {
+/// Whether the host of an address is an IPv6 address.
+pub(crate) fn is_ipv6(address: Endpoint, names: &NameTable) -> bool {
     names.bytes(address.host).contains(&b':')
 }
 

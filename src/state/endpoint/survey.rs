@@ -71,6 +71,19 @@ pub(crate) struct FailedHandshakes {
     pub(crate) attempts: Occurrences,
     /// The last rejection. `None` if the connection has ended without a response to its ClientHello.
     pub(crate) rejection: Option<TlsFailure>,
+    /// Whether the client has ended the last one.
+    pub(crate) is_ended_by_client: bool,
+}
+
+impl FailedHandshakes {
+    fn rejected(rejection: TlsFailure, at: FrameRef) -> FailedHandshakes {
+        FailedHandshakes {
+            name: rejection.host.clone(),
+            attempts: Occurrences::after(None, at),
+            is_ended_by_client: rejection.is_ended_by_client,
+            rejection: Some(rejection),
+        }
+    }
 }
 
 /// The results of the survey.
@@ -190,7 +203,7 @@ impl Survey {
                 self.established.insert((client, server.port()), ());
             }
             Some(TlsEvent::Failed(rejection)) => {
-                self.count_failed_handshake(ends, rejection.host.clone(), Some(rejection), at);
+                self.count_failed_handshake(ends, FailedHandshakes::rejected(rejection, at));
                 return true;
             }
             // The reader only stops without an event because of ALPN.
@@ -227,36 +240,31 @@ impl Survey {
         let Some(session) = probe.reader.session() else { return };
         let is_unanswered = session.hello_latency.is_none();
         let name = session.host.clone();
+        let is_ended_by_client = segment.tracked.sender == session.client;
         let at = segment.tracked.frame;
         if let Some((_, TlsEvent::Failed(rejection))) = probe.reader.on_close(segment.tracked.sender, at.time, false) {
             let (client, server) = ends;
             let may_have_exited = rejection.is_abandoned() && self.established.get(&(client, server.port())).is_some();
             if !may_have_exited {
-                self.count_failed_handshake(ends, rejection.host.clone(), Some(rejection), at);
+                self.count_failed_handshake(ends, FailedHandshakes::rejected(rejection, at));
             }
         } else if is_unanswered {
-            self.count_failed_handshake(ends, name, None, at);
+            let failed = FailedHandshakes {
+                name,
+                attempts: Occurrences::after(None, at),
+                rejection: None,
+                is_ended_by_client,
+            };
+            self.count_failed_handshake(ends, failed);
         }
     }
 
-    fn count_failed_handshake(
-        &mut self,
-        ends: ClientAndServer,
-        name: Option<Box<str>>,
-        rejection: Option<TlsFailure>,
-        at: FrameRef,
-    ) {
-        let key = handshake_key(ends, name.as_deref());
-        let earlier = self.handshakes.get(&key).map(|failed| failed.attempts);
-        let attempts = Occurrences::after(earlier, at);
-        self.handshakes.insert(
-            key,
-            FailedHandshakes {
-                name,
-                attempts,
-                rejection,
-            },
-        );
+    /// Adds one failed handshake to the earlier ones with its server name.
+    fn count_failed_handshake(&mut self, ends: ClientAndServer, mut failed: FailedHandshakes) {
+        let key = handshake_key(ends, failed.name.as_deref());
+        let earlier = self.handshakes.get(&key).map(|earlier| earlier.attempts);
+        failed.attempts = Occurrences::after(earlier, failed.attempts.last);
+        self.handshakes.insert(key, failed);
         self.has_new_evidence |= earlier.is_none();
     }
 

@@ -4,7 +4,7 @@ use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, Pr
 
 use crate::checks::pair::Pair;
 use crate::support::scenario::Scenario;
-use crate::support::scenes::clients::{connect_client, discover_brokers, exchange_metadata, look_up_topic};
+use crate::support::scenes::clients::{connect_client, discover_brokers, exchange_metadata};
 
 pub const PAIRS: &[Pair] = &[
     Pair {
@@ -14,15 +14,6 @@ pub const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: None,
         text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Check that it can resolve this name, and advertised.listeners of the brokers",
-    },
-    Pair {
-        rule: "advertised_name",
-        triggers: |scenario| bootstrap_with_nxdomain(scenario, false),
-        does_not_trigger: |scenario| bootstrap_with_nxdomain(scenario, true),
-        field: "",
-        evidence_frame: None,
-        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. DNS cannot resolve this name: \
-               check advertised.listeners of the brokers",
     },
     Pair {
         rule: "advertised_name",
@@ -42,18 +33,6 @@ pub const PAIRS: &[Pair] = &[
                the leaders",
     },
 ];
-
-/// Like [`bootstrap_producer`], after DNS has returned NXDOMAIN for the broker's name.
-fn bootstrap_with_nxdomain(scenario: &mut Scenario, connects: bool) {
-    look_up_topic(scenario, 0);
-    scenario
-        .analysis
-        .state
-        .endpoints
-        .advertised
-        .record_nxdomain(b"kafka-1.internal");
-    bootstrap_producer(scenario, connects);
-}
 
 /// A producer requests metadata repeatedly. If `connects`, it also produces on a second connection.
 fn bootstrap_producer(scenario: &mut Scenario, connects: bool) {

@@ -33,7 +33,7 @@ fn a_listener_that_closes_unauthenticated_connections_requires_sasl() {
     let unauthenticated = closes(5, false);
     assert_eq!(
         (unauthenticated.len(), unauthenticated[0].rule, unauthenticated[1].rule),
-        (2, "closed_after_api_versions", "sasl_required")
+        (2, "closed_without_response", "sasl_required")
     );
     assert!(
         unauthenticated[1]
@@ -41,11 +41,8 @@ fn a_listener_that_closes_unauthenticated_connections_requires_sasl() {
             .starts_with("[::]:9093 likely requires SASL, but orders-app does not authenticate. "),
         "{unauthenticated:?}"
     );
-    assert!(
-        closes(5, true)
-            .iter()
-            .all(|finding| !["closed_after_api_versions", "sasl_required"].contains(&finding.rule))
-    );
+    let authenticated: Vec<_> = closes(5, true).iter().map(|finding| finding.rule).collect();
+    assert_eq!(authenticated, ["closed_without_response"]);
 }
 
 #[test]
@@ -64,7 +61,7 @@ fn a_client_that_uses_a_dropped_version_is_too_old() {
     assert_eq!((old.len(), old[0].rule), (1, "client_too_old"));
     let text = "Client orders-app is too old for [::]:9093: it sends ListOffsets v0. Upgrade its Kafka library: ";
     assert!(old[0].text.starts_with(text), "{old:?}");
-    assert_eq!(findings_for_version(1)[0].rule, "closed_after_api_versions");
+    assert_eq!(findings_for_version(1)[0].rule, "closed_without_response");
 }
 
 #[test]
@@ -87,7 +84,7 @@ fn closes_at_the_greeting_are_no_evidence_that_sasl_is_required() {
         }
         request_then_close(scenario, 0, &MetadataRequest::default(), 9, seen::FIN, SERVER);
     });
-    assert_eq!(found.last(), Some(&"closed_after_api_versions"), "{found:?}");
+    assert_eq!(found.last(), Some(&"closed_without_response"), "{found:?}");
 }
 
 #[test]
@@ -121,10 +118,7 @@ fn a_listener_that_responds_in_plaintext_has_no_tls() {
         .rules()
     };
     assert_eq!(rules(FIRST), ["tls_to_plaintext_listener"]);
-    assert_eq!(
-        rules(SECOND),
-        ["tls_closed_without_response", "tls_to_plaintext_listener"]
-    );
+    assert_eq!(rules(SECOND), ["closed_without_response", "tls_to_plaintext_listener"]);
 }
 
 /// Nine connections end during SASL authentication.
@@ -140,8 +134,8 @@ pub fn end_during_sasl(sasl_turn: SaslTurn, end: Outcome) -> OneClient {
 #[test]
 fn incomplete_sasl_authentication_is_reported_on_any_port() {
     let rules = |sasl_turn, end| end_during_sasl(sasl_turn, end).rules();
-    assert_eq!(rules(SaslTurn::Server, GIVEN_UP), ["sasl_no_response"]);
-    assert_eq!(rules(SaslTurn::Server, CLOSED), ["sasl_closed"]);
+    assert_eq!(rules(SaslTurn::Server, GIVEN_UP), ["request_abandoned"]);
+    assert_eq!(rules(SaslTurn::Server, CLOSED), ["closed_without_response"]);
     for end in [GIVEN_UP, CLOSED] {
         assert_eq!(rules(SaslTurn::Client, end), ["sasl_incomplete"]);
     }

@@ -65,7 +65,7 @@ fn problems_detected_without_secrets_are_not_proven_and_name_the_server() {
         (
             "broker-hangs",
             (Problems, "broker_hangs", Certainty::Symptom),
-            "boot.kafka.lab.test:9092 receives encrypted requests but does not respond",
+            "boot.kafka.lab.test:9092 accepts connections but does not respond to the TLS ClientHello",
         ),
         (
             "idle-dropped",
@@ -221,7 +221,8 @@ fn only_a_long_wait_after_the_client_hello_shows_a_hang() {
         })
     };
     assert_eq!(waits(10, None), ["broker_hangs"]);
-    assert_eq!(waits(2, None), NONE);
+    assert_eq!(waits(2, None), ["no_first_response"], "the host gives up");
+    assert_eq!(waits(0, None), NONE);
     assert_eq!(waits(10, Some("http/1.1")), NONE);
 }
 
@@ -318,7 +319,12 @@ fn names_that_share_an_address_have_their_own_failed_handshakes() {
     let [old, new] = &report.notes[..] else {
         panic!("{report}")
     };
-    assert!(old.headline().contains("with old.test:443 failed once"), "{report}");
+    assert!(
+        old.headline().starts_with(
+            "old.test:443 closed a new connection from 10.20.0.1 before any response to the TLS ClientHello, once"
+        ),
+        "{report}"
+    );
     assert!(
         new.headline().contains("rejects the certificate of new.test:443"),
         "{report}"

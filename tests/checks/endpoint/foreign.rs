@@ -29,7 +29,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: None,
-        text: "[::]:9093 is a web server, not Kafka. Check the address: bootstrap.servers, or controller.quorum.bootstrap.servers",
+        text: "[::]:9093 is a web server, not Kafka. Check the address: bootstrap.servers, controller.quorum.voters or controller.quorum.bootstrap.servers",
     },
 ];
 

@@ -7,6 +7,7 @@ mod connect;
 mod encrypted;
 mod foreign;
 mod path;
+mod setup;
 mod tls;
 mod unanswered;
 
@@ -14,7 +15,7 @@ use kraft::internals::state::connection::session::SaslTurn;
 
 use super::example::Example;
 use super::pair::Pair;
-use crate::support::scenes::controller_connections::{CLOSED, GIVEN_UP};
+use crate::support::scenes::controller_connections::GIVEN_UP;
 
 pub const PAIRS: &[&[Pair]] = &[addresses::PAIRS, foreign::PAIRS];
 
@@ -29,19 +30,16 @@ pub const EXAMPLES: &[Example] = &[
     Example::capture("client_at_controller", "captures/faults/report-controller-port.pcap"),
     Example::capture("client_silent", "captures/faults/stops-after-api-versions.pcap.zst"),
     Example::capture("client_too_old", "captures/faults/clients-old-without-api-versions.pcap"),
-    Example::capture("closed_after_api_versions", "captures/faults/clients-no-sasl-kafkajs.pcap"),
     Example::capture("closed_before_response", "captures/faults/join-read-timeout.pcap.zst"),
     Example::capture("closed_early", "captures/faults/clients-no-sasl-kafkajs.pcap"),
     Example::capture("closed_without_response", "captures/faults/cluster-empty-balancer.pcap"),
     Example::capture("connection_per_message", "captures/faults/clients-producer-per-record.pcap"),
     Example::capture("connection_refused", "captures/faults/failover-kafka-4.4.pcap"),
     Example::capture("connections_closed_repeatedly", "captures/faults/report-proxy-cuts-long-fetch.pcap"),
-    Example::capture("controller_refuses_connections", "captures/faults/problem-dead-port-3.3.pcap"),
     Example::capture("controller_unreachable", "captures/faults/own-service-not-ready.pcap"),
     Example::capture("controller_unresponsive", "captures/faults/problem-silent-controller.pcap"),
     Example::capture("data_unacknowledged", "captures/faults/tls-request-lost.pcap"),
     Example::capture("disconnected", "captures/faults/clients-old-without-api-versions.pcap"),
-    Example::capture("dns_unanswered", "captures/faults/dns-blocked.pcap"),
     Example::capture("encrypted_request_unanswered", "captures/faults/tls-hangs-kafkajs.pcap"),
     Example::capture("foreign_response", "captures/faults/tls-on-9092.pcap"),
     Example::capture("handshake_failed", "captures/faults/tls-expired-certificate.pcap"),
@@ -51,9 +49,8 @@ pub const EXAMPLES: &[Example] = &[
     Example::capture("idle_connection_lost", "captures/faults/clients-idle-without-reset.pcap"),
     Example::capture("mtu_black_hole", "captures/faults/report-mtu-black-hole.pcap"),
     Example::capture("name_unresolved", "captures/faults/bootstrap-name-unknown.pcap.zst"),
-    Example::capture("never_connects", "captures/faults/clients-unknown-name.pcap"),
+    Example::capture("never_connects", "captures/grid/advertised-localhost-on-host.sarama.pcap.zst"),
     Example::capture("no_broker_found", "captures/faults/report-localhost-ipv6.pcap"),
-    Example::capture("no_controller_found", "captures/faults/problem-no-controller.pcap"),
     Example::capture("no_first_response", "captures/faults/problem-silent-controller.pcap"),
     Example::capture("no_response", "captures/faults/clients-idle-for-ever.pcap"),
     Example::capture("plaintext_to_tls_listener", "captures/faults/tls-on-9092.pcap"),
@@ -64,13 +61,9 @@ pub const EXAMPLES: &[Example] = &[
     Example::capture("request_lost", "captures/faults/clients-idle-for-ever.pcap"),
     Example::capture("request_timeout_too_short", "captures/faults/wait-over-read-timeout.pcap.zst"),
     Example::capture("request_too_large", "captures/faults/clients-large-request.pcap"),
-    Example::scenario("sasl_closed", || closed::end_during_sasl(SaslTurn::Server, CLOSED).analysis),
     Example::scenario("sasl_incomplete", || closed::end_during_sasl(SaslTurn::Client, GIVEN_UP).analysis),
-    Example::scenario("sasl_no_response", || closed::end_during_sasl(SaslTurn::Server, GIVEN_UP).analysis),
     Example::capture("sasl_required", "captures/faults/clients-no-sasl-kafkajs.pcap"),
     Example::capture("slow_responses", "captures/faults/slow-fsync.pcap.zst"),
-    Example::capture("syn_unanswered", "captures/faults/one-cut-off.pcap"),
-    Example::capture("tls_closed_without_response", "captures/faults/tls-against-plaintext.pcap"),
     Example::capture("tls_handshake_failed", "captures/faults/tls-expired-certificate.pcap"),
     Example::capture("tls_to_plaintext_listener", "captures/faults/clients-tls-to-plaintext.pcap"),
     Example::capture("tls_unreadable", "captures/faults/tls-wrong-password.pcap"),

@@ -16,10 +16,10 @@ fn a_reset_of_an_idle_connection_is_attributed_to_a_middlebox() {
         rules(|scenario| request_then_close(scenario, seconds, &MetadataRequest::default(), 9, close_flag, SERVER))
     };
     assert_eq!(idle(5, seen::RST), ["idle_connection_dropped"]);
-    assert_eq!(idle(1, seen::RST), ["closed_after_api_versions"], "it was not idle");
+    assert_eq!(idle(1, seen::RST), ["closed_without_response"], "it was not idle");
     assert_eq!(
         idle(5, seen::FIN),
-        ["closed_after_api_versions"],
+        ["closed_without_response"],
         "the broker has closed it"
     );
     let repeated = findings(|scenario| {

@@ -112,6 +112,7 @@ impl OneClient {
                 sent: self.sent.unwrap_or([0, 100]).map(Some),
                 unacknowledged: [None; 2],
                 lost_segment_size: [0; 2],
+                syns: 1,
                 translated_server: None,
                 follows_gap: false,
                 gaps: StreamGaps {

@@ -1,0 +1,205 @@
+//! Finds the [step] at which a new connection fails, and records it with its cause.
+
+use super::step::{
+    CANNOT_CONNECT, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, NO_FIRST_RESPONSE, REJECTED_OUTCOME, Step,
+    is_at_client_hello,
+};
+use super::{addresses, closed, connect, encrypted, foreign, step, tls, unanswered};
+use crate::checks::context::{EventContext, NetworkEvent};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::{Recorder, any_of};
+use crate::facts::client::ClientKey;
+use crate::net::dns::DnsKind;
+use crate::net::tcp::{TcpEvent, seen};
+use crate::net::tls::TlsEvent;
+use crate::state::State;
+use crate::state::connection::session::SaslTurn;
+use crate::state::connection::usage::is_workload_api;
+use crate::thresholds::HANG;
+use crate::util::name::Endpoint;
+use crate::util::pdu::FindingId;
+
+/// The step that fails in an event. Returns `None` if nothing fails, or if the connection is beyond its setup.
+pub(super) fn failed_step(context: &EventContext, engine: &Engine) -> Option<FailedStep> {
+    let (step, ending) = match *context.event {
+        NetworkEvent::UnknownHost { resolver, .. } => {
+            encrypted::unresolvable_name(context)?;
+            let result = DnsKind::NxDomain;
+            (Step::Resolve { resolver, result }, Ending::ByServer)
+        }
+        NetworkEvent::Tcp(TcpEvent::Refused) => (Step::Connect, Ending::ByServer),
+        NetworkEvent::Tcp(TcpEvent::SynRetransmitted) => (Step::Connect, Ending::Unanswered),
+        NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => (Step::Connect, Ending::ByClient),
+        NetworkEvent::Tls(TlsEvent::Failed(ref handshake)) => {
+            (Step::TlsHandshake, Ending::by(handshake.is_ended_by_client))
+        }
+        NetworkEvent::ForeignResponse(_) => (Step::ApiVersions, Ending::OtherProtocol),
+        // With TLS, a client may close first after the server's alert.
+        _ if encrypted::closed_after_response(context).is_some() => (Step::EncryptedResponse, Ending::ByServer),
+        _ if encrypted::is_closed_at_request(context) => (Step::EncryptedRequest, Ending::ByServer),
+        _ if context.closed_by_server().is_some() => (pending_step(context, engine)?, Ending::ByServer),
+        _ if context.closed_by_client().is_some() => (pending_step(context, engine)?, Ending::ByClient),
+        _ => return None,
+    };
+    Some(FailedStep::new(step, ending))
+}
+
+/// The step in which a client waits for the server when their connection ends.
+fn pending_step(context: &EventContext, engine: &Engine) -> Option<Step> {
+    let tcp = context.tcp?;
+    let usage = context.connection.map(|connection| &connection.usage);
+    let is_served = usage.is_some_and(|usage| usage.first_regular_response.is_some() || usage.is_one_way);
+    if !tcp.has(seen::SYN) || is_served || context.may_lack_answer() {
+        return None;
+    }
+    match context.pending_sasl_step() {
+        Some(SaslTurn::Server) => return Some(Step::Sasl),
+        Some(SaslTurn::Client) => return None,
+        None => {}
+    }
+    if context.is_unanswered() && (tcp.has_proxy_header || context.pending_request().is_none()) {
+        // The TLS of a client that offers another protocol (ALPN) has no session.
+        let is_hello = tcp.is_tls
+            && context
+                .connection
+                .is_none_or(|connection| connection.undecrypted().is_some());
+        return Some(if is_hello { Step::ClientHello } else { Step::OtherData });
+    }
+    let request = context.pending_request()?;
+
+    // A client whose ApiVersions request has failed may try older and older requests in its place.
+    let at_api_versions = FailedStep::new(Step::ApiVersions, Ending::ByServer);
+    let mut episodes = engine.open_episodes(context.endpoint(), Detail::Whole).iter();
+    let is_fallback = context.is_unanswered() && episodes.any(|episode| episode.is_for(at_api_versions));
+    if context.asks_versions() || is_fallback {
+        return Some(Step::ApiVersions);
+    }
+    // The client answers for a request with which it works, because its other connections may be served.
+    let (api, _) = request.api;
+    let is_work = is_workload_api(api) && !request.fact.info.is_controller_request();
+    if is_work && tcp.sender != context.side {
+        return None;
+    }
+    Some(Step::Request(api))
+}
+
+/// Whether a connection only ends because its handshake has failed, or its server speaks another protocol.
+pub(super) fn has_failed_before(context: &EventContext, engine: &Engine) -> bool {
+    let has_response = context.connection.is_some_and(|connection| {
+        connection.usage.first_matched_response.is_some()
+            || connection.undecrypted().is_some_and(|tls| tls.responses > 0)
+    });
+    let is_open = |symptom| engine.current(context.endpoint(), symptom).is_some();
+    context.after(TcpEvent::Closed).is_some()
+        && !has_response
+        && (is_open(&HANDSHAKE_FAILED) || is_open(&FOREIGN_RESPONSE))
+}
+
+/// Records a step that fails. `known_cause` is one that an earlier check has found in the same event.
+pub(super) fn on_failure(
+    context: &EventContext,
+    failed: FailedStep,
+    known_cause: Option<FindingId>,
+    out: &mut Recorder,
+) {
+    let client_host = context.client.host;
+    let server = match *context.event {
+        NetworkEvent::UnknownHost { name, .. } => Endpoint::host_only(name),
+        _ => context.server,
+    };
+    let endpoint = Component::Endpoint { client_host, server };
+    let mut failure = failed.failure(client_host, server, context.at);
+    failure.involved.server = Some(server);
+    failure.involved.client = context.kafka_client();
+    let Some(failure) = weigh(failure, failed, context, out) else {
+        return;
+    };
+
+    let mut episode = out.failure(endpoint, failure);
+    episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
+    if known_cause.is_none() {
+        let cause = cause(context, failed, &episode);
+        episode.because(cause);
+    }
+    if *episode.symptom == NO_FIRST_RESPONSE {
+        episode.inherit(endpoint, Detail::Whole, any_of(&unanswered::CAUSES_OF_SILENCE));
+    }
+}
+
+/// Sets how soon a failure counts. Returns `None` if it never does.
+fn weigh(failure: Failure, failed: FailedStep, context: &EventContext, out: &mut Recorder) -> Option<Failure> {
+    match (failed.step, failed.ending) {
+        (_, Ending::OtherProtocol) => Some(failure.of_client(context.client).lasting(Persistence::Final)),
+        (Step::Resolve { .. }, _) => Some(failure.lasting(Persistence::Final)),
+        (Step::Connect, Ending::ByClient) | (Step::TlsHandshake, _) => Some(failure),
+        (Step::Connect, _) => connect::weigh(failure, context, out),
+        (_, Ending::ByServer) => Some(closed::weigh(failure, failed, context, out)),
+        (_, Ending::ByClient | Ending::Unanswered) => unanswered::weigh(failure, failed.step, context),
+    }
+}
+
+fn cause(context: &EventContext, failed: FailedStep, episode: &Episode) -> Option<Finding> {
+    match context.event {
+        NetworkEvent::UnknownHost { .. } => addresses::name_behind_tls(context),
+        NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => None,
+        NetworkEvent::Tcp(TcpEvent::Refused | TcpEvent::SynRetransmitted) => connect::cause(context, episode),
+        NetworkEvent::Tls(TlsEvent::Failed(handshake)) => tls::cause_of(handshake, context),
+        NetworkEvent::ForeignResponse(protocol) => Some(foreign::cause(*protocol, context.server)),
+        _ if failed.ending == Ending::ByServer => closed::cause(context, failed.step, episode.streak),
+        _ => unanswered::cause(context, episode.streak),
+    }
+}
+
+/// Ends the episodes of a step that succeeds in an event.
+pub(super) fn on_progress(context: &EventContext, out: &mut Recorder) {
+    let endpoint = context.endpoint();
+    match context.event {
+        NetworkEvent::Tcp(TcpEvent::Accepted) => out.recovery(endpoint, Detail::Whole, any_of(&[&CANNOT_CONNECT])),
+        // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
+        NetworkEvent::Tls(TlsEvent::Established) if !context.may_lack_answer() => {
+            out.recovery(endpoint, Detail::Whole, |failure| {
+                *failure.symptom == HANDSHAKE_FAILED || is_at_client_hello(failure)
+            });
+        }
+        _ => {}
+    }
+}
+
+/// Records that a new connection has passed all steps. `client` is `None` if its requests cannot be read.
+pub(super) fn on_served(endpoint: Component, client: Option<ClientKey>, out: &mut Recorder) {
+    let related = [&closed::SASL_INCOMPLETE, &unanswered::ENCRYPTED_UNANSWERED];
+    out.success(endpoint);
+    out.recovery(endpoint, Detail::Whole, |failure| {
+        let is_of_other_client = failure.outcome == Some(REJECTED_OUTCOME) && failure.involved.client != client;
+        let is_of_setup = step::RULES.contains(&failure.symptom) || related.contains(&failure.symptom);
+        is_of_setup && !is_of_other_client
+    });
+}
+
+/// Adds the open connections whose ClientHello has long been waiting for a response.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for connection in state.connections().filter(|connection| !connection.is_closed()) {
+        let Some(session) = connection.undecrypted_without_gaps() else {
+            continue;
+        };
+        if !session.has_client_hello || session.hello_latency.is_some() {
+            continue;
+        }
+        let (Some(hello), Some(last_frame)) = (session.pending_request, state.last_frame_of(connection)) else {
+            continue;
+        };
+        if state.capture.clock.observed_time(hello.started_at, state.now) < HANG {
+            continue;
+        }
+        let client_host = connection.endpoints[session.client as usize].host;
+        let server = connection.endpoints[session.client.other() as usize];
+        let failure = FailedStep::new(Step::ClientHello, Ending::Unanswered).failure(client_host, server, last_frame);
+        out.absence(
+            Component::Endpoint { client_host, server },
+            failure.lasting(Persistence::Final),
+        );
+    }
+}

@@ -1,0 +1,261 @@
+//! The steps from a server's address to the first request that it serves, and the words for one that fails.
+
+use crate::checks::words::NO_RESPONSE_OUTCOME;
+use crate::diagnosis::episode::Failure;
+use crate::diagnosis::rule::{Rule, rules};
+use crate::diagnosis::sentence::{Argument, Extent, Sentence, api_name, say};
+use crate::net::dns::DnsKind;
+use crate::state::endpoint::lookups::LookupSeries;
+use crate::state::occurrences::Occurrences;
+use crate::util::name::{Endpoint, Name, NameTable};
+use crate::util::pdu::FrameRef;
+
+rules! {
+    symptom UNKNOWN_HOST = "unknown_host", "The name of a broker does not resolve";
+    symptom CANNOT_CONNECT = "cannot_connect", "Connection attempts fail";
+    symptom HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake";
+    symptom HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
+    symptom FOREIGN_RESPONSE = "foreign_response", "Server responds in another protocol";
+    symptom CLOSED_EARLY = "closed_early", "Server closes new connections before it serves a request";
+    symptom NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response";
+}
+
+/// The outcome of a SYN that gets a reset.
+pub(super) const REFUSED_OUTCOME: &str = "refused";
+/// The outcome of a connection that fails because of its client's settings. Other clients on its host may succeed.
+pub(super) const REJECTED_OUTCOME: &str = "rejected";
+
+/// A step of a client, or of a broker on its way to a controller. They come in this order, and some may be left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Step {
+    /// The lookup of the host name at the DNS server `resolver`.
+    Resolve {
+        resolver: Name,
+        result: DnsKind,
+    },
+    /// The TCP handshake.
+    Connect,
+    /// The TLS handshake, until the server's first record.
+    ClientHello,
+    /// The rest of the TLS handshake.
+    TlsHandshake,
+    ApiVersions,
+    Sasl,
+    /// The first regular request, such as Metadata or BrokerRegistration, by its API key.
+    Request(i16),
+    /// One of the first requests on a connection that cannot be decrypted.
+    EncryptedRequest,
+    /// One of the first responses on such a connection.
+    EncryptedResponse,
+    /// First bytes that are no Kafka request, such as a PROXY protocol header.
+    OtherData,
+}
+
+impl Step {
+    /// The point at which a connection ends in this step, such as `during SASL authentication`.
+    pub(super) fn when(self) -> Sentence {
+        match self {
+            Step::Resolve { .. } | Step::Connect => say!("before it was established"),
+            Step::ClientHello => say!("before any response to the TLS ClientHello"),
+            Step::TlsHandshake => say!("during the TLS handshake"),
+            Step::ApiVersions => say!("before any response to ApiVersions"),
+            Step::Sasl => say!("during SASL authentication"),
+            Step::Request(key) => say!("before any response to {api}", api = api_name(key)),
+            Step::OtherData => say!("before any response"),
+            Step::EncryptedRequest => say!("at one of its first encrypted requests"),
+            Step::EncryptedResponse => say!("after its first encrypted responses"),
+        }
+    }
+}
+
+/// How a step ends without success.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Ending {
+    ByServer,
+    ByClient,
+    /// The client is left waiting.
+    Unanswered,
+    /// The server responds, but not in Kafka's protocol.
+    OtherProtocol,
+}
+
+impl Ending {
+    /// The ending by one of the two sides.
+    pub(super) const fn by(is_client: bool) -> Ending {
+        if is_client { Ending::ByClient } else { Ending::ByServer }
+    }
+}
+
+/// How far an attempt to reach a server has got.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct FailedStep {
+    pub(super) step: Step,
+    pub(super) ending: Ending,
+}
+
+impl FailedStep {
+    pub(super) const fn new(step: Step, ending: Ending) -> FailedStep {
+        FailedStep { step, ending }
+    }
+
+    /// The step of DNS lookups that fail.
+    pub(super) fn of_lookups(lookups: &LookupSeries, names: &NameTable) -> FailedStep {
+        let resolver = names.host(lookups.resolver);
+        let result = lookups.kind;
+        let ending = if result == DnsKind::Query {
+            Ending::Unanswered
+        } else {
+            Ending::ByServer
+        };
+        FailedStep::new(Step::Resolve { resolver, result }, ending)
+    }
+
+    /// A series of such attempts that the state has counted. It stays apart from the episodes of single ones.
+    pub(super) fn failures(self, host: Name, server: Endpoint, seen: Occurrences) -> Failure {
+        let mut failure = self.failure(host, server, seen.last).since(seen.first);
+        failure.attempts = seen.count;
+        failure.separate_for(seen.first.frame)
+    }
+
+    /// One such attempt of a client on `host`. Each step has its own episode, so that the count in its words is true.
+    pub(super) fn failure(self, host: Name, server: Endpoint, at: FrameRef) -> Failure {
+        let (symptom, outcome) = self.symptom_and_outcome();
+        let failure = Failure::new(symptom, at)
+            .saying(self.observation(Argument::Party(host), server), self.remedy())
+            .outcome(outcome);
+        // A host that restarts is silent, and then refuses connections. That is one outage.
+        if self.step == Step::Connect {
+            failure
+        } else {
+            failure.separate_for(self)
+        }
+    }
+
+    fn symptom_and_outcome(self) -> (&'static Rule, &'static str) {
+        match (self.step, self.ending) {
+            (_, Ending::OtherProtocol) => (&FOREIGN_RESPONSE, REJECTED_OUTCOME),
+            (Step::Resolve { .. }, _) => (&UNKNOWN_HOST, "not resolved"),
+            (Step::Connect, Ending::ByServer) => (&CANNOT_CONNECT, REFUSED_OUTCOME),
+            (Step::Connect, Ending::Unanswered) => (&CANNOT_CONNECT, NO_RESPONSE_OUTCOME),
+            (Step::Connect, Ending::ByClient) => (&HANDSHAKE_INCOMPLETE, "incomplete"),
+            (Step::TlsHandshake, _) => (&HANDSHAKE_FAILED, "TLS failed"),
+            (_, Ending::ByServer) => (&CLOSED_EARLY, "closed"),
+            (_, Ending::ByClient | Ending::Unanswered) => (&NO_FIRST_RESPONSE, NO_RESPONSE_OUTCOME),
+        }
+    }
+
+    fn observation(self, host: Argument, server: Endpoint) -> Sentence {
+        let often = Extent::HowOften;
+        let when = self.step.when();
+        match (self.step, self.ending) {
+            (_, Ending::OtherProtocol) => say!(
+                "{server} responded to {host} in another protocol {often}",
+                server,
+                host,
+                often
+            ),
+            (Step::Resolve { resolver, result }, _) => describe_lookup(host, server.host, resolver, result),
+            (Step::Connect, Ending::ByServer) => {
+                say!("{server} refused a connection from {host} {often}", server, host, often)
+            }
+            (Step::Connect, Ending::Unanswered) => say!(
+                "{host} cannot connect to {server}: its SYN went unanswered {often}",
+                host,
+                server,
+                often
+            ),
+            (Step::Connect, Ending::ByClient) => say!(
+                "{host} repeated its SYN to {server} after the SYN-ACK {often}, without completing the connection",
+                host,
+                server,
+                often
+            ),
+            (Step::TlsHandshake, ending) => say!(
+                "The TLS handshake of {host} with {server} failed {often}: the {side} ended it",
+                host,
+                server,
+                often,
+                side = if ending == Ending::ByClient { "client" } else { "server" }
+            ),
+            (_, Ending::ByServer) => say!(
+                "{server} closed a new connection from {host} {when}, {often}",
+                server,
+                host,
+                when,
+                often
+            ),
+            (_, Ending::ByClient) => say!(
+                "{host} gave up a new connection to {server} {when}, {often}",
+                host,
+                server,
+                when,
+                often
+            ),
+            (_, Ending::Unanswered) => say!(
+                "A new connection from {host} to {server} is stuck {when}",
+                host,
+                server,
+                when
+            ),
+        }
+    }
+
+    /// Where to look, if no cause is known.
+    pub(super) const fn remedy(self) -> &'static str {
+        match (self.step, self.ending) {
+            (_, Ending::OtherProtocol) => "Check the address, and compare `security.protocol` with the listener",
+            (Step::Resolve { .. }, Ending::Unanswered) => {
+                "Check that this DNS server is running, and that firewalls and network policies allow port 53"
+            }
+            (Step::Resolve { .. }, _) => "Check the spelling of the name, and its DNS record",
+            (Step::Connect, Ending::ByServer) => {
+                "Check that the server is running, and that it listens on this address"
+            }
+            (Step::Connect, Ending::Unanswered) => {
+                "Check that the server is running, and the firewalls, NATs and routes in both directions"
+            }
+            (Step::Connect, Ending::ByClient) => {
+                "The SYN-ACK does not arrive, or not from the address that the client has called. Check the route back, and any NAT"
+            }
+            (Step::TlsHandshake, Ending::ByClient) => {
+                "See the client log. Check its truststore, and the names and dates in the certificate"
+            }
+            (Step::TlsHandshake, _) => "See the server log, and that of any proxy in between",
+            (Step::ClientHello, _) => "Check that this listener uses TLS, and see the server log",
+            (Step::ApiVersions, Ending::ByServer) => "Find out which program listens there, and see its log",
+            (Step::Sasl, Ending::ByServer) => "See the server log for the reason",
+            (Step::Sasl, _) => {
+                "Check the load of the server, and the service that verifies credentials (LDAP, OAuth, Kerberos)"
+            }
+            (Step::EncryptedRequest | Step::EncryptedResponse, _) => {
+                "See the server log, and compare the SASL settings with the listener"
+            }
+            _ => "See the server log",
+        }
+    }
+}
+
+/// Whether a failure is that of a ClientHello without a response, however it has ended.
+pub(super) fn is_at_client_hello(failure: &Failure) -> bool {
+    let endings = [Ending::ByServer, Ending::ByClient, Ending::Unanswered];
+    endings
+        .into_iter()
+        .any(|ending| failure.is_for(FailedStep::new(Step::ClientHello, ending)))
+}
+
+fn describe_lookup(host: Argument, name: Name, resolver: Name, result: DnsKind) -> Sentence {
+    let reason = match result {
+        DnsKind::Query => "has no response in the capture",
+        DnsKind::NxDomain => "says that the name does not exist",
+        DnsKind::NoAddress => "has no address for it",
+        _ => "responds with an error",
+    };
+    say!(
+        "{host} failed to resolve {name} {often}: the DNS server {resolver} {reason}",
+        host,
+        name,
+        often = Extent::HowOften,
+        resolver,
+        reason
+    )
+}

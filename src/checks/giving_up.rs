@@ -1,0 +1,220 @@
+//! Giving up is failing. Many programs exit at their first error, long before their attempts could add up to a problem.
+
+use foldhash::HashSet;
+
+use crate::checks::context::is_node;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::episode::{Episode, Failure, Persistence};
+use crate::facts::client::ClientKey;
+use crate::net::tcp::seen;
+use crate::schema::error_codes::code;
+use crate::schema::messages::METADATA_REQUEST;
+use crate::state::State;
+use crate::state::connection::Connection;
+use crate::state::connection::usage::is_workload_api;
+use crate::state::endpoint::server::is_ipv6;
+use crate::state::partition::topic::UNKNOWN_TOPIC;
+use crate::thresholds::{BRIEF, GIVING_UP, REPEATED};
+use crate::util::name::{Endpoint, Name, is_loopback};
+
+/// The errors after which a client goes on at another broker, which the capture may not show.
+const REDIRECTS: [i64; 3] = [
+    code("NOT_LEADER_OR_FOLLOWER"),
+    code("NOT_COORDINATOR"),
+    code("LEADER_NOT_AVAILABLE"),
+];
+
+/// The successes of the clients and their hosts by the end of the capture, and the hosts that are still trying.
+pub(super) struct Achievements<'a> {
+    state: &'a State,
+    /// The clients that have succeeded beyond their bootstrap requests.
+    working_clients: HashSet<ClientKey>,
+    /// The hosts that any server has served.
+    served_hosts: HashSet<Name>,
+    /// The hosts that have a connection open.
+    connected_hosts: HashSet<Name>,
+    /// The hosts that have just opened a connection, which has no request yet and so could be any client's.
+    connecting_hosts: HashSet<Name>,
+    /// The kinds of address of the hosts that were served or are connected.
+    successful_kinds: HashSet<AddressKind>,
+}
+
+impl<'a> Achievements<'a> {
+    /// Collects the successes that the checks have recorded, and the open connections.
+    pub(super) fn new(state: &'a State, engine: &Engine) -> Achievements<'a> {
+        let mut working_clients = HashSet::default();
+        let mut served_hosts = HashSet::default();
+        for component in engine.working() {
+            match component {
+                Component::Endpoint { client_host, .. } => _ = served_hosts.insert(client_host),
+                Component::Client(_, Some(api)) if !is_workload_api(api) => {}
+                _ => working_clients.extend(component.client()),
+            }
+        }
+        let open = state.connections().filter(|connection| !connection.is_closed());
+        let connected_hosts = open.map(|connection| connection.endpoints[connection.likely_client() as usize].host);
+        let connected_hosts: HashSet<Name> = connected_hosts.collect();
+        let successful = served_hosts.iter().chain(&connected_hosts);
+        Achievements {
+            successful_kinds: successful.map(|host| AddressKind::of(*host, state)).collect(),
+            state,
+            working_clients,
+            served_hosts,
+            connected_hosts,
+            connecting_hosts: connecting_hosts(state),
+        }
+    }
+
+    /// Whether any server has served a client on this host.
+    pub(super) fn is_served(&self, host: Name) -> bool {
+        self.served_hosts.contains(&host)
+    }
+
+    /// Whether a client has sent more than its bootstrap requests, and so has found a broker.
+    pub(super) fn has_begun_work(&self, client: ClientKey) -> bool {
+        let mut connections = self.state.connections_of(client);
+        self.working_clients.contains(&client) || connections.any(|connection| connection.usage.activity.is_some())
+    }
+
+    /// Whether the client or the host of an open episode has stopped trying.
+    pub(super) fn has_given_up(&self, episode: &Episode) -> bool {
+        let counts = !episode.is_uncertain && episode.seen().duration() >= episode.grace;
+        match episode.component {
+            Component::Endpoint { client_host, .. } => counts && self.has_left_unserved(client_host, episode),
+            Component::Client(client, _) => {
+                let counts = counts && !is_normal_step(episode, self.state);
+                self.has_stopped_retrying(client, episode) || (counts && self.has_exited_without_result(client))
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether an application that was captured from its start has never succeeded beyond its bootstrap requests, has
+    /// closed a connection itself, and has none open.
+    pub(super) fn has_exited_without_result(&self, client: ClientKey) -> bool {
+        let state = self.state;
+        let has_bootstrapped = state
+            .clients
+            .get(client)
+            .is_some_and(|known| known.brokers.is_some() || known.coordinator_group.is_some());
+        // With acks=0, no response would show a success.
+        let has_ended = |connection: &Connection| {
+            connection.is_closed() && connection.is_captured_whole() && !connection.usage.is_one_way
+        };
+        has_bootstrapped
+            && !is_node(client, state)
+            && !self.working_clients.contains(&client)
+            && !self.connecting_hosts.contains(&client.host)
+            && state.connections_of(client).all(has_ended)
+            && state.connections_of(client).any(is_closed_when_done)
+    }
+
+    /// Whether a client has retried for a while in vain, and has then closed all its connections.
+    fn has_stopped_retrying(&self, client: ClientKey, episode: &Failure) -> bool {
+        if episode.attempts < REPEATED || episode.seen().duration() < GIVING_UP {
+            return false;
+        }
+        let has_ended = |connection: &Connection| {
+            let activity = connection.usage.activity;
+            let has_gone_on = activity.is_some_and(|work| work.last_request_at - episode.last.at.time > BRIEF);
+            connection.is_closed_by_client() && !has_gone_on
+        };
+        self.state.connections_of(client).next().is_some() && self.state.connections_of(client).all(has_ended)
+    }
+
+    /// Whether a host was served by no server, and has no connection open.
+    fn has_left_unserved(&self, host: Name, episode: &Failure) -> bool {
+        // A few encrypted responses after the failure may be all that the client wanted.
+        let contact = self.state.clients.encrypted.contacts.get(&host);
+        let may_be_served = contact.is_some_and(|contact| contact.opened_at > Some(episode.last.at.time));
+        let is_connected = self.connected_hosts.contains(&host) || self.connecting_hosts.contains(&host);
+        // Nodes start in any order, and keep trying.
+        let is_of_node = episode
+            .involved
+            .client
+            .is_some_and(|client| is_node(client, self.state));
+        !self.is_served(host)
+            && !may_be_served
+            && !is_connected
+            && !is_of_node
+            && !self.may_work_from_other_address(host)
+    }
+
+    /// Whether a successful host may be this one. Nothing in a capture ties the addresses of one host together.
+    fn may_work_from_other_address(&self, host: Name) -> bool {
+        match AddressKind::of(host, self.state) {
+            AddressKind::Loopback => !self.successful_kinds.is_empty(),
+            AddressKind::Ipv4 => self.successful_kinds.contains(&AddressKind::Ipv6),
+            AddressKind::Ipv6 => self.successful_kinds.contains(&AddressKind::Ipv4),
+        }
+    }
+}
+
+/// Makes a failure a problem, however few its attempts, because no retry will follow.
+pub(super) const fn mark_given_up(failure: &mut Failure) {
+    failure.persistence = Persistence::Final;
+    failure.may_be_intended = false;
+    failure.fades = false;
+}
+
+/// Whether an error is a redirect, or has told a tool that it has to create a topic which now exists.
+fn is_normal_step(episode: &Episode, state: &State) -> bool {
+    let is_metadata = matches!(episode.component, Component::Client(_, Some(api)) if api == METADATA_REQUEST.key);
+    match (episode.involved.error, episode.involved.target) {
+        (Some(UNKNOWN_TOPIC), Some(target)) if is_metadata => state
+            .partitions
+            .failing_topics
+            .get(&(target.topic, UNKNOWN_TOPIC))
+            .is_none(),
+        (code, _) => code.is_some_and(|code| REDIRECTS.contains(&code)),
+    }
+}
+
+/// The kinds of address that one host may have at the same time.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum AddressKind {
+    Loopback,
+    Ipv4,
+    Ipv6,
+}
+
+impl AddressKind {
+    fn of(host: Name, state: &State) -> AddressKind {
+        if is_loopback(&state.names.bytes(host)) {
+            AddressKind::Loopback
+        } else if is_ipv6(Endpoint::host_only(host), &state.names) {
+            AddressKind::Ipv6
+        } else {
+            AddressKind::Ipv4
+        }
+    }
+}
+
+/// Whether the client has closed a connection after all its responses. librdkafka drops its bootstrap connection without
+/// waiting for them, and then connects to the advertised address.
+fn is_closed_when_done(connection: &Connection) -> bool {
+    let last_response = connection.usage.last_response;
+    let has_late_response = last_response.is_some_and(|response| connection.is_closed_before(response.frame.frame));
+    connection.is_closed_by_client() && connection.exchanges.is_empty() && !has_late_response
+}
+
+/// The hosts with a new connection to a port of Kafka that has neither failed nor carried a request.
+fn connecting_hosts(state: &State) -> HashSet<Name> {
+    let mut hosts = HashSet::default();
+    for (_, stream) in state.connections.streams.iter() {
+        let tcp = &stream.tcp;
+        let Some(client) = tcp.client else { continue };
+        let has_failed =
+            tcp.completeness & (seen::FIN | seen::RST) != 0 || (tcp.completeness == seen::SYN && tcp.syns > 1);
+        let has_request = stream
+            .connection
+            .is_some_and(|id| state.connection(id).client.is_some());
+        let is_new = state.now - stream.last_frame.time < BRIEF;
+        if is_new && !has_failed && !has_request && state.may_be_kafka_server(stream.addresses[client.other() as usize])
+        {
+            hosts.extend(state.names.known_host(stream.addresses[client as usize].ip()));
+        }
+    }
+    hosts
+}
