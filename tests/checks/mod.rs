@@ -7,6 +7,7 @@ mod controller_logs;
 mod delivery;
 mod endpoint;
 pub mod example;
+mod grid;
 mod group;
 mod latency;
 pub mod pair;

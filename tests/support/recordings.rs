@@ -11,7 +11,7 @@ use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 use super::accidents::addresses;
 use super::capture_writer::CaptureWriter;
 use super::corpus::bundled;
-use super::frames::{ETHERNET_HEADER_LEN, Frame, frames, pcap};
+use super::frames::{ETHERNET_HEADER_LEN, Frame, frames, frames_in, pcap};
 use super::sections::{ReportSection, listed_entries, listed_rules};
 
 pub fn report_of_written(writer: CaptureWriter) -> Report {
@@ -30,6 +30,11 @@ pub fn read_capture(path: impl AsRef<Path>) -> Vec<u8> {
 
 pub fn recording(name: &str) -> Vec<u8> {
     read_capture(bundled(&format!("{name}.pcap.zst")))
+}
+
+/// The frames of a scene in `captures/grid` with one client library.
+pub fn grid_frames(scene: &str, client: &str) -> Vec<Frame> {
+    frames_in(&read_capture(format!("captures/grid/{scene}.{client}.pcap.zst")))
 }
 
 pub fn report_of_recording(name: &str) -> Report {
