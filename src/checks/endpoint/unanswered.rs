@@ -259,7 +259,7 @@ fn hangs_at_hello(context: &EventContext, streak: Occurrences) -> Option<Finding
         "{server} accepts connections but does not respond to the TLS ClientHello",
         server = encrypted::server_name(context)
     );
-    Some(BROKER_HANGS.says(cause, "See its log, and that of any proxy in between"))
+    Some(BROKER_HANGS.says(cause, "See its log. A thread dump shows where it hangs"))
 }
 
 /// A program that exits closes its connections, too, so one of them says nothing.
