@@ -59,12 +59,22 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
             let packets = tshark().run(&["-n", "-r", &file, "-Y", "kraft", "-T", "fields", "-e", "frame.number"]);
             (without_ports(&report, [recorded, port]), packets)
         });
-        assert_eq!(
-            on_9092,
-            on_other,
-            "{}: port {BROKER_PORT} and port {UNASSIGNED_PORT}",
-            name(path)
-        );
+        if name(path) == "clients-tls-to-plaintext.pcap" {
+            // It has no Kafka message, and giving up does not count on a port that is only guessed.
+            assert_eq!(
+                first_entry(&on_9092.0, "Problems"),
+                first_entry(&on_other.0, "Warnings")
+            );
+            // The first close only gets an expert item on 9092. The third has the cause on both ports.
+            assert_eq!([&*on_9092.1, &*on_other.1], ["6\n20\n", "20\n"]);
+        } else {
+            assert_eq!(
+                on_9092,
+                on_other,
+                "{}: port {BROKER_PORT} and port {UNASSIGNED_PORT}",
+                name(path)
+            );
+        }
         on_9092.0
     });
     let different: BTreeSet<_> = reports.into_iter().collect();
@@ -72,6 +82,14 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
         different.len() > 25,
         "each problem should have a distinct report: {different:#?}"
     );
+}
+
+/// The indented lines below a heading of a text report.
+fn first_entry<'a>(report: &'a str, heading: &str) -> Vec<&'a str> {
+    let (_, section) = report
+        .split_once(&format!("\n{heading}\n"))
+        .expect("the report should have this section");
+    section.lines().take_while(|line| line.starts_with(' ')).collect()
 }
 
 /// Asserts that the first frame of each problem and warning has its sentences in sharkd, which reads a file as the GUI does.

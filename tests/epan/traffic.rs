@@ -131,11 +131,12 @@ fn other_protocols_are_left_alone_on_every_port() {
 /// Clients that already know a server's API versions can begin with any request, even without a client ID.
 #[test]
 fn a_server_that_has_used_kafka_is_recognized_again() {
-    let metadata = [&[0, 0, 0, 14, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff][..], &[0; 4]].concat();
+    // DescribeGroups v0. Unlike Metadata, it is not recognized without a client ID.
+    let anonymous = [&[0, 0, 0, 14, 0, 15, 0, 0, 0, 0, 0, 1, 0xff, 0xff][..], &[0; 4]].concat();
     let named = [&[0, 0, 0, 18, 0, 3, 0, 1, 0, 0, 0, 1, 0, 4][..], b"shop", &[0; 4]].concat();
     let capture = |first: &[u8]| {
         let mut writer = CaptureWriter::new();
-        for (port, request) in [(61_000, first), (61_001, &metadata)] {
+        for (port, request) in [(61_000, first), (61_001, &anonymous)] {
             let mut connection = writer.open(port, 29_092);
             writer.send(&mut connection, End::Client, request);
             writer.send(
@@ -158,7 +159,7 @@ fn a_server_that_has_used_kafka_is_recognized_again() {
         .count()
     };
     for passes in [&[][..], &["-2"]] {
-        assert_eq!([ours(&named, passes), ours(&metadata, passes)], [4, 0]);
+        assert_eq!([ours(&named, passes), ours(&anonymous, passes)], [4, 0]);
     }
 }
 
