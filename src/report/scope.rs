@@ -275,6 +275,13 @@ impl Spelling {
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
+    /// Whether `typed` is the name as it was sent, or as a report shows it: a very long one lacks its middle there.
+    fn matches(&self, typed: &str, state: &State) -> bool {
+        let mut shown = RedactableText::default();
+        self.write(state, &mut shown);
+        shown.text == typed || self.text(state) == typed
+    }
+
     fn write(&self, state: &State, out: &mut RedactableText) {
         state.names.write(self.name, out);
         if let Some(host) = self.host {
@@ -336,7 +343,7 @@ impl Scope {
 
         let mut named = LabelSet::default();
         for (index, name) in wanted.iter().enumerate() {
-            let matches: Vec<&Spelling> = spellings.iter().filter(|known| known.text(state) == *name).collect();
+            let matches: Vec<&Spelling> = spellings.iter().filter(|known| known.matches(name, state)).collect();
             let Some(first) = matches.first() else {
                 return Err(unknown_name(kind, name, &spellings, state));
             };

@@ -32,8 +32,6 @@ fn narrowings(report: &Report) -> Vec<(Narrowing, &'static str, &Cells)> {
             let mut narrowing = Narrowing::default();
             match table {
                 _ if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_graphic()) => continue,
-                // A very long client id is shown without its middle.
-                "clients" if name.contains("...") => continue,
                 "clients" => narrowing.clients.push(name),
                 "groups" => narrowing.groups.push(name),
                 _ => narrowing.topics.push(name),
