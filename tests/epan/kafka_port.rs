@@ -66,6 +66,11 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
                 first_entry(&on_other.0, "Warnings")
             );
             // The first close only gets an expert item on 9092. The third has the cause on both ports.
+            let mut events = on_9092.0.lines().rev();
+            assert_eq!(events.next(), on_other.0.lines().last());
+            let first_close = "closed the connection before any response to the TLS ClientHello";
+            assert!(events.next().is_some_and(|event| event.contains(first_close)));
+            assert!(!on_other.0.contains(first_close));
             assert_eq!([&*on_9092.1, &*on_other.1], ["6\n20\n", "20\n"]);
         } else {
             assert_eq!(
