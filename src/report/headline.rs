@@ -2,12 +2,10 @@
 
 use super::entry::Entry;
 use super::{Report, Verdict};
+use crate::checks::endpoint::unidentified::{PORT_ASSUMED, UNKNOWN_TLS};
 use crate::diagnosis::component::ComponentKind;
 use crate::state::capture::coverage::Frontend;
 use crate::thresholds::BRIEF;
-
-/// The notes about endpoints that describe no failure.
-const NOTES_ON_PORTS: [&str; 2] = ["unknown_tls", "port_assumed"];
 
 /// The verdict of a report in words.
 pub(super) struct Headline {
@@ -72,7 +70,8 @@ fn failure_without_messages(report: &Report) -> Option<&Entry> {
     let is_failure = |note: &&Entry| {
         // Beside encrypted traffic, a brief failure is likely a part of a normal start.
         let is_blip = report.verdict == Verdict::Incomplete && note.last_time - note.first_time < BRIEF;
-        note.component.kind == ComponentKind::Endpoint && !NOTES_ON_PORTS.contains(&note.symptom.as_str()) && !is_blip
+        let is_about_port = [UNKNOWN_TLS.name, PORT_ASSUMED.name].contains(&note.symptom.as_str());
+        note.component.kind == ComponentKind::Endpoint && !is_about_port && !is_blip
     };
     report.warnings.first().or_else(|| report.notes.iter().find(is_failure))
 }

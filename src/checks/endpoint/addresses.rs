@@ -1,12 +1,5 @@
 //! A client finds no broker at the addresses that it was given.
 
-use crate::checks::giving_up::{Achievements, mark_given_up};
-use crate::diagnosis::finding::Finding;
-use crate::net::dns::DnsKind;
-use crate::state::connection::Connection;
-use crate::state::endpoint::lookups::LookupSeries;
-use crate::state::endpoint::server::is_ipv6;
-use crate::util::pdu::FindingId;
 use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
@@ -15,21 +8,28 @@ use super::encrypted;
 use super::step::{CANNOT_CONNECT, FailedStep, UNKNOWN_HOST};
 use super::unidentified::is_serious;
 use crate::checks::context::{Context, EventContext, is_node};
+use crate::checks::giving_up::{Achievements, mark_given_up};
 use crate::checks::words::{describe_shared_address, the_client};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
+use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::say;
 use crate::facts::client::ClientKey;
 use crate::facts::metadata::{self, BrokerAddress, BrokerList};
+use crate::net::dns::DnsKind;
 use crate::schema::messages::METADATA_RESPONSE as METADATA;
 use crate::state::State;
 use crate::state::client::Client;
+use crate::state::connection::Connection;
+use crate::state::endpoint::lookups::LookupSeries;
+use crate::state::endpoint::server::is_ipv6;
 use crate::thresholds::{
     BOOTSTRAP_INTERVAL, BRIEF, GIVING_UP, LATE_RESPONSE, MAX_SEARCH_DOMAIN_DELAY, REPEATED, RESTART,
 };
 use crate::util::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
+use crate::util::pdu::FindingId;
 
 rules! {
     symptom NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
@@ -70,9 +70,8 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
         unresolved_name(host, lookups, &hosts, state, out);
     }
     out.revise(&[&UNKNOWN_HOST, &CANNOT_CONNECT], |episode, _| {
-        if host_at_unreached_address(episode, state)
-            .is_some_and(|host| hosts.get(host).is_some_and(HostProgress::has_given_up))
-        {
+        let progress = host_at_unreached_address(episode, state).and_then(|host| hosts.get(host));
+        if progress.is_some_and(HostProgress::has_given_up) {
             mark_given_up(&mut episode.failure);
         }
         true

@@ -17,7 +17,7 @@ mod silent;
 mod step;
 mod tls;
 pub(crate) mod unanswered;
-mod unidentified;
+pub(crate) mod unidentified;
 mod waiting;
 
 use crate::checks::context::{Context, EventContext};

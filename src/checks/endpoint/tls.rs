@@ -1,5 +1,6 @@
 //! TLS handshakes that fail, and connections that nobody can read.
 
+use super::step::{Ending, FailedStep, Step};
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::finding::Finding;
@@ -106,21 +107,19 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
 
 /// Who has ended a handshake at which step, and where to look for the reason that the records do not show.
 fn describe_end(failure: &TlsFailure, context: &EventContext) -> (Sentence, &'static str) {
+    let usual_remedy = FailedStep::new(Step::TlsHandshake, Ending::by(failure.is_ended_by_client)).remedy();
     let (step, remedy) = match (failure.cause, failure.is_ended_by_client) {
         (TlsFailureCause::BeforeServerCertificate, _) => (
             " before sending a certificate",
             "See the server log, and check the keystore of this listener",
         ),
-        (TlsFailureCause::AfterPeerCertificate, true) => (
-            " after the server's certificate",
-            "See the client log. Check its truststore, and the names and dates in the certificate",
-        ),
+        (TlsFailureCause::AfterPeerCertificate, true) => (" after the server's certificate", usual_remedy),
         (TlsFailureCause::AfterPeerCertificate, false) => (
             " after asking for a client certificate",
             "See the server log, and check the keystore of the client",
         ),
         (_, true) => ("", "See the client log"),
-        (_, false) => ("", "See the server log, and that of any proxy in between"),
+        (_, false) => ("", usual_remedy),
     };
     let server = context.server;
     let client = Argument::Party(context.client.host);
