@@ -7,6 +7,7 @@ use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Episode, Failure, Persistence};
 use crate::facts::client::ClientKey;
+use crate::facts::redirects::REDIRECTS;
 use crate::net::tcp::seen;
 use crate::schema::error_codes::code;
 use crate::schema::messages::METADATA_REQUEST;
@@ -14,16 +15,9 @@ use crate::state::State;
 use crate::state::connection::Connection;
 use crate::state::connection::usage::is_workload_api;
 use crate::state::endpoint::server::is_ipv6;
-use crate::state::partition::topic::UNKNOWN_TOPIC;
+use crate::state::partition::topic::{LEADER_NOT_AVAILABLE, UNKNOWN_TOPIC};
 use crate::thresholds::{BRIEF, GIVING_UP, REPEATED};
 use crate::util::name::{Endpoint, Name, is_loopback};
-
-/// The errors after which a client goes on at another broker, which the capture may not show.
-const REDIRECTS: [i64; 3] = [
-    code("NOT_LEADER_OR_FOLLOWER"),
-    code("NOT_COORDINATOR"),
-    code("LEADER_NOT_AVAILABLE"),
-];
 
 /// The successes of the clients and their hosts by the end of the capture, and the hosts that are still trying.
 pub(super) struct Achievements<'a> {
@@ -167,7 +161,7 @@ fn is_normal_step(episode: &Episode, state: &State) -> bool {
             .failing_topics
             .get(&(target.topic, UNKNOWN_TOPIC))
             .is_none(),
-        (code, _) => code.is_some_and(|code| REDIRECTS.contains(&code)),
+        (code, _) => code.is_some_and(|code| REDIRECTS.contains(&code) || code == LEADER_NOT_AVAILABLE),
     }
 }
 

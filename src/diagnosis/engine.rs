@@ -196,7 +196,8 @@ impl Engine {
             let mut total = earlier.unwrap_or_else(|| Rc::clone(&episode));
             let sum = Rc::make_mut(&mut total);
             sum.end(next, length, recovery);
-            if let (Detail::Target(_), Some(past)) = (episode.detail, &mut sum.past) {
+            // After a restart, a client is redirected for one partition after another.
+            if let (Detail::Target(_), Some(past), false) = (episode.detail, &mut sum.past, episode.is_redirect) {
                 past.is_recurring |= self.recurs_across_targets(&episode, length);
             }
             self.past.insert(total);

@@ -102,6 +102,8 @@ pub(crate) struct Failure {
     pub(crate) is_setback: bool,
     /// Whether the episode is only worth a note once it lies long in the past, like slowness or a retriable error.
     pub(crate) fades: bool,
+    /// Whether each attempt sends the client elsewhere, so that it only fails if it keeps coming back.
+    pub(crate) is_redirect: bool,
     /// Set if each attempt is a normal step, so that only a loop of them counts.
     pub(super) repeat: Option<Box<Repeat>>,
 }
@@ -135,6 +137,7 @@ impl Failure {
             is_uncertain: false,
             is_setback: false,
             fades: false,
+            is_redirect: false,
             repeat: None,
         }
     }
@@ -261,6 +264,11 @@ impl Failure {
         self.repeat.as_ref().is_some_and(|repeat| !repeat.is_loop(self.seen()))
     }
 
+    /// Whether the attempts are redirects after which the client has not kept coming back. Some libraries retry first.
+    pub(super) fn is_followed_redirect(&self) -> bool {
+        self.is_redirect && (self.attempts < REPEATED || self.seen().duration() < BRIEF)
+    }
+
     /// Whether an episode of this length is no failure at all.
     pub(super) fn is_normal_step(&self, length: TimeDelta) -> bool {
         length < self.grace || self.is_routine()
@@ -300,6 +308,9 @@ impl Failure {
 
     /// The length of the episode at the time `now`. A transient failure has only lasted until its latest evidence.
     pub(super) fn length(&self, now: Timestamp, clock: &CaptureClock) -> TimeDelta {
+        if self.is_followed_redirect() {
+            return TimeDelta::ZERO;
+        }
         let end = match self.persistence {
             Persistence::Held => now,
             Persistence::Transient | Persistence::Final | Persistence::Damage => self.last.at.time,

@@ -170,8 +170,9 @@ impl<'a> JudgedCapture<'a> {
             None => {}
         }
 
-        // The causes of a failure that no success has followed are worth a note, even if it cannot be judged.
-        let Some(open) = open.filter(|open| open.words.is_some()) else {
+        // The causes of a failure that no success has followed are worth a note, even if it cannot be judged. After a
+        // redirect, that success is at another broker.
+        let Some(open) = open.filter(|open| open.words.is_some() && !open.is_redirect) else {
             return;
         };
         let causes = self.all_causes(open);

@@ -222,11 +222,13 @@ impl<'a> Recorder<'a> {
         self.engine.end(episode, Some(location), &self.state.capture.clock);
     }
 
-    /// Ends the episodes of a component with this symptom, without any evidence that it works again.
-    pub(crate) fn lapse(&mut self, component: Component, symptom: &Rule) {
-        let lapsed: Vec<_> = self
-            .open
-            .of(component)
+    /// Ends the episodes with this symptom of a component, or of one `detail`, without any evidence that it works again.
+    pub(crate) fn lapse(&mut self, component: Component, detail: Option<Detail>, symptom: &Rule) {
+        let open = match detail {
+            Some(detail) => self.open.of_detail(component, detail),
+            None => self.open.of(component),
+        };
+        let lapsed: Vec<_> = open
             .iter()
             .filter(|episode| episode.symptom == symptom)
             .cloned()

@@ -85,6 +85,8 @@ pub(super) fn judge(
 ) -> Option<Judgment> {
     // A repeat is no failed attempt, and a loop has its own evidence of progress.
     let has_worked = has_worked || open.or(past).is_some_and(|episode| episode.repeat.is_some());
+    // A client that has stopped coming back may work at the broker to which it was sent.
+    let has_worked = has_worked || open.is_some_and(|episode| episode.is_redirect && episode.is_stale(now));
     let at_end = open.and_then(|episode| {
         let length = episode.length(now, clock);
         Some(Judgment {
@@ -139,7 +141,8 @@ pub(super) fn judge(
 /// The status for an episode that has not ended. Returns `None` if it says nothing about the end of the capture.
 fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Timestamp) -> Option<Status> {
     let has_never_worked = !has_worked && episode.attempts >= REPEATED;
-    if episode.is_normal_step(length) || (episode.is_stale(now) && !has_never_worked) {
+    let is_normal = episode.is_normal_step(length) || episode.is_followed_redirect();
+    if is_normal || (episode.is_stale(now) && !has_never_worked) {
         return None;
     }
 

@@ -6,6 +6,7 @@ use super::errors::TopicPartition;
 use super::partitions::{ABORTED, PartitionEntry, PartitionKey, partition_key};
 use crate::bytes::tape::{ByteRange, StructView};
 use crate::decode::records::{self, count_records};
+use crate::facts::redirects::REDIRECTS;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE};
 use crate::util::name::NameTable;
 use crate::util::time::TimeDelta;
@@ -23,9 +24,20 @@ impl<'a> PartitionEntry<'a> {
             .filter(|offset| *offset >= 0)
     }
 
+    /// Whether a Fetch response sends the consumer to another broker: with an error, or by naming a preferred read
+    /// replica (KIP-392).
+    pub(crate) fn is_redirected(&self) -> bool {
+        const PREFERRED: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.PreferredReadReplica");
+
+        if self.has_error() {
+            return REDIRECTS.contains(&self.error.into());
+        }
+        self.size == 0 && self.view.int(PREFERRED).is_some_and(|replica| replica >= 0)
+    }
+
     /// Interprets a partition in a response to a consumer that has fetched from `fetch_offset`.
     ///
-    /// Returns `None` if the partition has an error.
+    /// Returns `None` if the partition has an error or is redirected.
     pub(crate) fn to_fetched(
         &self,
         fetch_offset: i64,
@@ -35,7 +47,7 @@ impl<'a> PartitionEntry<'a> {
         const LAST_STABLE: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LastStableOffset");
         const LOG_START: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LogStartOffset");
 
-        if self.has_error() {
+        if self.has_error() || self.is_redirected() {
             return None;
         }
         let high_watermark = self.offset;

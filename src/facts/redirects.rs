@@ -1,4 +1,4 @@
-//! Reads the leaders to which a broker redirects a Produce or Fetch request (KIP-951).
+//! The errors with which a broker sends a client to another one, and the leaders that it names then (KIP-951).
 
 use super::errors::ResponseError;
 use super::message::Facts;
@@ -8,6 +8,12 @@ use crate::schema::messages::{FETCH_RESPONSE as FETCH, PRODUCE_RESPONSE as PRODU
 
 /// The error of a broker that does not lead a partition.
 pub(crate) const NOT_LEADER: i64 = code("NOT_LEADER_OR_FOLLOWER");
+
+/// The error of a broker that does not coordinate a group or a transactional id.
+pub(crate) const NOT_COORDINATOR: i64 = code("NOT_COORDINATOR");
+
+/// The errors after which a client looks for a partition or a coordinator anew, and goes on where that is now.
+pub(crate) const REDIRECTS: [i64; 3] = [NOT_LEADER, code("FENCED_LEADER_EPOCH"), NOT_COORDINATOR];
 
 /// A NOT_LEADER_OR_FOLLOWER error that names the leader.
 #[derive(Clone, Copy, Debug)]

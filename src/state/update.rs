@@ -4,10 +4,12 @@ use super::State;
 use super::partition::replicas::IsrSource;
 use super::partition::topic::DELETED_TOPIC_ERRORS;
 use crate::facts::admin;
+use crate::facts::errors::ResponseError;
 use crate::facts::group::{classic_descriptions, consumer_descriptions};
 use crate::facts::message::{Facts, MessageContent, PendingCommit, RequestInfo};
 use crate::facts::offsets::OffsetCommit;
 use crate::facts::produce::ProduceInfo;
+use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER};
 use crate::facts::replicas::IsrUpdate;
 use crate::schema::messages::*;
 use crate::state::client::update_client;
@@ -40,6 +42,10 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
         state.partitions.topic_deleted_at = facts.now;
     }
 
+    for error in facts.errors.with_code(&[NOT_LEADER, NOT_COORDINATOR]) {
+        apply_redirect(facts, error, state);
+    }
+
     let mut info = apply_content(facts, state);
 
     if let Some(commit) = OffsetCommit::read(facts.kind, &facts.message, &state.names) {
@@ -60,6 +66,25 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
 
     update_log::on_message(facts, state);
     info
+}
+
+/// Records that the server of a response is not, or no longer, the leader of a partition or the coordinator of a group.
+fn apply_redirect(facts: &Facts, error: &ResponseError, state: &mut State) {
+    if error.code == NOT_LEADER {
+        if let Some(target) = error.target() {
+            state.partitions.log_ends.record_former_leader(target, facts.server);
+        }
+        return;
+    }
+    let group = match facts.request_info {
+        RequestInfo::Group(request) => Some(request.group),
+        RequestInfo::Commit(pending) => Some(pending.commit.group),
+        RequestInfo::Lookup(group) => Some(*group),
+        _ => None,
+    };
+    if let Some(group) = group.and_then(|group| state.groups.all.get_mut(&group)) {
+        group.record_former_coordinator(facts.server, facts.now);
+    }
 }
 
 /// Applies the [`MessageContent`] of a message. For a request, returns the data to keep until its response.

@@ -13,6 +13,8 @@ use crate::support::recordings::{
 use crate::support::sections::ReportSection::{Notes, Problems, Warnings};
 use crate::support::sections::{ReportSection, listed_rules};
 
+const LEADER_NOT_AVAILABLE: i16 = 5;
+
 /// Recordings in which a problem is resolved: the file, the section just before the recovery, and the rule. The
 /// controllers are down for less than 20 s, which is only a warning.
 const RECOVERING: [(&str, ReportSection, &str); 5] = [
@@ -153,6 +155,18 @@ fn unrelated_successes_resolve_no_problem() {
 }
 
 #[test]
+fn a_redirect_only_has_an_entry_if_the_client_keeps_coming_back() {
+    let redirected_for = |seconds: u32| {
+        let error_at = |second| if second >= 59 - seconds { NOT_LEADER } else { 0 };
+        report_of_frames(&producer(60, error_at))
+    };
+    assert_eq!(listed_rules(&redirected_for(0)), []);
+    assert_eq!(listed_rules(&redirected_for(4)), []);
+    assert_eq!(listed_rules(&redirected_for(5)), [(Warnings, "retriable_error")]);
+    assert_eq!(listed_rules(&redirected_for(20)), [(Problems, "retriable_error")]);
+}
+
+#[test]
 fn errors_at_the_end_are_a_note_then_a_warning_then_a_problem() {
     // The seconds are those from the first error to the last one.
     for (seconds, section, verdict) in [
@@ -162,10 +176,13 @@ fn errors_at_the_end_are_a_note_then_a_warning_then_a_problem() {
         (19, Warnings, Verdict::Warnings),
         (20, Problems, Verdict::Problems),
     ] {
-        let report = report_of_frames(&producer(
-            60,
-            |second| if second >= 59 - seconds { NOT_LEADER } else { 0 },
-        ));
+        let report = report_of_frames(&producer(60, |second| {
+            if second >= 59 - seconds {
+                LEADER_NOT_AVAILABLE
+            } else {
+                0
+            }
+        }));
         assert_eq!(listed_rules(&report), [(section, "retriable_error")], "{seconds} s");
         assert_eq!(report.verdict, verdict, "{seconds} s");
     }
@@ -185,7 +202,7 @@ fn errors_between_successes_are_a_warning_from_the_tenth_in_five_minutes() {
 #[test]
 fn a_client_whose_attempts_all_fail_is_flagged_in_a_short_capture() {
     assert_eq!(
-        report_of_frames(&producer(3, |_| NOT_LEADER)).verdict,
+        report_of_frames(&producer(3, |_| LEADER_NOT_AVAILABLE)).verdict,
         Verdict::Warnings
     );
 }

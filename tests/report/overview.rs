@@ -148,7 +148,7 @@ fn a_group_that_never_commits_has_no_lag() {
 fn lag_needs_a_recent_log_end() {
     for (capture, partition, expected) in [
         ("faults/slow-lag.pcap", "busy-0", "problem | 66 | 399 | 333"),
-        ("faults/report-poison-pill.pcap", "pill-0", "problem | 3 | 67 | "),
+        ("faults/report-poison-pill.pcap", "pill-0", "problem | 3 |  | "),
     ] {
         let report = report(capture);
         let partition = row(&report, "offsets", "partition", partition);

@@ -298,7 +298,7 @@ fn a_group_does_not_get_the_position_of_a_later_group_with_its_client_id() {
         &rows(&scenario, "offsets", |_| true),
         &["Group", "Position", "Log end", "Lag"],
     );
-    assert_eq!(offsets[0], "billing | 5 | 5 | ");
+    assert_eq!(offsets[0], "billing | 5 |  | ");
 }
 
 #[test]

@@ -205,6 +205,27 @@ impl<'t> Consumer<'t> {
         self.exchange(8, &request, &response)
     }
 
+    /// Sends a heartbeat that gets this error code.
+    pub fn fail_heartbeat(&mut self, error: i16) -> &mut Self {
+        let heartbeat = HeartbeatRequest::default()
+            .with_group_id(billing())
+            .with_member_id("a".into());
+        self.exchange(4, &heartbeat, &HeartbeatResponse::default().with_error_code(error))
+    }
+
+    /// Fetches at `offset`, and gets this error code and this preferred read replica.
+    pub fn fetch_in_vain(&mut self, offset: i64, error: i16, replica: i32) -> &mut Self {
+        let topic = FetchTopic::default()
+            .with_topic(orders())
+            .with_partitions(vec![FetchPartition::default().with_fetch_offset(offset)]);
+        let mut response = fetch_response("orders", Vec::new());
+        let partition = &mut response.responses[0].partitions[0];
+        partition.error_code = error;
+        partition.preferred_read_replica = BrokerId(replica);
+        partition.high_watermark = offset;
+        self.exchange(12, &FetchRequest::default().with_topics(vec![topic]), &response)
+    }
+
     /// Closes the connection from the given side.
     pub fn close(&mut self, side: Side) -> &mut Self {
         self.scenario.close(self.connection, side);

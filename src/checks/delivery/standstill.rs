@@ -8,6 +8,7 @@ use std::cell::OnceCell;
 use foldhash::HashMap;
 
 use super::reader::offset_in;
+use crate::diagnosis::component::ReaderId;
 use crate::diagnosis::episode::{Failure, Persistence};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, Sentence, measured, say};
@@ -231,7 +232,13 @@ impl<'a> StandstillFinder<'a> {
             && state
                 .last_gap(owner.into())
                 .is_none_or(|gap| until - gap.time >= PATIENCE);
-        if is_visible && !may_use_id {
+        let account = state
+            .partitions
+            .reader_accounts
+            .get(&(ReaderId::Consumer(owner), target));
+        let cursor = account.and_then(|account| account.cursor);
+        let is_turned_away = cursor.is_some_and(|cursor| cursor.is_turned_away());
+        if is_visible && !may_use_id && !is_turned_away {
             Some(Fetching::Stopped(owner))
         } else {
             Some(Fetching::Unknown)

@@ -49,8 +49,8 @@ struct Progress<'a> {
     group: &'a ConsumerGroup,
     target: TopicPartition,
     progress: &'a GroupProgress,
-    /// The last request of any member that has not left.
-    last_heard: Option<PduRef>,
+    /// The members that have not left, even if their sessions have expired.
+    members: &'a HashMap<ClientKey, &'a GroupMember>,
     state: &'a State,
 }
 
@@ -59,7 +59,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let inspector = RecordInspector::new(state);
     for (name, group) in state.groups.all.iter() {
         // A group that was stuck until its members fell silent has not recovered.
-        let last_heard = group.last_active_member().map(|member| member.last_request);
+        let members = group.members.by_client();
         let standstills = StandstillFinder::new(name, group, state);
         for (target, progress) in group.partitions.all().iter() {
             let partition = Progress {
@@ -67,10 +67,17 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 group,
                 target,
                 progress,
-                last_heard,
+                members: &members,
                 state,
             };
             let component = Component::GroupPartition(name, target);
+            if let Some(failure) = partition.went_back() {
+                out.failure(component, failure);
+            }
+            if group.has_moved() {
+                continue;
+            }
+
             let cause = |offset: i64, failure: &Failure| {
                 let client = failure.involved.client?;
                 let defect = inspector.explain(client, target, offset);
@@ -87,9 +94,6 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             if let Some((offset, failure)) = best {
                 let cause = cause(offset, &failure);
                 out.failure(component, failure).because(cause);
-            }
-            if let Some(failure) = partition.went_back() {
-                out.failure(component, failure);
             }
         }
     }
@@ -172,7 +176,7 @@ impl Progress<'_> {
         let waited = occurrences.duration();
         let patience = self.progress.commit_patience();
         // The capture would not have the commits if the coordinator had moved.
-        let has_coordinator = occurrences.last.time - self.last_heard?.time < STALE;
+        let has_coordinator = occurrences.last.time - self.members.get(&client)?.last_request.time < STALE;
         if self.progress.advance_count == 0 || waited < patience || !has_coordinator || self.group.rebalance.is_some() {
             return None;
         }
@@ -277,7 +281,7 @@ fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Opti
         .reader_accounts
         .get(&(ReaderId::Consumer(client), target))?;
     let latest = known.fetches?.last;
-    if latest.time - last.response.time < PATIENCE || account.cursor?.has_error() {
+    if latest.time - last.response.time < PATIENCE || account.cursor?.is_turned_away() {
         return None;
     }
 
@@ -289,7 +293,11 @@ fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Opti
     }
 
     let name = known.group()?;
-    let group = state.groups.all.get(&name).filter(|group| group.rebalance.is_none())?;
+    let group = state
+        .groups
+        .all
+        .get(&name)
+        .filter(|group| group.rebalance.is_none() && !group.has_moved())?;
     let named = state.partitions.inferred_topics.latest_name(target, &state.names);
     let owns_it = |member: &GroupMember| {
         let has_new_assignment = member

@@ -67,7 +67,7 @@ pub(super) fn on_success(
 /// Adds the first idle member of each stable group.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&SOURCE_TOPICS_MISSING], is_settled);
-    for (name, group) in state.groups.all.iter().filter(|(_, group)| group.rebalance.is_none()) {
+    for (name, group) in state.groups.current().filter(|(_, group)| group.rebalance.is_none()) {
         for member in group.live_members(state.now) {
             if let Some(failure) = idle_member(name, member, state) {
                 let heartbeats = Component::Client(member.client, Some(HEARTBEAT_REQUEST.key));

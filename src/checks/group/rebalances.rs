@@ -79,7 +79,7 @@ pub(super) fn on_leave(context: &Context, name: Name, member: &GroupMember, out:
 
 /// Adds the groups that do not come to rest.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for (name, group) in state.groups.all.iter() {
+    for (name, group) in state.groups.current() {
         let stuck = stuck_rebalance(name, group, state);
         if let Some(mut episode) = stuck.and_then(|failure| out.absence(Component::Group(name), failure)) {
             if let (Some(client), Some(code)) = (episode.involved.client, episode.involved.error) {

@@ -19,14 +19,13 @@ rules! {
 
 /// Adds the members that have fallen silent.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for (name, group) in state.groups.all.iter() {
+    for (name, group) in state.groups.current() {
         let members = group.members.all().iter();
         for (id, member) in members.filter(|(_, member)| is_silent(member, state)) {
-            if let Some(mut failure) = overdue_step(name, member) {
-                // The machine of a consumer may vanish without closing its connections. Others then take its partitions.
-                failure.may_be_intended |= group.members.is_any_live_except(Some(id), state.now);
-                out.absence(Component::Group(name), failure);
-            }
+            let mut failure = overdue_step(name, member);
+            // The machine of a consumer may vanish without closing its connections. Others then take its partitions.
+            failure.may_be_intended |= group.members.is_any_live_except(Some(id), state.now);
+            out.absence(Component::Group(name), failure);
         }
     }
 }
@@ -37,6 +36,7 @@ fn is_silent(member: &GroupMember, state: &State) -> bool {
     let membership = state.clients.get(member.client).and_then(|client| client.membership);
     membership.is_some_and(|membership| membership.last_request <= member.last_request.pdu)
         && !connection.is_closed()
+        && !state.has_lost_coordinator(member)
         && connection.is_complete()
         && connection
             .exchanges
@@ -44,8 +44,8 @@ fn is_silent(member: &GroupMember, state: &State) -> bool {
             .is_none_or(|request| request.api.0 == FETCH_REQUEST.key)
 }
 
-/// Returns `None` if no step is overdue yet, or if an error may have sent the member to another coordinator.
-fn overdue_step(name: Name, member: &GroupMember) -> Option<Failure> {
+/// The failure of a silent member, which only counts once its next step is overdue.
+fn overdue_step(name: Name, member: &GroupMember) -> Failure {
     let who = consumer(member.client);
     let seconds = Extent::Seconds;
     let (text, remedy, patience) = match member.last_error {
@@ -59,8 +59,7 @@ fn overdue_step(name: Name, member: &GroupMember) -> Option<Failure> {
             "See in its log whether it still consumes. With Sarama, Consume() must be called again after each rebalance",
             PATIENCE,
         ),
-        Some(_) => return None,
-        None => (
+        _ => (
             say!(
                 "{who} has sent no heartbeat to group {group} for {seconds} s, although it has not left and its connection is open",
                 who,
@@ -73,11 +72,10 @@ fn overdue_step(name: Name, member: &GroupMember) -> Option<Failure> {
     };
     // The session timeout may be longer than the default.
     let may_be_intended = member.last_error.is_none() && member.timeouts.session.is_none();
-    let failure = Failure::new(&MEMBER_SILENT, member.last_request)
+    Failure::new(&MEMBER_SILENT, member.last_request)
         .saying(text, remedy)
         .of(Detail::Client(member.client))
         .lasting(Persistence::Held)
         .normal_for(patience)
-        .may_be_intended(may_be_intended);
-    Some(failure)
+        .may_be_intended(may_be_intended)
 }

@@ -30,7 +30,7 @@ const MAX_UNASSIGNED: usize = 10;
 /// Adds the groups that leave records waiting.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let written = WrittenPartitions::new(state);
-    for (name, group) in state.groups.all.iter() {
+    for (name, group) in state.groups.current() {
         if let Some(failure) = abandoned(name, group, &written, state) {
             out.failure(Component::Group(name), failure);
         }
@@ -172,7 +172,7 @@ impl WrittenPartitions {
 fn abandoned(name: Name, group: &ConsumerGroup, written: &WrittenPartitions, state: &State) -> Option<Failure> {
     let last = group.last_active_member()?;
     let has_exited = state.connection(last.connection).closed_by() == Some(Direction::Request);
-    if !has_exited || group.live_members(state.now).next().is_some() {
+    if !has_exited || state.has_lost_coordinator(last) || group.live_members(state.now).next().is_some() {
         return None;
     }
     let cluster = state.cluster_key_of_member(last);

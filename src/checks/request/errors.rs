@@ -13,7 +13,7 @@ use crate::diagnosis::rule::{PeerReaction, rules};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::facts::message::MessageContent;
-use crate::facts::redirects::NOT_LEADER;
+use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
 use crate::facts::sasl::SaslStep;
 use crate::schema::error_codes::{ClientReaction, code};
 use crate::schema::errors::client_reaction;
@@ -53,7 +53,7 @@ const CREATION_ERRORS: [i64; 5] = [
     code("LEADER_NOT_AVAILABLE"),
     code("COORDINATOR_NOT_AVAILABLE"),
     code("COORDINATOR_LOAD_IN_PROGRESS"),
-    code("NOT_COORDINATOR"),
+    NOT_COORDINATOR,
 ];
 
 /// The errors in a response to a member that are about a topic. All others are about the member, even if each partition has them.
@@ -109,7 +109,12 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
 
         let known_cause = irreversible::on_error(context, &error, out).or(timeout);
         let violation = violation_behind(context, error.code, out);
-        let mut episode = out.failure(context.requests(), failure(context, &error, reaction));
+        let failure = failure(context, &error, reaction);
+        if failure.is_redirect {
+            // The success that would end an earlier error is now up to another broker.
+            out.lapse(context.requests(), Some(failure.detail), &REQUESTS_REJECTED);
+        }
+        let mut episode = out.failure(context.requests(), failure);
         episode.explained_by(violation.into_iter().chain(known_cause));
         if known_cause.is_none() {
             let cause = cause(context, &error, &episode);
@@ -179,10 +184,14 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         return failure.of(detail).lasting(Persistence::Final).setback();
     }
 
-    let failure = error_failure(&REQUESTS_RETRIED, context, error.code, target)
+    let mut failure = error_failure(&REQUESTS_RETRIED, context, error.code, target)
         .of(detail)
         .fading();
 
+    if REDIRECTS.contains(&error.code) && !misdirected::has_shared_address(context) {
+        failure.is_redirect = true;
+        failure = failure.separate_for("redirect");
+    }
     if reaction == ClientReaction::Expected {
         return failure.normal_for(TimeDelta::MAX);
     }
@@ -208,7 +217,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
     if !context.is_complete {
         // A response that was cut may be a success, so the errors around it are not known to be consecutive.
         if is_success {
-            out.lapse(context.requests(), &REQUESTS_RETRIED);
+            out.lapse(context.requests(), None, &REQUESTS_RETRIED);
         }
         return;
     }

@@ -13,7 +13,7 @@ use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::ResponseError;
-use crate::facts::redirects::{self, NOT_LEADER};
+use crate::facts::redirects::{self, NOT_COORDINATOR, NOT_LEADER};
 use crate::schema::error_codes::code;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
@@ -33,8 +33,7 @@ const MAX_PARTITIONS: usize = 100;
 /// A client that is told the leader goes there next (KIP-951). If it keeps coming back, it takes this server for that
 /// leader. A leader that has failed to load its partition names itself, too, so the cause is only likely.
 pub(super) fn on_redirects(context: &Context, out: &mut Recorder) {
-    let brokers = context.known_client().and_then(|client| client.brokers.as_ref());
-    if brokers.is_some_and(|brokers| brokers.shared_address.is_some()) {
+    if has_shared_address(context) {
         return;
     }
     for redirect in redirects::read(context).take(MAX_PARTITIONS) {
@@ -54,9 +53,15 @@ pub(super) fn on_redirects(context: &Context, out: &mut Recorder) {
     }
 }
 
+/// Whether the client was given one address for several brokers, so that it cannot follow a redirect.
+pub(super) fn has_shared_address(context: &Context) -> bool {
+    let brokers = context.known_client().and_then(|client| client.brokers.as_ref());
+    brokers.is_some_and(|brokers| brokers.shared_address.is_some())
+}
+
 /// The cause for requests to brokers that share their address.
 pub(super) fn shared_address(context: &Context, error: &ResponseError, streak: Occurrences) -> Option<Finding> {
-    const ELSEWHERE: [i64; 2] = [NOT_LEADER, code("NOT_COORDINATOR")];
+    const ELSEWHERE: [i64; 2] = [NOT_LEADER, NOT_COORDINATOR];
     if !ELSEWHERE.contains(&error.code) || streak.count < REPEATED {
         return None;
     }

@@ -123,10 +123,14 @@ impl GroupRow {
         analysis.state.groups.all.get(&self.group)
     }
 
-    /// The group, unless it only looks empty: the coordinator may hold a JoinGroup request for members that were not
-    /// captured, or the capture may have nothing but the offsets of the group.
+    /// The group, unless it may have moved, or only looks empty: the coordinator may hold a JoinGroup request for members
+    /// that were not captured, or the capture may have nothing but the offsets of the group.
     fn with_known_members<'a>(&self, analysis: &'a Analysis) -> Option<&'a ConsumerGroup> {
         let group = self.group(analysis)?;
+        let last_member = group.last_active_member();
+        if group.has_moved() || last_member.is_some_and(|member| analysis.state.may_be_elsewhere(group, member)) {
+            return None;
+        }
         let is_joining = group.rebalance.is_some() && !group.has_completed_join;
         let is_only_monitored = group.protocol.is_none() && !group.has_tried_commit;
         if (is_joining || is_only_monitored) && group.state(analysis.state.now) == GroupState::Empty {

@@ -67,6 +67,10 @@ impl Row for MemberRow {
 impl MemberRow {
     fn write_state(&self, analysis: &Analysis, out: &mut RedactableText) {
         let state = &analysis.state;
+        let group = state.groups.all.get(&self.group);
+        if group.is_none_or(|group| state.may_be_elsewhere(group, &self.member)) {
+            return;
+        }
         out.text.push_str(if self.member.is_session_expired(state.now) {
             "session expired"
         } else if state.connection(self.member.connection).is_closed() {

@@ -34,9 +34,10 @@ pub(super) struct OffsetRow {
     sampled_at: Option<Timestamp>,
     advanced_at: Option<Timestamp>,
     position: Option<i64>,
-    /// The high watermark, as in `kafka-consumer-groups.sh`, whatever the isolation level is.
+    /// The high watermark, as in `kafka-consumer-groups.sh`, whatever the isolation level is. `None` unless it is recent.
     log_end: Option<i64>,
-    is_log_end_recent: bool,
+    /// Whether `committed` holds for the time of `log_end`.
+    has_lag: bool,
     fetched_at: Option<Timestamp>,
 }
 
@@ -91,18 +92,22 @@ impl OffsetRow {
             advanced_at: None,
             position: None,
             log_end: None,
-            is_log_end_recent: false,
+            has_lag: false,
             fetched_at: None,
         }
     }
 
-    /// Adds the progress in the partition. It may be stored twice: under the topic id, and under the name.
-    fn add(&mut self, progress: &GroupProgress, analysis: &Analysis) {
+    /// Adds the committed offset.
+    fn add_commit(&mut self, progress: &GroupProgress) {
         if let Some(committed) = progress.committed {
             self.committed = Some(committed.offset);
             self.sampled_at = committed.by.map_or(Some(committed.response.time), |_| None);
             self.advanced_at = progress.advanced_at;
         }
+    }
+
+    /// Adds the position and the log end of the last fetch.
+    fn add_fetch(&mut self, progress: &GroupProgress, analysis: &Analysis) {
         let (Some(fetch), Some(trend)) = (progress.last_fetch, progress.fetch_trend) else {
             return;
         };
@@ -111,8 +116,10 @@ impl OffsetRow {
         self.owner = Some(fetch.client);
         let is_refetching = analysis.state.is_refetching(fetch.client, self.target);
         self.position = if is_refetching { None } else { Some(trend.last.offset) };
-        self.log_end = Some(fetch.high_watermark);
-        self.is_log_end_recent = is_recent(fetched_at, fetch.connection, analysis);
+        if is_recent(fetched_at, fetch.connection, analysis) {
+            self.log_end = Some(fetch.high_watermark);
+            self.has_lag = true;
+        }
         self.fetched_at = Some(fetched_at);
     }
 
@@ -123,17 +130,17 @@ impl OffsetRow {
             return;
         };
         let time = listed.response.time;
-        if self.is_log_end_recent || self.fetched_at > Some(time) || self.committed > Some(listed.offset) {
+        let is_overtaken = self.fetched_at > Some(time) || self.committed > Some(listed.offset);
+        if self.log_end.is_some() || is_overtaken || state.now - time > MONITORING_INTERVAL {
             return;
         }
         self.log_end = Some(listed.offset);
-        let is_offset_known = self.advanced_at <= Some(time) && self.sampled_at.is_none_or(|at| time - at <= STALE);
-        self.is_log_end_recent = is_offset_known && state.now - time <= MONITORING_INTERVAL;
+        self.has_lag = self.advanced_at <= Some(time) && self.sampled_at.is_none_or(|at| time - at <= STALE);
     }
 
     /// The consumer lag. `None` without a recent log end, or without a commit although the partition has had records.
     pub(super) fn lag(&self) -> Option<i64> {
-        if !self.is_log_end_recent {
+        if !self.has_lag {
             return None;
         }
         consumer_lag(self.log_end?, self.committed)
@@ -142,12 +149,15 @@ impl OffsetRow {
 
 /// All partitions of the topics that a group has fetched, committed, or subscribed to, in order.
 pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analysis) -> Vec<OffsetRow> {
+    let members = group.members.by_client();
     let mut rows = BTreeMap::new();
     for (stored, progress) in group.partitions.all().iter() {
         let target = latest_name(stored, analysis);
-        rows.entry(target)
-            .or_insert(OffsetRow::new(name, target))
-            .add(progress, analysis);
+        let row = rows.entry(target).or_insert(OffsetRow::new(name, target));
+        row.add_fetch(progress, analysis);
+        if analysis.state.is_commit_current(group, progress, &members) {
+            row.add_commit(progress);
+        }
     }
 
     let mut subscribed: BTreeSet<Name> = rows.keys().map(|target| target.topic).collect();

@@ -26,9 +26,9 @@ pub(super) struct ReaderPosition {
     /// For a consumer, the offset after the records that it has received. A follower may fail to append them, so for it this
     /// is the fetch offset. `None` if it was only sent before the capture began, or if the consumer keeps going back.
     pub(super) next_offset: Option<i64>,
-    /// The high watermark in the last response. `None` if that had an error.
+    /// The high watermark in the last response. `None` if that had an error, or is out of date.
     pub(super) end_offset: Option<i64>,
-    /// The number of records between the two. `None` if either is unknown or out of date.
+    /// The number of records between the two. `None` if either is unknown.
     pub(super) lag: Option<u64>,
     fetched_at: Timestamp,
 }
@@ -48,17 +48,20 @@ impl ReaderPosition {
             ReaderId::Consumer(client) if analysis.state.is_refetching(client, target) => None,
             _ => cursor.next_offset,
         };
-        let lag = match (next_offset, cursor.end_offset) {
+        let end_offset = if is_recent(fetched_at, cursor.connection, analysis) {
+            cursor.end_offset
+        } else {
+            None
+        };
+        let lag = match (next_offset, end_offset) {
             // A follower gets records before the high watermark reaches them.
-            (Some(next), Some(end)) if is_recent(fetched_at, cursor.connection, analysis) => {
-                Some(end.max(next).abs_diff(next))
-            }
+            (Some(next), Some(end)) => Some(end.max(next).abs_diff(next)),
             _ => None,
         };
         Some(ReaderPosition {
             server: cursor.server,
             next_offset,
-            end_offset: cursor.end_offset,
+            end_offset,
             lag,
             fetched_at,
         })

@@ -136,7 +136,7 @@ impl State {
 
     /// Whether the last captured request of a group member is really its last one.
     pub(crate) fn would_show_requests_of(&self, member: &GroupMember) -> bool {
-        self.would_show(member.client.into(), member.last_request.frame_ref())
+        !self.has_lost_coordinator(member) && self.would_show(member.client.into(), member.last_request.frame_ref())
     }
 
     /// Whether the capture shows that a group member has been silent for its session timeout.

@@ -1,5 +1,6 @@
 //! The state of consumer groups: their members, their rebalances, and their consumer lag.
 
+mod coordinator;
 pub(crate) mod rebalance;
 pub(super) mod update_group;
 pub(super) mod update_rebalance;
@@ -7,8 +8,9 @@ pub(super) mod update_rebalance;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use foldhash::HashSet;
+use foldhash::{HashMap, HashSet};
 
+use self::coordinator::Coordinator;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
@@ -193,6 +195,11 @@ impl GroupMembers {
         const MAX_SEARCHED: usize = 1000;
         let mut recent = self.by_id.iter().rev().take(MAX_SEARCHED);
         recent.find(|(id, member)| Some(*id) != except && member.instance_id == Some(instance))
+    }
+
+    /// The most recently active member of each client.
+    pub(crate) fn by_client(&self) -> HashMap<ClientKey, &GroupMember> {
+        self.by_id.values().map(|member| (member.client, member)).collect()
     }
 
     /// Adds a member that has joined, like [`record`](Self::record). A static member replaces the one with its
@@ -499,6 +506,23 @@ impl GroupProgress {
         }
     }
 
+    /// Forgets the position and the log end, because the consumer was sent to another broker.
+    pub(crate) fn forget_fetches(&mut self) {
+        self.fetch_trend = None;
+        self.last_fetch = None;
+        self.commit_trend = None;
+    }
+
+    /// Forgets the committed offset and all that waits for a commit, because the capture lacks the latest commits.
+    fn forget_commits(&mut self) {
+        self.committed = None;
+        self.standstill = None;
+        self.stalled_commits = None;
+        self.uncommitted_backlog = None;
+        self.commit_trend = None;
+        self.restarts = None;
+    }
+
     /// Records how far the group has fetched.
     pub(crate) fn record_fetch_position(&mut self, sample: LagSample) {
         self.fetch_trend = Some(LagTrend::after(self.fetch_trend, sample));
@@ -770,6 +794,8 @@ pub(crate) struct ConsumerGroup {
     pub(crate) protocol: Option<&'static str>,
     /// The assignor; `None` if it was not captured, or if the coordinator uses its default, which no message names.
     pub(crate) assignor: Option<Name>,
+    /// The broker that coordinates the group.
+    coordinator: Coordinator,
     /// The client that joined last.
     pub(crate) last_joined: Option<ClientKey>,
     /// The messages since a client has begun to wait for an assignment; `None` if none waits. Unlike the history of
@@ -890,7 +916,7 @@ impl ConsumerGroup {
 
     /// The sum of the [lags](GroupProgress::lag) that are known, in records; `None` if none is.
     pub(crate) fn lag(&self) -> Option<i64> {
-        if self.partitions.known_lags == 0 {
+        if self.partitions.known_lags == 0 || self.has_moved() {
             return None;
         }
         Some(self.partitions.total_lag.try_into().unwrap_or(i64::MAX))
@@ -899,7 +925,7 @@ impl ConsumerGroup {
 
 /// Adds the state of a group to its history, after a message of a member.
 pub(crate) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
-    let Some(group) = group_with_history(groups, name) else {
+    let Some(group) = group_with_history(groups, name).filter(|group| !group.has_moved()) else {
         return;
     };
     let mut state = group.state(now);

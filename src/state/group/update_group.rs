@@ -1,5 +1,6 @@
 //! Updates the state from the messages between a group coordinator and the members.
 
+use super::coordinator::Coordinator;
 use super::update_rebalance;
 use super::{Assignment, GroupDescription, GroupMember, GroupState, record_state};
 use crate::facts::group::{
@@ -18,8 +19,8 @@ use crate::state::timeline::changes::{Change, GroupChange};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Name, NameKind};
 
-/// The codes in a JoinGroup response of a coordinator that goes on with the rebalance.
-const REBALANCE_CODES: [i64; 4] = [
+/// The codes of a coordinator that serves a group. After a JoinGroup request, it goes on with the rebalance.
+const SERVING_CODES: [i64; 4] = [
     code("NONE"),
     code("MEMBER_ID_REQUIRED"),
     code("REBALANCE_IN_PROGRESS"),
@@ -29,6 +30,9 @@ const REBALANCE_CODES: [i64; 4] = [
 /// Applies a request of a member. Returns the data to keep for its response.
 pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
     let pending = to_pending(facts, request, state);
+    if let Some(group) = state.groups.all.peek_mut(&pending.group) {
+        group.forget_if_outdated(facts.now);
+    }
     update_rebalance::on_request(facts, request, &pending, state);
 
     let client = state.clients.all.entry(facts.client);
@@ -194,9 +198,12 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
         return;
     };
     let (error, _) = response.error;
+    if SERVING_CODES.contains(&error) {
+        state.groups.all.entry(request.group).coordinator = Coordinator::At(facts.server);
+    }
     if facts.kind.id == JOIN_GROUP_RESPONSE.id {
         let rejected = &mut state.groups.all.entry(request.group).rejected_join;
-        if REBALANCE_CODES.contains(&error) {
+        if SERVING_CODES.contains(&error) {
             rejected.take_if(|(client, _)| *client == facts.client);
         } else {
             *rejected = Some((facts.client, error));

@@ -75,6 +75,13 @@ impl LogEnds {
         end.appended.take_if(|appended| appended.offset > sample.offset);
     }
 
+    /// Drops the high watermark that a server has listed, because that server no longer leads the partition.
+    pub(in crate::state) fn record_former_leader(&mut self, target: TopicPartition, server: Endpoint) {
+        if let Some(end) = self.all.peek_mut(&target) {
+            end.listed.take_if(|listed| listed.leader == server);
+        }
+    }
+
     /// Records an append, if anybody is interested in its partition.
     pub(in crate::state) fn record_appended(&mut self, target: TopicPartition, sample: EndSample) {
         if let Some(end) = self.all.peek_mut(&target) {

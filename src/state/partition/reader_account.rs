@@ -80,14 +80,14 @@ pub(crate) struct Cursor {
     pub(crate) position: Option<i64>,
     /// The offset after the delivered records, or `None` if it is unknown.
     pub(crate) next_offset: Option<i64>,
-    /// The high watermark. `None` if the partition had an error, after which the reader may go on at a broker outside the
-    /// capture.
+    /// The high watermark. `None` if the partition had an error or was redirected, after which the reader may go on
+    /// at a broker outside the capture.
     pub(crate) end_offset: Option<i64>,
 }
 
 impl Cursor {
-    /// Whether the partition had an error.
-    pub(crate) const fn has_error(&self) -> bool {
+    /// Whether the partition had an error or was redirected.
+    pub(crate) const fn is_turned_away(&self) -> bool {
         self.end_offset.is_none()
     }
 }

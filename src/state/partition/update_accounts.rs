@@ -116,7 +116,7 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
         return account.record_gap();
     }
 
-    let previous = previous.filter(|cursor| cursor.connection == response.connection && !cursor.has_error());
+    let previous = previous.filter(|cursor| cursor.connection == response.connection && !cursor.is_turned_away());
     // A follower that gets records without moving on cannot append them. For a consumer, that is a refetch loop.
     let has_progress = config.replica_id.is_none() && fetched.next_offset > fetched.fetch_offset;
     let end = fetched.end_offset;

@@ -48,7 +48,9 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         Some(previous) => previous.longest_pause.max(response.time - previous.last.time),
         None => TimeDelta::ZERO,
     };
-    let connection = if facts.errors.errors.is_empty() {
+    let has_redirect =
+        partitions.len() < facts.partitions.len() && facts.partitions.iter().any(PartitionEntry::is_redirected);
+    let connection = if facts.errors.errors.is_empty() && !has_redirect {
         Some(facts.connection)
     } else {
         None
@@ -66,6 +68,10 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
     } else {
         None
     };
+
+    if has_redirect {
+        on_fetch_redirects(facts, client_group, state);
+    }
 
     let mut last_group = None;
     for fetched in partitions {
@@ -90,6 +96,26 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
     }
     if let Some(group) = last_group {
         record_lag(&mut state.groups, group, facts.now);
+    }
+}
+
+/// Ends what is known of the partitions that a consumer has to fetch elsewhere. The offsets that it has received stay, because
+/// they show whether the next leader has lost records.
+fn on_fetch_redirects(facts: &Facts, client_group: Option<Name>, state: &mut State) {
+    let redirected = facts.partitions.iter().filter(|partition| partition.is_redirected());
+    for target in redirected.filter_map(|partition| partition.target(&state.names)) {
+        let target = state.partitions.inferred_topics.resolve(target);
+        let Some(consumed) = state.partitions.consumed.get_mut(&(facts.client, target)) else {
+            continue;
+        };
+        consumed.open_transaction = None;
+        consumed.backlog_trend = None;
+        consumed.rewinds = None;
+
+        let group = consumed.group.or(client_group);
+        if let Some(group) = group.and_then(|group| state.groups.all.get_mut(&group)) {
+            group.partitions.update(target, GroupProgress::forget_fetches);
+        }
     }
 }
 

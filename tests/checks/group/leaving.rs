@@ -77,11 +77,12 @@ pub const PAIRS: &[Pair] = &[
     },
     Pair {
         rule: "member_session_expired",
-        triggers: |scenario| close_and_replace_member(scenario, Side::B),
-        does_not_trigger: |scenario| close_and_replace_member(scenario, Side::A),
+        triggers: |scenario| rejoin_with_members(scenario, &["b"]),
+        // A member whose connection the server has closed may have gone on at another coordinator.
+        does_not_trigger: |scenario| close_and_replace_member(scenario, Side::B),
         field: "",
         evidence_frame: None,
-        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
+        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
     },
 ];
 

@@ -1,5 +1,6 @@
 //! Tests of the checks in `src/checks/group`.
 
+mod coordinator;
 mod idle;
 mod leaving;
 mod rebalances;
@@ -17,7 +18,7 @@ pub const PAIRS: &[&[Pair]] = &[idle::PAIRS, leaving::PAIRS];
 pub const EXAMPLES: &[Example] = &[
     Example::capture("commit_after_leave", "captures/faults/report-late-poll-new-protocol.pcap"),
     Example::scenario("group_abandoned", || unassigned::produce_after_close(Side::A).analysis),
-    Example::capture("join_rejected", "captures/faults/broker-ports-crossed.pcap"),
+    Example::scenario("join_rejected", || coordinator::keep_joining().analysis),
     Example::capture("max_poll_interval_exceeded", "captures/faults/clients-late-poll.pcap"),
     Example::capture("member_churn", "captures/faults/report-unknown-magic-byte.pcap"),
     Example::capture("member_exited", "captures/faults/symptom-restart-waits.pcap"),

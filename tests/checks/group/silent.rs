@@ -23,7 +23,7 @@ fn a_member_that_is_told_to_rejoin_has_to_do_so() {
 fn a_connected_member_has_to_send_heartbeats_unless_its_coordinator_has_moved() {
     assert_eq!(silence_after(0, 45, false), ["member_silent"]);
     assert_eq!(silence_after(0, 44, false), NOTHING);
-    assert_eq!(silence_after(NOT_COORDINATOR, 60, false), ["(retriable_error)"]);
+    assert_eq!(silence_after(NOT_COORDINATOR, 60, false), NOTHING);
 }
 
 /// A member with a session timeout of 45 s gets `error` for its last heartbeat, and the capture goes on for `seconds`.

@@ -192,15 +192,15 @@ fn an_error_that_clients_retry_is_a_note_until_it_lasts() {
         let report = report(&produce_with_errors(errors, seconds).0);
         [report.problems, report.warnings, report.resolved, report.notes].map(|entries| entries.len())
     };
-    assert_eq!(sections(&[0, 6, 6, 6], 2), [0, 0, 0, 1]);
-    assert_eq!(sections(&[0, 6, 6, 6, 0], 2), [0, 0, 0, 0]);
-    assert_eq!(sections(&[0, 6, 6, 6], 9), [0, 1, 0, 0]);
-    assert_eq!(sections(&[0, 6, 6, 6, 0], 9), [0, 0, 1, 0]);
-    assert_eq!(sections(&[0, 6, 6, 6], 10), [1, 0, 0, 0]);
-    assert_eq!(sections(&[0, 6, 6, 6, 0], 10), [0, 1, 0, 0]);
-    assert_eq!(sections(&[6, 6, 0, 6, 6], 10), [0, 1, 0, 0], "it has worked in between");
+    assert_eq!(sections(&[0, 5, 5, 5], 2), [0, 0, 0, 1]);
+    assert_eq!(sections(&[0, 5, 5, 5, 0], 2), [0, 0, 0, 0]);
+    assert_eq!(sections(&[0, 5, 5, 5], 9), [0, 1, 0, 0]);
+    assert_eq!(sections(&[0, 5, 5, 5, 0], 9), [0, 0, 1, 0]);
+    assert_eq!(sections(&[0, 5, 5, 5], 10), [1, 0, 0, 0]);
+    assert_eq!(sections(&[0, 5, 5, 5, 0], 10), [0, 1, 0, 0]);
+    assert_eq!(sections(&[5, 5, 0, 5, 5], 10), [0, 1, 0, 0], "it has worked in between");
     assert_eq!(
-        sections(&[6, 6, 6], 65),
+        sections(&[5, 5, 5], 65),
         [0, 0, 0, 1],
         "the errors are too far apart to be related"
     );

@@ -1,0 +1,113 @@
+//! Follows a group from one coordinator to the next, as far as the capture does.
+
+use foldhash::HashMap;
+
+use super::{ConsumerGroup, GroupMember, GroupMembers, GroupProgress, Groups};
+use crate::facts::client::ClientKey;
+use crate::facts::group::REBALANCE_IN_PROGRESS;
+use crate::state::State;
+use crate::thresholds::STALE;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::Direction;
+use crate::util::time::Timestamp;
+
+/// The broker that coordinates a group.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum Coordinator {
+    /// No member has had a response.
+    #[default]
+    Unseen,
+    /// The server that has last responded to a member.
+    At(Endpoint),
+    /// That server has responded with NOT_COORDINATOR, and no other one was seen taking over. Nothing that is stored of
+    /// the members and their commits is known to hold after this time.
+    Moved(Timestamp),
+}
+
+impl Groups {
+    /// The groups whose state is known, because they have not [moved](Coordinator::Moved).
+    pub(crate) fn current(&self) -> impl Iterator<Item = (Name, &ConsumerGroup)> {
+        self.all.iter().filter(|(_, group)| !group.has_moved())
+    }
+}
+
+impl ConsumerGroup {
+    /// Whether the group has [moved](Coordinator::Moved) to a coordinator outside the capture.
+    pub(crate) const fn has_moved(&self) -> bool {
+        matches!(self.coordinator, Coordinator::Moved(_))
+    }
+
+    /// Records that a server has responded with NOT_COORDINATOR. The other members may have found the next one already.
+    pub(in crate::state) fn record_former_coordinator(&mut self, server: Endpoint, now: Timestamp) {
+        let was_coordinator = match self.coordinator {
+            Coordinator::Unseen => true,
+            Coordinator::At(coordinator) => coordinator == server,
+            Coordinator::Moved(_) => false,
+        };
+        if was_coordinator {
+            self.coordinator = Coordinator::Moved(now);
+            self.description = None;
+        }
+    }
+
+    /// Forgets the members and commits of a group that comes back from a coordinator outside the capture. If the capture
+    /// follows the members to the next one, nothing is lost.
+    pub(super) fn forget_if_outdated(&mut self, now: Timestamp) {
+        let Coordinator::Moved(moved_at) = self.coordinator else {
+            return;
+        };
+        if now - moved_at < STALE {
+            return;
+        }
+        self.coordinator = Coordinator::Moved(now);
+        self.members = GroupMembers::default();
+        self.rebalance = None;
+        self.rejected_join = None;
+        self.assignment = None;
+        let targets: Vec<_> = self.partitions.all().iter().map(|(target, _)| target).collect();
+        for target in targets {
+            self.partitions.update(target, GroupProgress::forget_commits);
+        }
+    }
+}
+
+impl State {
+    /// Whether a member had a reason to look for another coordinator: its last request got an error or was given up, or
+    /// the server has closed the connection. Its silence since then says nothing about it.
+    pub(crate) fn has_lost_coordinator(&self, member: &GroupMember) -> bool {
+        if member.last_error.is_some_and(|error| error != REBALANCE_IN_PROGRESS) {
+            return true;
+        }
+        let connection = self.connection(member.connection);
+        let mut unanswered = connection.exchanges.requests();
+        match connection.closed_by() {
+            Some(Direction::Request) => unanswered.any(|request| request == member.last_request.pdu),
+            Some(Direction::Response) => true,
+            None => false,
+        }
+    }
+
+    /// Whether a member may be at a coordinator outside the capture by now.
+    pub(crate) fn may_be_elsewhere(&self, group: &ConsumerGroup, member: &GroupMember) -> bool {
+        group.has_moved() || (self.now - member.last_request.time >= STALE && self.has_lost_coordinator(member))
+    }
+
+    /// Whether the capture would show a later commit than the stored one. `members` are those [by client](GroupMembers::by_client).
+    pub(crate) fn is_commit_current(
+        &self,
+        group: &ConsumerGroup,
+        progress: &GroupProgress,
+        members: &HashMap<ClientKey, &GroupMember>,
+    ) -> bool {
+        let Some(committed) = progress.committed else {
+            return false;
+        };
+        if let Coordinator::Moved(moved_at) = group.coordinator {
+            return committed.response.time > moved_at;
+        }
+        let committer = committed.by.map(|(client, _)| client);
+        let owner = committer.or(progress.last_fetch.map(|fetch| fetch.client));
+        let member = owner.and_then(|client| members.get(&client));
+        member.is_none_or(|member| !self.may_be_elsewhere(group, member))
+    }
+}
