@@ -150,8 +150,8 @@ fn grace_of(error: i64, response: &Context) -> Option<TimeDelta> {
     }
     // After a controlled shutdown, the next process has to wait until the old session has timed out.
     let has_shut_down = response
-        .broker
-        .is_some_and(|broker| broker.shutdown_response().is_some());
+        .subject
+        .is_some_and(|(cluster, id)| response.state.completed_shutdown(cluster, id).is_some());
     let is_waiting = has_shut_down && error == const { code("DUPLICATE_BROKER_REGISTRATION") };
     if is_passing(error) || is_late_vote(response) || is_waiting {
         Some(PATIENCE)

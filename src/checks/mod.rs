@@ -10,6 +10,7 @@ pub(crate) mod endpoint;
 mod giving_up;
 mod group;
 mod latency;
+mod planned;
 pub(crate) mod protocol;
 mod quorum;
 mod request;
@@ -138,4 +139,5 @@ fn check_end(state: &State, out: &mut Recorder) {
     delivery::at_end(state, out);
     latency::at_end(state, out);
     protocol::at_end(state, out);
+    planned::at_end(state, out);
 }

@@ -398,6 +398,11 @@ impl Episode {
         }
     }
 
+    /// The server of the latest failure, if it is about one.
+    pub(crate) fn server(&self) -> Option<Endpoint> {
+        self.involved.with(self.component).server
+    }
+
     /// Whether the episode has not ended.
     pub(crate) const fn is_open(&self) -> bool {
         self.past.is_none()

@@ -236,7 +236,7 @@ impl<'a> JudgedCapture<'a> {
     }
 
     fn add_failed_connections(&mut self, episode: &Rc<Episode>) {
-        let (Some(_), Some(server)) = (episode.outcome, episode.involved.with(episode.component).server) else {
+        let (Some(_), Some(server)) = (episode.outcome, episode.server()) else {
             return;
         };
         let unjudged = Judgment {

@@ -15,6 +15,18 @@ pub(crate) const NOT_COORDINATOR: i64 = code("NOT_COORDINATOR");
 /// The errors after which a client looks for a partition or a coordinator anew, and goes on where that is now.
 pub(crate) const REDIRECTS: [i64; 3] = [NOT_LEADER, code("FENCED_LEADER_EPOCH"), NOT_COORDINATOR];
 
+/// Whether an error says that a leader or a coordinator cannot serve for now, as when a broker that it needs is missing.
+pub(crate) fn is_unavailable(error: i64) -> bool {
+    const UNAVAILABLE: [i64; 5] = [
+        code("LEADER_NOT_AVAILABLE"),
+        code("COORDINATOR_NOT_AVAILABLE"),
+        code("COORDINATOR_LOAD_IN_PROGRESS"),
+        code("REQUEST_TIMED_OUT"),
+        code("NETWORK_EXCEPTION"),
+    ];
+    REDIRECTS.contains(&error) || UNAVAILABLE.contains(&error)
+}
+
 /// A NOT_LEADER_OR_FOLLOWER error that names the leader.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Redirect<'a> {

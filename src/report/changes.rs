@@ -1,7 +1,7 @@
 //! The sentences that describe state changes in the list of events.
 
 use crate::checks::words::{change_subject, counted};
-use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::diagnosis::sentence::{Argument, Sentence, say, seconds};
 use crate::facts::admin::{ChangeSubject, ChangeValue, ClusterChange, MAX_REQUESTED};
 use crate::facts::quorum::VoterChange;
 use crate::state::State;
@@ -216,6 +216,7 @@ fn describe_broker_change(change: BrokerChange) -> Option<Sentence> {
         }
         ShutdownRequested => say!("requested a controlled shutdown"),
         ShutdownGranted => say!("was allowed to shut down"),
+        Restarted { downtime } => say!("was restarted (down for {seconds} s)", seconds = seconds(downtime)),
         RegisteredInLog { offset } => logged("was registered", offset),
         FencingInLog { offset, is_fenced } => logged(if is_fenced { "was fenced" } else { "was unfenced" }, offset),
         ShutdownInLog { offset } => logged("began a controlled shutdown", offset),

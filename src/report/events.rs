@@ -15,13 +15,14 @@ use super::rows::TableSection;
 use super::scope::{LabelKind, LabelSet, Labels, Scope};
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
-use crate::diagnosis::component::Component;
+use crate::diagnosis::component::{Component, ComponentKind};
 use crate::diagnosis::finding::LoggedFinding;
 use crate::diagnosis::log::{ExpertItem, ExpertLog};
 use crate::diagnosis::rule::Evidence;
 use crate::diagnosis::sentence::{Sentence, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
+use crate::facts::redirects::REDIRECTS;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
 use crate::state::timeline::changes::{BrokerChange, Change, ChangeId};
@@ -61,13 +62,17 @@ pub struct Event {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Importance {
-    /// A step that healthy groups and nodes take all the time, such as joining or voting.
+    /// A step that healthy groups and nodes take all the time, such as joining, voting, or following a redirect.
     Routine,
-    /// Any other event, including the changes of leaders and ISRs.
+    /// Any other event of a client or a connection.
     #[default]
     Normal,
+    /// An event of a broker or of the quorum, or the change of a leader or an ISR.
+    Cluster,
     /// An administrative change.
     Administrative,
+    /// A planned restart of a broker, which explains many other events.
+    Restart,
 }
 
 /// An event, and the part of its text that is shown.
@@ -192,21 +197,28 @@ impl PendingEvent {
         }
     }
 
-    fn importance(&self, state: &State) -> Importance {
-        let EventSource::Change { change, .. } = self.source else {
-            return Importance::Normal;
+    fn importance(&self, analysis: &Analysis) -> Importance {
+        let state = &analysis.state;
+        let change = match self.source {
+            EventSource::Change { change, .. } => change,
+            EventSource::Finding(id) | EventSource::Recovered(id) => {
+                let finding = analysis.engine.log.get(id);
+                return finding.map_or(Importance::Normal, |finding| importance_of_finding(finding));
+            }
+            EventSource::Hidden => return Importance::Normal,
         };
         match change {
             Change::Cluster(id) => match state.timeline.cluster_changes.get(id) {
                 Some(recorded) if !recorded.change.subject.is_automatic() => Importance::Administrative,
-                _ => Importance::Normal,
+                _ => Importance::Cluster,
             },
             Change::Group(..)
             | Change::VoteRequested(_)
             | Change::VoteCast { .. }
             | Change::FetchStarted { .. }
             | Change::Broker(_, BrokerChange::FirstHeartbeat { .. }) => Importance::Routine,
-            _ => Importance::Normal,
+            Change::Broker(_, BrokerChange::Restarted { .. }) => Importance::Restart,
+            _ => Importance::Cluster,
         }
     }
 
@@ -220,13 +232,25 @@ impl PendingEvent {
             involved: labels
                 .iter()
                 .any(|labels| involved.contains(*labels, LabelKind::Client)),
-            importance: self.importance(&analysis.state),
+            importance: self.importance(analysis),
             time: self.occurrences.first.time,
             frame: self.occurrences.first.frame,
             count: self.occurrences.count,
             last_frame: self.occurrences.last.frame,
             text: render_text(self.source, self.occurrences.first.time, analysis)?.compact(),
         })
+    }
+}
+
+fn importance_of_finding(finding: &LoggedFinding) -> Importance {
+    let occasion = &finding.occasion;
+    let is_redirect = occasion.involved.error.is_some_and(|code| REDIRECTS.contains(&code));
+    if occasion.component.kind() <= ComponentKind::Partition {
+        Importance::Cluster
+    } else if is_redirect && finding.rule.repeats_error {
+        Importance::Routine
+    } else {
+        Importance::Normal
     }
 }
 

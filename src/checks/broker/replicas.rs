@@ -13,7 +13,7 @@ use crate::facts::replicas::NO_LEADER;
 use crate::state::State;
 use crate::state::cluster::life_cycle::MAX_LIFE_CYCLES;
 use crate::state::partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
-use crate::thresholds::{BRIEF, METADATA_AGE, PATIENCE};
+use crate::thresholds::{BRIEF, METADATA_AGE, PATIENCE, WINDOW};
 
 rules! {
     symptom PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
@@ -203,5 +203,8 @@ fn has_dropped_out(replica: &OutOfSyncReplica, state: &State) -> bool {
         IsrSource::Log => state.silence_since(seen.first.time) >= PATIENCE,
         IsrSource::Metadata => seen.duration() >= PATIENCE && state.now - seen.last.time <= METADATA_AGE,
     };
-    replica.is_lost && is_lasting
+    // After a planned restart, a broker has to copy all that it has missed.
+    let mut restarts = state.life_cycles_of(replica.broker).flat_map(|life| &life.restarts);
+    let is_catching_up = restarts.any(|restart| seen.first.time <= restart.ended && state.now - restart.ended < WINDOW);
+    replica.is_lost && is_lasting && !is_catching_up
 }

@@ -235,11 +235,6 @@ fn unsupported(context: &Context) -> Finding {
     UNSUPPORTED_FEATURE.at(place, cause.likely(), remedy).citing(seen)
 }
 
-/// The response that allowed the registered process to shut down, if it has.
-fn allowed_shutdown(context: &Context) -> Option<PduId> {
-    context.broker?.shutdown_response()
-}
-
 /// The process that is registered with the broker id, or else the last one that tried: where it came from, and the message that
 /// says so.
 fn holder(context: &Context, waiting: &Registration) -> Option<(RegistrationOrigin, PduId)> {
@@ -321,8 +316,8 @@ fn restart_or_second_broker(id: i32, origins: [RegistrationOrigin; 2], timeout: 
 }
 
 fn session_lingers(context: &Context) -> Option<Finding> {
-    let answer = allowed_shutdown(context)?;
     let (_, waiting) = waiting(context)?;
+    let answer = context.state.completed_shutdown(waiting.cluster, waiting.broker)?;
     let id = waiting.broker;
     let timeout = timeout(context);
     let cause = say!(

@@ -9,7 +9,7 @@ use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
@@ -188,12 +188,25 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 .any(|connection| connection.usage.is_one_way)
         });
         let is_transient = episode.is_open() && episode.persistence != Persistence::Final;
-        if is_transient && !is_one_way && !engine.has_worked(episode.component) {
+        if is_transient && !is_one_way && !may_follow_from_stop(episode, state) && !engine.has_worked(episode.component)
+        {
             episode.failure.persistence = Persistence::Final;
             episode.failure.may_be_intended = episode.attempts < REPEATED;
         }
         true
     });
+}
+
+/// Whether a few closes may be those of a server that stops, or that has been restarted since an old connection was opened.
+fn may_follow_from_stop(episode: &Episode, state: &State) -> bool {
+    let (Some(client), Some(server)) = (episode.component.client(), episode.server()) else {
+        return false;
+    };
+    let is_from_before = |connection: &Connection| {
+        connection.server() == Some(server) && connection.transport.gaps.lacks_start && connection.is_closed()
+    };
+    let has_stopped = state.endpoints.servers.get(server).went_down_after(episode.first.at);
+    episode.attempts < REPEATED && (has_stopped || state.connections_of(client).any(is_from_before))
 }
 
 /// Counts the connections that end while the client has to send the next step of its authentication.

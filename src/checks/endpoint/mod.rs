@@ -6,7 +6,7 @@
 
 pub(crate) mod addresses;
 mod churn;
-mod closed;
+pub(super) mod closed;
 mod connect;
 mod encrypted;
 mod foreign;
@@ -14,7 +14,7 @@ mod path;
 mod relevance;
 mod setup;
 mod silent;
-mod step;
+pub(super) mod step;
 mod tls;
 pub(crate) mod unanswered;
 pub(crate) mod unidentified;

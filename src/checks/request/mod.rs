@@ -2,7 +2,7 @@
 
 pub(crate) mod access;
 mod coordinator;
-mod errors;
+pub(super) mod errors;
 mod irreversible;
 mod misdirected;
 mod operations;

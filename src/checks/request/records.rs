@@ -40,7 +40,7 @@ const SEARCHED: usize = 1000;
 /// The cause of an error in a Produce response.
 pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Finding> {
     let request = context.request_info.produce()?;
-    if TOO_FEW.contains(&error.code) {
+    if TOO_FEW.contains(&error.code) && !is_unverified_transaction(error) {
         let target = error.target()?;
         let cause = say!(
             "{client} cannot produce to {target}: it has too few in-sync replicas (ISR)",
@@ -70,6 +70,14 @@ pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Findi
             .citing(context.request)
             .once_per((error.code, error.topic)),
     )
+}
+
+/// Whether the leader could not ask the coordinator about a transaction. It then responds with NOT_ENOUGH_REPLICAS, because
+/// all producers retry that, and only its message tells (KIP-890, Kafka's `ReplicaManager`).
+pub(super) fn is_unverified_transaction(error: &ResponseError) -> bool {
+    error
+        .message
+        .is_some_and(|message| message.starts_with(b"Unable to verify"))
 }
 
 /// The cause, and what to do.

@@ -1,6 +1,7 @@
 //! The words for any error of any API: who cannot do what, and what Kafka says about it.
 
 use super::operations::purpose;
+use super::records::is_unverified_transaction;
 use super::topics::is_internal;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::{error_message, said, sender, user_or_client};
@@ -113,7 +114,7 @@ fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
 /// Kafka's name of the error, by which people search, and where to look.
 fn remedy(context: &Context, rejection: &ResponseError, is_retriable: bool) -> Sentence {
     let advice = advice(context.kind.key, rejection.code, rejection.target(), context.state);
-    if advice.is_empty() {
+    if advice.is_empty() || is_unverified_transaction(rejection) {
         return say!("The error is {error}", error = Argument::Error(rejection.code));
     }
     let error = if is_retriable {

@@ -280,7 +280,7 @@ const fn state_after(change: BrokerChange) -> Option<LaneState> {
         Unfenced | FencingInLog { is_fenced: false, .. } => LaneState::Running,
         ShutdownRequested | ShutdownInLog { .. } => LaneState::ShuttingDown,
         ShutdownGranted | UnregisteredInLog { .. } => LaneState::Gone,
-        FirstHeartbeat { .. } | UnchangedInLog => return None,
+        FirstHeartbeat { .. } | Restarted { .. } | UnchangedInLog => return None,
     })
 }
 

@@ -145,7 +145,7 @@ impl Broker {
     /// The response that allowed the registered process to shut down, or `None` if there was none in its epoch.
     ///
     /// From Kafka 4.1 on, the session may outlast that response.
-    pub(crate) fn shutdown_response(&self) -> Option<PduId> {
+    fn shutdown_response(&self) -> Option<PduId> {
         let (epoch, response) = self.shutdown_granted?;
         if epoch == self.accepted?.epoch {
             Some(response)

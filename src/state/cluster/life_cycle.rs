@@ -10,11 +10,15 @@ use crate::thresholds::FAILED_START;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;
+use crate::util::time::Timestamp;
 
 /// The maximum number of brokers that are followed. The largest clusters have some hundreds.
 pub(crate) const MAX_LIFE_CYCLES: usize = 2000;
 /// The number of incarnations that are remembered for each broker. Its request and its record show the same start.
 const MAX_INCARNATIONS: usize = 4;
+
+/// The number of planned restarts that are remembered for each broker. An upgrade takes two or three.
+const MAX_RESTARTS: usize = 8;
 
 /// The life cycle of each broker, by `State::distinct_cluster` and broker id.
 pub(crate) type LifeCycles = BoundedMap<(Option<Name>, i32), LifeCycle, MAX_LIFE_CYCLES>;
@@ -28,6 +32,15 @@ pub(crate) struct Unfencing {
     pub(crate) down_since: Option<PduRef>,
 }
 
+/// A controlled shutdown after which the broker has come back.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct PlannedRestart {
+    /// The start of the shutdown, at which the broker hands its partitions over.
+    pub(crate) began: Timestamp,
+    /// The unfencing of the next process.
+    pub(crate) ended: Timestamp,
+}
+
 /// The steps of a life cycle that one message or record shows.
 #[derive(Clone, Copy, Debug, PartialEq, Default)]
 pub(crate) struct LifeCycleSteps {
@@ -37,6 +50,8 @@ pub(crate) struct LifeCycleSteps {
     pub(crate) aborted_start: Option<Unfencing>,
     /// The unfencing of a process that is not new.
     pub(crate) resumed: Option<Unfencing>,
+    /// The restart that an unfencing completes.
+    pub(crate) restart: Option<PlannedRestart>,
     /// Whether a new process has registered.
     pub(crate) has_registered: bool,
     /// Whether the broker is unfenced.
@@ -56,6 +71,10 @@ pub(crate) struct LifeCycle {
     pub(crate) is_down: bool,
     /// The unfencing of a new process that has not yet shown that it goes on running.
     pub(crate) fresh_start: Option<Unfencing>,
+    /// The start of a controlled shutdown, until the broker is unfenced again.
+    pub(crate) shutdown_at: Option<Timestamp>,
+    /// The latest planned restarts, oldest first.
+    pub(crate) restarts: Vec<PlannedRestart>,
     /// The offset in the metadata log that the broker had reached at its last heartbeat.
     pub(in crate::state) reached_offset: i64,
     /// Whether the broker has registered and has not been unfenced since.
@@ -72,6 +91,8 @@ impl LifeCycle {
             confirmed: at,
             is_down: false,
             fresh_start: None,
+            shutdown_at: None,
+            restarts: Vec::new(),
             reached_offset: 0,
             is_starting: false,
             incarnations: SmallVec::new(),
@@ -111,12 +132,22 @@ impl LifeCycle {
             }
             BrokerStatus::Gone => Some(self.enter(status, at)),
             _ if previous.is_stopping() => Some(self.enter(previous, at)),
-            BrokerStatus::ShuttingDown => Some(self.enter(status, at)),
+            BrokerStatus::ShuttingDown => {
+                self.on_shutdown_request(at);
+                Some(self.enter(status, at))
+            }
             _ => {
                 let steps = self.enter(BrokerStatus::Fenced, at);
                 self.is_down |= previous == BrokerStatus::Running;
                 Some(steps)
             }
+        }
+    }
+
+    /// Notes the start of a controlled shutdown. That of a broker which is not running anyway is no planned one.
+    pub(in crate::state) fn on_shutdown_request(&mut self, at: PduRef) {
+        if matches!(self.status, BrokerStatus::Running | BrokerStatus::Unknown) {
+            self.shutdown_at.get_or_insert(at.time);
         }
     }
 
@@ -141,10 +172,17 @@ impl LifeCycle {
         let down_since = if self.is_down { Some(self.since) } else { None };
         let unfencing = Some(Unfencing { at, down_since });
         let mut steps = self.enter(BrokerStatus::Running, at);
-        if std::mem::take(&mut self.is_starting) {
-            self.fresh_start = unfencing;
-        } else {
+        let shutdown_at = self.shutdown_at.take();
+        if !std::mem::take(&mut self.is_starting) {
             steps.resumed = unfencing;
+            return steps;
+        }
+
+        self.fresh_start = unfencing;
+        steps.restart = shutdown_at.map(|began| PlannedRestart { began, ended: at.time });
+        self.restarts.extend(steps.restart);
+        if self.restarts.len() > MAX_RESTARTS {
+            self.restarts.remove(0);
         }
         steps
     }

@@ -17,6 +17,7 @@ pub(super) mod update_quorum;
 
 use smallvec::SmallVec;
 
+use self::broker::BrokerStatus;
 use crate::net::snapshots::SnapshotReassembler;
 use crate::state::cluster::broker::{Broker, LogReader, PlaceholderClusters};
 use crate::state::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
@@ -25,6 +26,7 @@ use crate::state::cluster::log::MetadataLog;
 use crate::state::cluster::process::BrokerProcesses;
 use crate::state::cluster::quorum::{Leader, Quorums};
 use crate::state::cluster::quorum_node::QuorumNodes;
+use crate::state::timeline::changes::{BrokerChange, Change};
 use crate::state::{State, Transition};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
@@ -205,6 +207,22 @@ impl State {
         None
     }
 
+    /// The life cycles of the brokers with this id. There is one for each cluster.
+    pub(crate) fn life_cycles_of(&self, id: i32) -> impl Iterator<Item = &LifeCycle> {
+        let all = self.cluster.life_cycles.iter();
+        all.filter(move |((_, broker), _)| *broker == id).map(|(_, life)| life)
+    }
+
+    /// The message that shows the end of a broker's controlled shutdown, unless another process has registered since.
+    pub(crate) fn completed_shutdown(&self, cluster: Name, id: i32) -> Option<PduId> {
+        let life = self.cluster.life_cycles.get(&(self.distinct_cluster(cluster), id))?;
+        if life.status == BrokerStatus::Gone {
+            Some(life.since.pdu)
+        } else {
+            None
+        }
+    }
+
     /// Updates the life cycle of a broker, and records the steps that `update` returns.
     fn update_life_cycle(
         &mut self,
@@ -215,6 +233,11 @@ impl State {
     ) {
         let key = (self.distinct_cluster(cluster), id);
         let steps = update(self.cluster.life_cycles.get_or_insert_with(key, || LifeCycle::new(at)));
+        if let Some(restart) = steps.and_then(|steps| steps.restart) {
+            let downtime = restart.ended - restart.began;
+            let change = Change::Broker(id, BrokerChange::Restarted { downtime });
+            self.timeline.changes.record(at.pdu, change);
+        }
         if let Some(steps) = steps.filter(|steps| *steps != LifeCycleSteps::default()) {
             self.transitions.push(Transition::Broker(cluster, id, steps));
         }

@@ -130,7 +130,8 @@ impl State {
     /// Whether a broker with this id has announced its shutdown or was unregistered, and has not come back.
     pub(crate) fn has_announced_shutdown(&self, id: i32) -> bool {
         let mut in_logs = self.cluster.logs.values().filter_map(|log| log.brokers.get(&id));
-        if in_logs.any(|logged| logged.status().is_stopping()) {
+        let is_restarting = self.life_cycles_of(id).any(|life| life.shutdown_at.is_some());
+        if is_restarting || in_logs.any(|logged| logged.status().is_stopping()) {
             return true;
         }
         self.cluster.processes.newest().filter(|(_, process)| process.broker == id).any(

@@ -333,6 +333,7 @@ fn on_shutdown_request(cluster: Name, id: i32, at: PduRef, state: &mut State) {
         if life.is_just_unfenced(at) {
             life.on_status(BrokerStatus::ShuttingDown, at)
         } else {
+            life.on_shutdown_request(at);
             None
         }
     });

@@ -62,6 +62,21 @@ impl State {
             || host.is_some_and(|host| self.endpoints.servers.get(Endpoint { host, port }).is_kafka)
     }
 
+    /// The id of the node that listens at an address: it advertises the address, or is the only one that fetches from that
+    /// host. Returns `None` if the capture does not tell.
+    pub(crate) fn node_at(&self, address: Endpoint) -> Option<i32> {
+        let advertised = self.endpoints.advertised.find(address, &self.names);
+        if let Some(advertised) = advertised.filter(|advertised| advertised.is_certain) {
+            return advertised.broker;
+        }
+        // A port that has never accepted a connection may be anybody's, and the active controller fetches from nobody.
+        let server = self.endpoints.servers.get(address);
+        if !server.is_up || server.is_controller {
+            return None;
+        }
+        self.endpoints.servers.only_follower_on(address.host)
+    }
+
     /// Whether the traffic shows that an address is a broker's, whatever its port suggests.
     pub(crate) fn is_broker_address(&self, address: Endpoint) -> bool {
         let server = self.endpoints.servers.get(address);

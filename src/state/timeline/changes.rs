@@ -11,6 +11,7 @@ use crate::util::bounded::BoundedMap;
 use crate::util::cursor::SearchCursor;
 use crate::util::name::Name;
 use crate::util::pdu::PduId;
+use crate::util::time::TimeDelta;
 
 /// The maximum number of distinct changes that are stored.
 const MAX_CHANGES: usize = 100_000;
@@ -55,6 +56,11 @@ pub enum BrokerChange {
     ShutdownRequested,
     /// The controller allows the broker to shut down.
     ShutdownGranted,
+    /// The broker is unfenced again after a controlled shutdown.
+    Restarted {
+        /// The time since the shutdown began.
+        downtime: TimeDelta,
+    },
     /// A record in the metadata log registers the broker.
     RegisteredInLog {
         /// The offset of the record.
