@@ -14,6 +14,7 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
 use crate::state::connection::parties::ClientRole;
+use crate::thresholds::STALE;
 use crate::util::name::is_loopback;
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::FindingId;
@@ -88,6 +89,7 @@ impl<'a> Diagnosis<'a> {
                 .sort_by_key(|group| Reverse(group.main().episode.attempts));
         }
         for section in diagnosis.sections_mut() {
+            section.sort_by_key(EntryGroup::is_over);
             for (number, group) in (1..).zip(section) {
                 group.number = Some(number);
             }
@@ -138,6 +140,17 @@ impl<'a> EntryGroup<'a> {
     pub(crate) fn all_members(&self) -> impl Iterator<Item = &'a Diagnosed> {
         let related = self.related.iter().flat_map(|related| &related.members);
         self.members.iter().chain(related).copied()
+    }
+
+    /// Whether all problems of the entry lie in the past.
+    pub(crate) fn is_over(&self) -> bool {
+        self.members.iter().all(|member| member.is_over)
+    }
+
+    /// Whether the entry goes on long after `other` was over, so that it must not be hidden under it.
+    fn outlasts(&self, other: &EntryGroup) -> bool {
+        let last_seen = |group: &EntryGroup| group.members.iter().map(|member| member.episode.last.at.time).max();
+        !self.is_over() && other.is_over() && last_seen(self) > last_seen(other).map(|time| time + STALE)
     }
 
     /// Whether two entries are about different brokers with the same symptom. Neither follows from the other.
@@ -262,7 +275,7 @@ fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
         let may_follow_from = |index: &usize| {
             let overlaps =
                 culprit_frames[*index].start() <= frames.end() && frames.start() <= culprit_frames[*index].end();
-            overlaps && !group.is_peer_of(&culprits[*index])
+            overlaps && !group.is_peer_of(&culprits[*index]) && !group.outlasts(&culprits[*index])
         };
         let sought = links.named.iter().chain(&links.depends_on);
         let sharing = sought.filter_map(|entity| by_entity.get(entity)).flatten();

@@ -23,3 +23,4 @@ pub mod sentence;
 mod settings;
 pub mod status;
 mod store;
+mod tense;

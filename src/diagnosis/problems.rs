@@ -9,7 +9,7 @@ use foldhash::{HashMap, HashSet};
 
 use super::component::{Component, ComponentKind, Status};
 use super::engine::Engine;
-use super::episode::{Episode, MAX_CAUSES};
+use super::episode::{Episode, MAX_CAUSES, Persistence};
 use super::finding::{EventLabel, Finding, Location, LoggedFinding, Occasion};
 use super::frames::FrameSet;
 use super::rule::RuleRole;
@@ -17,6 +17,7 @@ use super::sentence::Certainty;
 use super::status::{Judgment, judge};
 use crate::bytes::expert::Severity;
 use crate::state::State;
+use crate::thresholds::PATIENCE;
 use crate::util::name::Endpoint;
 use crate::util::pdu::FindingId;
 
@@ -31,6 +32,8 @@ pub(crate) struct Diagnosed {
     pub(crate) status: Status,
     /// Whether the problem lasts until the end of the capture.
     pub(crate) is_ongoing: bool,
+    /// Whether the problem lies in the past. Damage stays, but is over once no more is done.
+    pub(crate) is_over: bool,
     /// The words of the symptom. `None` if the headline stands alone.
     pub(crate) symptom: Option<Rc<LoggedFinding>>,
     /// The finding that explains or shows the problem, or else the symptom.
@@ -187,6 +190,7 @@ impl<'a> JudgedCapture<'a> {
                     episode: Rc::clone(open),
                     status: Status::Unsure,
                     is_ongoing: true,
+                    is_over: open.is_stale(self.state.now),
                     symptom: None,
                     headline: Rc::clone(cause),
                     follows_from: None,
@@ -211,6 +215,9 @@ impl<'a> JudgedCapture<'a> {
         }
         let lacks_causes = episode.causes.len() == MAX_CAUSES
             || (self.engine.log.evictions > 0 && episode.causes.iter().any(|id| self.engine.log.get(*id).is_none()));
+        // A finding that nothing can end, such as a wrong setting, has no words of a symptom.
+        let is_damage = episode.persistence == Persistence::Damage && symptom.is_some();
+        let is_past_damage = is_damage && self.state.now - episode.last.at.time > PATIENCE;
         for mut headline in headlines {
             // The causes that remain would give a count that is too low.
             if lacks_causes {
@@ -221,6 +228,7 @@ impl<'a> JudgedCapture<'a> {
                 episode: Rc::clone(episode),
                 status: judgment.status,
                 is_ongoing: judgment.is_ongoing,
+                is_over: !judgment.is_ongoing || is_past_damage,
                 symptom: symptom.clone(),
                 headline,
                 follows_from,

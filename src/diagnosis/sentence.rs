@@ -12,7 +12,7 @@ use std::rc::Rc;
 use foldhash::quality::FixedState;
 use smallvec::SmallVec;
 
-use super::settings;
+use super::{settings, tense};
 use crate::bytes::fault::Fault;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
@@ -269,6 +269,8 @@ pub(crate) struct Sentence {
     certainty: Certainty,
     /// The library whose names of settings it uses.
     library: Library,
+    /// Whether it is written in the past tense.
+    is_past: bool,
 }
 
 impl Sentence {
@@ -280,6 +282,7 @@ impl Sentence {
             values,
             certainty: Certainty::Proven,
             library: Library::Java,
+            is_past: false,
         }
     }
 
@@ -298,6 +301,12 @@ impl Sentence {
     /// Says that it is for the user of a library.
     pub(crate) const fn for_library(mut self, library: Library) -> Sentence {
         self.library = library;
+        self
+    }
+
+    /// Sets whether it is about something that is over, and so is written in the past tense.
+    pub(crate) const fn in_past(mut self, is_past: bool) -> Sentence {
+        self.is_past = is_past;
         self
     }
 
@@ -388,25 +397,35 @@ impl Sentence {
 
     /// Writes it for people.
     pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
-        self.write_for(self.library, names, out);
+        self.write_within(self, names, out);
     }
 
-    fn write_for(&self, library: Library, names: &NameTable, out: &mut impl TextSink) {
+    /// Writes words of the plugin in the tense of this sentence, with the names of settings in its library.
+    fn write_words(&self, words: &str, out: &mut String) {
+        if self.is_past {
+            settings::write(&tense::in_past(words, out), self.library, out);
+        } else {
+            settings::write(words, self.library, out);
+        }
+    }
+
+    /// Writes it as a part of a `whole` sentence.
+    fn write_within(&self, whole: &Sentence, names: &NameTable, out: &mut impl TextSink) {
         let mut rest = self.template.text;
         while let Some((before, (name, behind))) = rest
             .split_once('{')
             .and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
         {
-            settings::write(before, library, out.text());
+            whole.write_words(before, out.text());
             match self.value(name) {
-                Some(Argument::Term(term)) => settings::write(term, library, out.text()),
-                Some(Argument::Part(part)) => part.write_for(library, names, out),
+                Some(Argument::Term(term)) => whole.write_words(term, out.text()),
+                Some(Argument::Part(part)) => part.write_within(whole, names, out),
                 Some(value) => value.write(names, out),
                 None => {}
             }
             rest = behind;
         }
-        settings::write(rest, library, out.text());
+        whole.write_words(rest, out.text());
     }
 
     /// Writes it behind another sentence. One without words adds nothing.

@@ -17,6 +17,7 @@ use crate::diagnosis::problems::Diagnosed;
 use crate::diagnosis::sentence::{Argument, Certainty, Sentence, say};
 use crate::facts::client::ClientKey;
 use crate::state::State;
+use crate::thresholds::STALE;
 use crate::util::name::{Name, NameKind, NameTable, RedactableText};
 use crate::util::pdu::FrameRef;
 use crate::util::time::Timestamp;
@@ -136,6 +137,8 @@ pub(super) struct Tally {
     pub(super) frames: FrameSet,
     first: FrameRef,
     last: FrameRef,
+    /// Whether all of them lie in the past.
+    is_over: bool,
 }
 
 impl Tally {
@@ -148,6 +151,7 @@ impl Tally {
             frames: FrameSet::default(),
             first: described.occurrences.first,
             last: described.occurrences.last,
+            is_over: group.is_over(),
         };
         for member in &group.members {
             let observed = match (shown_symptom, &member.symptom) {
@@ -172,10 +176,10 @@ impl Tally {
         Some(self.frames.numbers()?.len() as u64)
     }
 
-    /// The words of a problem. They do not say how often it has occurred if the entry has another count, because it also
+    /// The words of a problem, in the past tense if it is over. They do not say how often it has occurred if the entry has another count, because it also
     /// stands for others, or because several attempts have failed in one frame.
     fn words_of(&self, explained: &LoggedFinding) -> Sentence {
-        let words = explained.text.clone();
+        let words = explained.text.clone().in_past(self.is_over);
         let attempts = u64::from(explained.occurrences.count);
         if self.count().is_none_or(|count| count == attempts) {
             return words;
@@ -238,9 +242,11 @@ impl<'a> EntryBuilder<'a> {
         let listed = room.take(groups);
         let with_related = |group: &EntryGroup| {
             let mut entry = self.entry(group);
-            // The text of a finding is in the present tense, and the section does not say that a warning has ended.
-            let has_ended =
-                |member: &&Diagnosed| member.recovery().is_some() && !member.headline.rule.is_only_in_report();
+            // Between two failures, something works for a moment, too.
+            let has_ended = |member: &&Diagnosed| {
+                let has_lasted = self.state.now - member.episode.last.at.time >= STALE;
+                member.recovery().is_some() && has_lasted && !member.headline.rule.is_only_in_report()
+            };
             if group.main().status == Status::Degraded && group.members.iter().all(has_ended) {
                 say!("It works again at the end of the capture").write_next(&self.state.names, &mut entry.text);
             }

@@ -8,12 +8,13 @@ use crate::checks::context::Context;
 use crate::checks::words::{counted, the_client};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::finding::LoggedFinding;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::schema::error_codes::ClientReaction;
+use crate::schema::error_codes::{ClientReaction, code};
 use crate::schema::errors::client_reaction;
 use crate::schema::messages::PRODUCE_REQUEST;
 use crate::state::State;
@@ -33,6 +34,9 @@ rules! {
         "Records have timestamps older than the retention", severity(Severity::Note);
     note RECORDS_MISSED = "records_missed", "Records were deleted before a consumer started", severity(Severity::Note);
 }
+
+/// The errors of a leader that has lost track of a producer's batches.
+const SEQUENCE_ERRORS: [i64; 2] = [code("OUT_OF_ORDER_SEQUENCE_NUMBER"), code("UNKNOWN_PRODUCER_ID")];
 
 /// Records that a request may write records for the second time. With a producer id, it would not (KIP-98).
 pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mut Recorder) {
@@ -88,7 +92,12 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
             continue;
         };
         let is_fatal = client_reaction(PRODUCE_REQUEST.key, code) == ClientReaction::Fatal;
-        if !is_fatal || batch.timestamps.is_none() || account.last_acknowledged <= Some(response.pdu) {
+        // An idempotent producer starts a new epoch after these, and sends the batch again, perhaps elsewhere (KIP-360).
+        if !is_fatal
+            || SEQUENCE_ERRORS.contains(&code)
+            || batch.timestamps.is_none()
+            || account.last_acknowledged <= Some(response.pdu)
+        {
             continue;
         }
         let records = records_by_code.entry(code).or_default();
@@ -107,11 +116,11 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
         let requests = Component::Client(client, Some(PRODUCE_REQUEST.key));
         let mut causes = out.causes_of(requests, Detail::Target(target));
         causes.extend(out.causes_of(requests, Detail::Target(TopicPartition::topic(target.topic))));
-        causes.retain(|id| {
-            out.log
-                .get(*id)
-                .is_some_and(|cause| cause.rule.violation.is_some() || cause.occasion.involved.error == Some(code))
-        });
+        let explains = |cause: &LoggedFinding| {
+            let is_of_error = cause.occasion.involved.error == Some(code) && !cause.rule.repeats_error;
+            is_of_error || cause.rule.violation.is_some()
+        };
+        causes.retain(|id| out.log.get(*id).is_some_and(|cause| explains(cause)));
         out.failure(
             Component::Producer(client, target),
             failure.separate_for(code).lasting(Persistence::Damage),

@@ -1,0 +1,151 @@
+//! The past tense of a finding.
+//!
+//! A check words what it sees in a packet, in the present tense. Only a report knows that it is over. The checks use few verbs,
+//! so a table is enough. It only applies to their own words, and never to a name or a message from the wire.
+
+/// The verbs in findings. One that is also a noun, such as `fetches`, comes with a neighbor. A phrase follows its first word.
+const PAST_FORMS: &[(&str, &str)] = &[
+    ("accepts", "accepted"),
+    ("accounts", "accounted"),
+    ("acknowledges", "acknowledged"),
+    ("advertises", "advertised"),
+    ("allows", "allowed"),
+    ("are", "were"),
+    ("arrive", "arrived"),
+    ("arrives", "arrived"),
+    ("asks", "asked"),
+    ("belongs", "belonged"),
+    ("calls", "called"),
+    ("can", "could"),
+    ("cannot", "could not"),
+    ("catches", "caught"),
+    ("closes", "closed"),
+    ("comes", "came"),
+    ("commits after", "committed after"),
+    ("commits one", "committed one"),
+    ("do", "did"),
+    ("does", "did"),
+    ("drops", "dropped"),
+    ("ends", "ended"),
+    ("exceeds", "exceeded"),
+    ("exists", "existed"),
+    ("expires", "expired"),
+    ("fail", "failed"),
+    ("fails", "failed"),
+    ("falls", "fell"),
+    ("fetches the", "fetched the"),
+    ("finds", "found"),
+    ("follow", "followed"),
+    ("follows", "followed"),
+    ("forbids", "forbade"),
+    ("get", "got"),
+    ("gets", "got"),
+    ("grows", "grew"),
+    ("has", "had"),
+    ("has committed", "committed"),
+    ("has left", "left"),
+    ("has likely", "likely"),
+    ("has lost", "lost"),
+    ("has read", "read"),
+    ("has registered", "registered"),
+    ("has started", "started"),
+    ("have", "had"),
+    ("have rejected", "rejected"),
+    ("have stopped", "stopped"),
+    ("holds", "held"),
+    ("is", "was"),
+    ("it fetches", "it fetched"),
+    ("keep", "kept"),
+    ("keeps", "kept"),
+    ("knows", "knew"),
+    ("lacks", "lacked"),
+    ("leads", "led"),
+    ("lets", "let"),
+    ("mixes", "mixed"),
+    ("must", "had to"),
+    ("never commits", "never committed"),
+    ("owns", "owned"),
+    ("pauses", "paused"),
+    ("produces", "produced"),
+    ("reaches", "reached"),
+    ("reads", "read"),
+    ("receives", "received"),
+    ("records wait", "records waited"),
+    ("refuses", "refused"),
+    ("rejects", "rejected"),
+    ("requires", "required"),
+    ("resolves", "resolved"),
+    ("responds", "responded"),
+    ("retransmits", "retransmitted"),
+    ("retries", "retried"),
+    ("runs", "ran"),
+    ("says", "said"),
+    ("sends", "sent"),
+    ("serves", "served"),
+    ("skips", "skipped"),
+    ("speaks", "spoke"),
+    ("stays", "stayed"),
+    ("stops", "stopped"),
+    ("supports", "supported"),
+    ("take", "took"),
+    ("takes", "took"),
+    ("tells", "told"),
+    ("times out on", "timed out on"),
+    ("tries", "tried"),
+    ("uses", "used"),
+    ("wait for", "waited for"),
+    ("waits", "waited"),
+    ("wants", "wanted"),
+    ("will", "would"),
+];
+
+/// The words after which a verb is an infinitive.
+const BEFORE_INFINITIVE: [&str; 6] = ["could", "may", "not", "should", "to", "would"];
+
+/// Returns `text` in the past tense. `before` is the part of its sentence that is already written.
+pub(super) fn in_past(text: &str, before: &str) -> String {
+    let mut past = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(word) = rest.split_inclusive(' ').next() {
+        let previous = before.split_whitespace().chain(past.split_whitespace()).next_back();
+        let is_infinitive = previous.is_some_and(|previous| BEFORE_INFINITIVE.contains(&previous));
+        let (words, replacement) = match verb_at_start(rest) {
+            Some(verb) if !is_infinitive => verb,
+            _ => (word, word),
+        };
+        past.push_str(replacement);
+        rest = &rest[words.len()..];
+    }
+    past
+}
+
+/// The last row of [`PAST_FORMS`] with whose words a text begins.
+fn verb_at_start(text: &str) -> Option<(&'static str, &'static str)> {
+    let ends_word =
+        |rest: &str| rest.is_empty() || rest.starts_with([' ', ',', ':', ';', ')']) || rest.starts_with(". ");
+    let mut verbs = PAST_FORMS.iter().copied();
+    verbs.rfind(|(present, _)| text.strip_prefix(present).is_some_and(ends_word))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::in_past;
+
+    #[test]
+    fn only_finite_verbs_change() {
+        assert_eq!(in_past("get an id", "It could not "), "get an id");
+        assert_eq!(in_past(" has lost records", "orders-0"), " lost records");
+        assert_eq!(
+            in_past(" receives requests, but does not have its ISR: it cannot get one", ""),
+            " received requests, but did not have its ISR: it could not get one"
+        );
+        assert_eq!(
+            in_past("it fetches between its fetches", ""),
+            "it fetched between its fetches"
+        );
+        assert_eq!(
+            in_past("this issue may have retries.max", ""),
+            "this issue may have retries.max"
+        );
+    }
+}
