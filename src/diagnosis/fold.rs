@@ -66,7 +66,8 @@ impl<'a> Diagnosis<'a> {
         let mut groups = section(Status::Failing);
         add_consequences(&mut groups, &consequences);
         groups.extend(section(Status::Degraded));
-        groups.sort_by_key(|group| order(group.main()));
+        // Of two equal outages, that between nodes holds up their clients, and not the other way round.
+        groups.sort_by_cached_key(|group| (order(group.main()), cut_off_node(group.main(), state).is_none()));
         groups.extend(section(Status::Recovered));
         groups.extend(section(Status::Unsure));
 
@@ -225,6 +226,8 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
     let headline = &problem.headline;
     let kind = if headline.rule.blames_endpoint {
         ComponentKind::Endpoint
+    } else if problem.is_outage() {
+        problem.component.kind().min(ComponentKind::Endpoint)
     } else {
         problem.component.kind()
     };
@@ -253,7 +256,7 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
 }
 
 /// Folds each entry under an earlier one with which it shares an entity and overlaps in time. Of the resolved entries and
-/// the notes, only consequences are folded.
+/// the notes, only consequences and the waits during an outage are folded.
 fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
     let has_several_clusters = state.has_several_clusters();
     let mut culprits: Vec<EntryGroup> = Vec::new();
@@ -261,17 +264,7 @@ fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
     let mut by_entity: HashMap<Entity, Vec<usize>> = HashMap::default();
     for group in groups {
         let frames = group.frames();
-        let is_foldable = group.main().status <= Status::Degraded || group.main().is_consequence();
-        let mut links = Links::default();
-        // A violation of the protocol already has its consequences, and follows from nothing else.
-        for member in group
-            .members
-            .iter()
-            .filter(|member| is_foldable && !member.is_violation())
-        {
-            links.add_named(member, has_several_clusters, state);
-            links.add_dependencies(member, has_several_clusters, state);
-        }
+        let links = Links::of(&group, has_several_clusters, state);
         let may_follow_from = |index: &usize| {
             let overlaps =
                 culprit_frames[*index].start() <= frames.end() && frames.start() <= culprit_frames[*index].end();
@@ -279,20 +272,43 @@ fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
         };
         let sought = links.named.iter().chain(&links.depends_on);
         let sharing = sought.filter_map(|entity| by_entity.get(entity)).flatten();
-        if let Some(index) = sharing.copied().filter(may_follow_from).min() {
-            culprits[index].related.push(group);
-            continue;
-        }
-        for entity in links.named.union(&links.disturbs) {
-            let indexes = by_entity.entry(*entity).or_default();
-            if indexes.len() < MAX_CULPRITS {
-                indexes.push(culprits.len());
+        let culprit = sharing.copied().filter(may_follow_from).min();
+
+        // What waits for a victim of an outage also waits for that outage.
+        let passes_on =
+            culprit.is_none_or(|index| culprits[index].main().is_outage() && group.main().is_unexplained_wait());
+        let index = culprit.unwrap_or(culprits.len());
+        if passes_on {
+            for entity in links.named.union(&links.disturbs) {
+                let indexes = by_entity.entry(*entity).or_default();
+                if indexes.len() < MAX_CULPRITS && !indexes.contains(&index) {
+                    indexes.push(index);
+                }
             }
         }
-        culprits.push(group);
-        culprit_frames.push(frames);
+        if culprit.is_some() {
+            // A leader only drops a follower long after their link has broken.
+            if group.main().is_outage() {
+                let known = &culprit_frames[index];
+                culprit_frames[index] = *known.start().min(frames.start())..=*known.end();
+            }
+            culprits[index].related.push(group);
+        } else {
+            culprits.push(group);
+            culprit_frames.push(frames);
+        }
     }
     culprits
+}
+
+/// The id of the node that cannot reach another one in an outage. It lacks that one as a follower, or as its controller.
+fn cut_off_node(problem: &Diagnosed, state: &State) -> Option<i32> {
+    let client = problem.episode.involved.client.or(problem.component.client())?;
+    let is_application = client.id.is_some() && state.role_of(client) == ClientRole::Application;
+    if !problem.is_outage() || is_application {
+        return None;
+    }
+    state.endpoints.servers.only_follower_on(client.host)
 }
 
 /// Something that two problems can have in common.
@@ -310,6 +326,10 @@ enum Entity {
     Client(ClientKey),
     /// The host of a broker, which has several listeners.
     Host(Name),
+    /// A node that is down, or at either end of a broken link.
+    UnreachableNode(Option<Name>, i32),
+    /// An address at which requests fail or get no response.
+    UnavailableServer(Endpoint),
     /// The followers, as what keeps the ISRs full.
     Followers,
     /// The quorum, as what all nodes need.
@@ -338,6 +358,39 @@ struct Links {
 }
 
 impl Links {
+    /// The links of all problems of an entry.
+    fn of(group: &EntryGroup, has_several_clusters: bool, state: &State) -> Links {
+        let is_foldable = group.main().status <= Status::Degraded || group.main().is_consequence();
+        let mut links = Links::default();
+        // A violation of the protocol already has its consequences, and follows from nothing else.
+        for member in group.members.iter().filter(|member| !member.is_violation()) {
+            links.add_outage(member, state);
+            if is_foldable {
+                links.add_named(member, has_several_clusters, state);
+                links.add_dependencies(member, has_several_clusters, state);
+            }
+        }
+        links
+    }
+
+    /// Adds the nodes that an outage takes away, and the one that a wait depends on.
+    fn add_outage(&mut self, problem: &Diagnosed, state: &State) {
+        let server = problem.server();
+        let node = problem.component.node_id().or_else(|| state.node_at(server?));
+        let unreachable = |id| Entity::UnreachableNode(None, id);
+        if problem.is_outage() {
+            self.disturbs.extend(node.map(unreachable));
+            self.disturbs.extend(cut_off_node(problem, state).map(unreachable));
+        }
+        if problem.is_outage() || (problem.is_unexplained_wait() && problem.status <= Status::Degraded) {
+            self.disturbs.extend(server.map(Entity::UnavailableServer));
+        }
+        if problem.is_unexplained_wait() {
+            self.depends_on.extend(node.map(unreachable));
+            self.depends_on.extend(server.map(Entity::UnavailableServer));
+        }
+    }
+
     /// Adds the component of a problem, and the entities that its words name.
     fn add_named(&mut self, problem: &Diagnosed, has_several_clusters: bool, state: &State) {
         self.named.insert(Entity::Component(problem.component.as_counted()));

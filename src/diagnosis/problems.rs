@@ -9,13 +9,14 @@ use foldhash::{HashMap, HashSet};
 
 use super::component::{Component, ComponentKind, Status};
 use super::engine::Engine;
-use super::episode::{Episode, MAX_CAUSES, Persistence};
+use super::episode::{Detail, Episode, MAX_CAUSES, Persistence};
 use super::finding::{EventLabel, Finding, Location, LoggedFinding, Occasion};
 use super::frames::FrameSet;
 use super::rule::RuleRole;
 use super::sentence::Certainty;
 use super::status::{Judgment, judge};
 use crate::bytes::expert::Severity;
+use crate::facts::redirects::is_unavailable;
 use crate::state::State;
 use crate::thresholds::PATIENCE;
 use crate::util::name::Endpoint;
@@ -53,7 +54,26 @@ impl Diagnosed {
 
     /// Whether the problem has no cause of its own, and a symptom that [follows from other faults](super::rule::Rule::consequence).
     pub(super) fn is_consequence(&self) -> bool {
-        self.episode.symptom.is_consequence && self.headline.certainty() == Certainty::Symptom
+        self.episode.symptom.is_consequence && self.headline.certainty() == Certainty::Symptom && !self.is_outage()
+    }
+
+    /// Whether the problem shows that a node [is down or cannot be reached](super::rule::Rule::outage).
+    pub(super) fn is_outage(&self) -> bool {
+        self.episode.symptom.is_outage || self.headline.rule.is_outage
+    }
+
+    /// Whether a server is late, silent or unavailable, and the capture shows no cause of that.
+    pub(super) fn is_unexplained_wait(&self) -> bool {
+        let is_wait = match self.episode.involved.error {
+            Some(code) => is_unavailable(code),
+            None => matches!(self.episode.detail, Detail::Server(_)) || self.is_consequence() || self.is_outage(),
+        };
+        is_wait && self.headline.certainty() == Certainty::Symptom
+    }
+
+    /// The server at which the problem shows, if there is one.
+    pub(super) fn server(&self) -> Option<Endpoint> {
+        self.episode.server().or(self.headline.occasion.involved.server)
     }
 
     /// The place where the component was seen working again. `None` if it was not.

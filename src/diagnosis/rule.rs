@@ -102,6 +102,7 @@ pub struct Rule {
     pub(super) can_end: bool,
     pub(super) blames_endpoint: bool,
     pub(super) is_consequence: bool,
+    pub(super) is_outage: bool,
 }
 
 impl Deref for Rule {
@@ -137,6 +138,7 @@ impl Rule {
             can_end: false,
             blames_endpoint: false,
             is_consequence: false,
+            is_outage: false,
         }
     }
 
@@ -250,6 +252,12 @@ impl Rule {
     /// own, it is folded under such a fault.
     pub(crate) const fn consequence(mut self) -> Rule {
         self.is_consequence = true;
+        self
+    }
+
+    /// Says that a node is down or cannot be reached. The waits and timeouts at that node are folded under it.
+    pub(crate) const fn outage(mut self) -> Rule {
+        self.is_outage = true;
         self
     }
 

@@ -25,8 +25,8 @@ use crate::thresholds::{PATIENCE, REPEATED};
 use crate::util::pdu::{PduId, PduRef};
 
 rules! {
-    symptom HEARTBEATS_STOPPED = "heartbeats_stopped", "Broker has stopped sending heartbeats", state;
-    symptom BROKER_WAS_FENCED = "broker_was_fenced", "Running broker was fenced", state;
+    symptom HEARTBEATS_STOPPED = "heartbeats_stopped", "Broker has stopped sending heartbeats", state, outage;
+    symptom BROKER_WAS_FENCED = "broker_was_fenced", "Running broker was fenced", state, outage;
     symptom BROKER_NOT_UNFENCED = "broker_not_unfenced", "Broker has registered but is not unfenced", state;
     note HEARTBEAT_GAP = "heartbeat_gap", Warn, Sequence, "No heartbeat for longer than the session timeout", can_end;
     note STILL_FENCED = "still_fenced", Warn, Sequence, "Broker stays fenced", can_end;

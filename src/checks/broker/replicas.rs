@@ -19,7 +19,7 @@ rules! {
     symptom PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
     symptom UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader";
     symptom ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";
-    symptom REPLICA_OUT_OF_SYNC = "replica_out_of_sync", "Broker is outside the in-sync replicas", state;
+    symptom REPLICA_OUT_OF_SYNC = "replica_out_of_sync", "Broker is outside the in-sync replicas", state, outage;
     warning ISR_SHRUNK = "isr_shrunk", "In-sync replicas of a partition have shrunk and stay short", state, consequence;
 }
 

@@ -21,7 +21,7 @@ use crate::util::pdu::FindingId;
 rules! {
     symptom IDLE_CONNECTION_LOST = "idle_connection_lost", "Request is lost on a connection that was idle";
     symptom TRANSFER_INCOMPLETE = "transfer_incomplete", "Connections are closed in the middle of a large message";
-    symptom DATA_UNACKNOWLEDGED = "data_unacknowledged", "TCP retransmits data without getting an ACK";
+    symptom DATA_UNACKNOWLEDGED = "data_unacknowledged", "TCP retransmits data without getting an ACK", outage;
     cause IDLE_CONNECTION_DROPPED = "idle_connection_dropped", Warn, Sequence,
         "Idle connection was dropped between client and broker", of_connection;
     note MTU_BLACK_HOLE = "mtu_black_hole", Warn, Sequence,

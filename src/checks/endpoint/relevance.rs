@@ -53,6 +53,16 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
         _ => true,
     });
 
+    // Once the backlog of a server that hangs is full, its host ignores SYNs. That is still the same outage.
+    out.revise(&[&NO_FIRST_RESPONSE], |episode, engine| {
+        let connects = engine.current(episode.component, &CANNOT_CONNECT);
+        let goes_on = connects.is_some_and(|connects| connects.outcome == Some(NO_RESPONSE_OUTCOME));
+        if goes_on && episode.is_open() && episode.seen().duration() >= BRIEF {
+            episode.failure.persistence = Persistence::Final;
+        }
+        true
+    });
+
     let of_setup = [
         &CANNOT_CONNECT,
         &CLOSED_EARLY,

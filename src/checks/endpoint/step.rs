@@ -12,12 +12,12 @@ use crate::util::pdu::FrameRef;
 
 rules! {
     symptom UNKNOWN_HOST = "unknown_host", "The name of a broker does not resolve";
-    symptom CANNOT_CONNECT = "cannot_connect", "Connection attempts fail";
-    symptom HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake";
+    symptom CANNOT_CONNECT = "cannot_connect", "Connection attempts fail", outage;
+    symptom HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake", outage;
     symptom HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
     symptom FOREIGN_RESPONSE = "foreign_response", "Server responds in another protocol";
     symptom CLOSED_EARLY = "closed_early", "Server closes new connections before it serves a request";
-    symptom NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response";
+    symptom NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response", outage;
 }
 
 /// The outcome of a SYN that gets a reset.

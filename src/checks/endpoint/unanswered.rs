@@ -32,11 +32,11 @@ use crate::util::time::TimeDelta;
 
 rules! {
     symptom SLOW_RESPONSES = "slow_responses", "Responses are late", consequence;
-    symptom NO_RESPONSE = "no_response", "Request has no response at the end of the capture";
-    symptom ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response";
+    symptom NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
+    symptom ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response", outage;
     symptom CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
     note BROKER_HANGS = "broker_hangs", Warn, Sequence,
-        "Broker receives requests but does not respond", of_connection, can_end, observation;
+        "Broker receives requests but does not respond", of_connection, can_end, observation, outage;
     cause CONTROLLER_UNRESPONSIVE = "controller_unresponsive", Warn, Sequence,
         "Controller accepts connections but does not respond", of_connection, observation;
     cause REQUEST_ABANDONED = "request_abandoned", Note, Sequence,

@@ -5,6 +5,7 @@ use crate::net::correlation::Exchange;
 use crate::net::tcp::LOSS_TIMEOUT;
 use crate::schema::messages::PRODUCE_REQUEST;
 use crate::state::connection::PendingRequest;
+use crate::state::connection::fetch::is_fetch_api;
 use crate::thresholds::HANG;
 
 /// The request that waits, if it is that of a broker's client that is not logging in.
@@ -44,6 +45,9 @@ pub(crate) fn is_response_under_way(context: &EventContext) -> bool {
 pub(crate) fn why_late(call: &Exchange<PendingRequest>) -> &'static str {
     if call.fact.info.produce().is_some_and(|sending| sending.is_acks_all) {
         "With acks=all it waits for its followers, so see their logs as well as its own. A thread dump shows where the request hangs"
+    } else if is_fetch_api(call.api.0) {
+        // A long poll is acknowledged at once, so a link that breaks afterwards looks the same.
+        "Check the network between both hosts, and see its log. A thread dump shows whether the request hangs"
     } else {
         "See its log. A thread dump shows where the request hangs"
     }
