@@ -1,8 +1,8 @@
 //! Finds the [step] at which a new connection fails, and records it with its cause.
 
 use super::step::{
-    CANNOT_CONNECT, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, NO_FIRST_RESPONSE, REJECTED_OUTCOME, Step,
-    is_at_client_hello,
+    CANNOT_CONNECT, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, HANDSHAKE_INCOMPLETE, NO_FIRST_RESPONSE,
+    REJECTED_OUTCOME, Step, is_at_client_hello,
 };
 use super::{addresses, closed, connect, encrypted, foreign, step, tls, unanswered};
 use crate::checks::context::{EventContext, NetworkEvent};
@@ -158,6 +158,14 @@ pub(super) fn on_progress(context: &EventContext, out: &mut Recorder) {
     let endpoint = context.endpoint();
     match context.event {
         NetworkEvent::Tcp(TcpEvent::Accepted) => out.recovery(endpoint, Detail::Whole, any_of(&[&CANNOT_CONNECT])),
+        // A health check is never served, so only its FIN shows that it has got through.
+        NetworkEvent::Tcp(TcpEvent::Closed)
+            if context
+                .closed_by_client()
+                .is_some_and(|tcp| tcp.has(seen::SYN) && tcp.has(seen::FIN)) =>
+        {
+            out.recovery(endpoint, Detail::Whole, any_of(&[&HANDSHAKE_INCOMPLETE]));
+        }
         // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
         NetworkEvent::Tls(TlsEvent::Established) if !context.may_lack_answer() => {
             out.recovery(endpoint, Detail::Whole, |failure| {
