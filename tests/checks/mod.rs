@@ -10,6 +10,7 @@ pub mod example;
 mod grid;
 mod group;
 mod latency;
+mod operations;
 pub mod pair;
 mod protocol;
 mod quorum;
