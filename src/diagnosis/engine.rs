@@ -12,7 +12,7 @@ use super::rule::Rule;
 use super::store::EpisodeStore;
 use crate::net::clock::CaptureClock;
 use crate::thresholds::BRIEF;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::Cache;
 use crate::util::pdu::{FindingId, PduId};
 use crate::util::time::TimeDelta;
 
@@ -40,11 +40,11 @@ pub struct Engine {
     pub(super) open: EpisodeStore,
     pub(super) past: EpisodeStore,
     /// The components that were seen working.
-    pub(super) working: Rc<BoundedMap<Component, (), MAX_WORKING>>,
+    pub(super) working: Rc<Cache<Component, (), MAX_WORKING>>,
     /// The frames in which a connection has failed, in capture order.
     pub(super) failed_frames: Vec<u32>,
     /// For each component and symptom, the past episodes of all its topics and partitions, and the end of the latest.
-    across_targets: BoundedMap<(Component, &'static str), (EpisodeWindow, u32), MAX_EPISODES>,
+    across_targets: Cache<(Component, &'static str), (EpisodeWindow, u32), MAX_EPISODES>,
     /// The memory of the latest episode that has ended, for the next one. Some symptoms have one for each message.
     spare: Option<Rc<Episode>>,
     next_number: u32,

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::relay::MessageHash;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::Cache;
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// The length of the DNS header in bytes.
@@ -97,7 +97,7 @@ pub(crate) fn without_search_domains(name: &[u8]) -> impl Iterator<Item = &[u8]>
 #[derive(Debug, Default)]
 pub(crate) struct RecentDnsMessages {
     /// When each message was sent to each host.
-    times: BoundedMap<(MessageHash, IpAddr), Timestamp, 256>,
+    times: Cache<(MessageHash, IpAddr), Timestamp, 256>,
 }
 
 impl RecentDnsMessages {

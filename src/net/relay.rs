@@ -17,7 +17,7 @@ use std::hash::BuildHasher;
 use foldhash::fast::FixedState;
 use smallvec::SmallVec;
 
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::Cache;
 use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
 use crate::util::pdu::{ConnectionId, PduId};
 
@@ -116,7 +116,7 @@ struct IdenticalRequests {
 #[derive(Debug, Default)]
 pub(crate) struct RelayedRequests {
     /// By the host that may be a proxy, and the hash of the request.
-    requests: BoundedMap<(ProxyHost, MessageHash), IdenticalRequests, MAX_REQUESTS>,
+    requests: Cache<(ProxyHost, MessageHash), IdenticalRequests, MAX_REQUESTS>,
 }
 
 impl RelayedRequests {

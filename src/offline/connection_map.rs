@@ -14,7 +14,7 @@ use crate::report::selection::TappedPdu;
 use crate::schema::values::ValueNames;
 use crate::schema::{self, subject};
 use crate::state::State;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::Cache;
 use crate::util::name::{Endpoint, Name, NameTable};
 
 /// Stands for the connection of a frame that has none.
@@ -66,9 +66,9 @@ pub(super) struct ConnectionMap {
     /// The hosts from which they were opened.
     node_hosts: HashSet<Name>,
     /// The topic ids in the messages of each client, and whether a response to that client has named them.
-    topic_ids: BoundedMap<(ClientKey, TopicId), bool, MAX_TOPIC_PAIRS>,
+    topic_ids: Cache<(ClientKey, TopicId), bool, MAX_TOPIC_PAIRS>,
     /// The first connection that has named each topic id.
-    namers: BoundedMap<TopicId, u32, MAX_TOPIC_PAIRS>,
+    namers: Cache<TopicId, u32, MAX_TOPIC_PAIRS>,
 }
 
 impl ConnectionMap {

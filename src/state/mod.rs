@@ -71,17 +71,19 @@ impl State {
     /// The number of evicted entries of each kind, with the name of the kind in the report.
     /// [`Coverage`](capture::coverage::Coverage) counts the evictions that lose messages.
     pub fn evictions(&self) -> [(&'static str, u64); 8] {
-        let servers = self.endpoints.servers.all.evictions() + self.endpoints.advertised.evicted();
         let fetch_offsets: u64 = self
             .connections()
             .map(|connection| connection.fetch.offsets.evictions())
             .sum();
         [
             ("names", self.names.evictions()),
-            ("servers", servers),
+            ("servers", self.endpoints.evicted()),
             (
                 "clients",
-                self.clients.evicted() + self.latency.breakdowns.evictions() + self.latency.encrypted.evictions(),
+                self.clients.evicted()
+                    + self.latency.breakdowns.evictions()
+                    + self.latency.encrypted.evictions()
+                    + self.latency.patterns.evictions(),
             ),
             ("groups or their members", self.groups.evicted()),
             ("topics or partitions", self.partitions.evicted() + fetch_offsets),

@@ -7,12 +7,16 @@ use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
 
 /// A map with at most `CAPACITY` entries. When it is full, inserting a new key evicts the least recently modified
-/// entry. Evictions are counted, so that the report can say that something may be missing.
+/// entry. The owner of the map must report its evictions, or else declare it as a `Cache`.
 #[derive(Clone, Debug)]
 pub struct BoundedMap<K: Eq + Hash, V, const CAPACITY: usize> {
     entries: LinkedHashMap<K, V, RandomState>,
     evictions: u64,
 }
+
+/// A [`BoundedMap`] whose evictions are not reported, because they hide no problem: only recent entries matter, later
+/// traffic restores them, or the code that reads the map allows for their loss.
+pub(crate) type Cache<K, V, const CAPACITY: usize> = BoundedMap<K, V, CAPACITY>;
 
 impl<K: Eq + Hash, V, const CAPACITY: usize> Default for BoundedMap<K, V, CAPACITY> {
     fn default() -> Self {
@@ -69,9 +73,14 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
         evicted
     }
 
+    /// Whether inserting `key` would evict nothing.
+    pub(crate) fn has_room_for(&self, key: &K) -> bool {
+        self.entries.len() < CAPACITY || self.entries.contains_key(key)
+    }
+
     /// Evicts and returns the least recently modified entry if inserting `key` would exceed the capacity.
     pub(crate) fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
-        if self.entries.len() < CAPACITY || self.entries.contains_key(key) {
+        if self.has_room_for(key) {
             return None;
         }
         self.evictions += 1;

@@ -20,7 +20,7 @@ use crate::report::rows::{
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::state::State;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::Cache;
 use crate::util::name::{Name, NameKind, RedactableText, TextSink};
 use crate::util::pdu::FrameRef;
 use crate::util::text::rfc4122;
@@ -206,7 +206,7 @@ impl TopicRow {
 pub(crate) struct TopicTable {
     topics: CountedRows<Name, TopicRow>,
     /// When each batch that has not been consumed yet was produced, by topic and checksum.
-    unconsumed: BoundedMap<(Name, u32), Timestamp, MAX_UNCONSUMED_BATCHES>,
+    unconsumed: Cache<(Name, u32), Timestamp, MAX_UNCONSUMED_BATCHES>,
     /// The number of clients that the rows list.
     listed_clients: usize,
 }

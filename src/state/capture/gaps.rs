@@ -11,7 +11,7 @@ use crate::state::State;
 use crate::state::connection::parties::ClientRole;
 use crate::state::group::GroupMember;
 use crate::thresholds::{SAME_EVENT, STALE};
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::Cache;
 use crate::util::name::Name;
 use crate::util::pdu::{ConnectionId, FrameRef};
 use crate::util::time::Timestamp;
@@ -40,7 +40,7 @@ impl From<ClientKey> for Senders {
 #[derive(Debug, Default)]
 pub(crate) struct RecentGaps {
     /// For each client host, the frame that shows its last gap.
-    by_host: BoundedMap<Name, FrameRef, MAX_HOSTS>,
+    by_host: Cache<Name, FrameRef, MAX_HOSTS>,
     /// The last gap of a host that was evicted from `by_host`.
     evicted: Option<FrameRef>,
     /// The last gap in a connection that a node may have opened.

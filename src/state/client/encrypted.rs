@@ -5,7 +5,7 @@ use std::hash::BuildHasher;
 use foldhash::quality::FixedState;
 
 use crate::thresholds::{MAX_LOOKUP_DELAY, MAX_SEARCH_DOMAIN_DELAY};
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
 use crate::util::pdu::{ConnectionId, FrameRef};
 use crate::util::time::Timestamp;
@@ -65,12 +65,20 @@ pub(crate) struct EncryptedClients {
     /// For each client host and server, the idle connection on which a request was lost, and the frame that showed it.
     pub(crate) lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, FrameRef), MAX_HOSTS>,
     /// For each client host and server, the time at which a client last closed a connection with an overdue request.
-    pub(crate) abandoned_at: BoundedMap<(Name, Endpoint), Timestamp, MAX_HOSTS>,
+    pub(crate) abandoned_at: Cache<(Name, Endpoint), Timestamp, MAX_HOSTS>,
     /// The failed lookups, by a hash of the first label, because a resolver tries a name with each search domain.
-    lookups: BoundedMap<u64, FailedLookup, MAX_LOOKUPS>,
+    lookups: Cache<u64, FailedLookup, MAX_LOOKUPS>,
 }
 
 impl EncryptedClients {
+    /// The number of entries that were evicted.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.established.evictions()
+            + self.contacts.evictions()
+            + self.servers.evictions()
+            + self.lost_requests.evictions()
+    }
+
     /// Records a response to a client on `host`.
     ///
     /// `is_parallel` is true if the previous contact was on another connection, and that connection is still open.

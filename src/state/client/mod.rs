@@ -354,7 +354,12 @@ impl Clients {
 
     /// The number of entries that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
-        self.all.evictions() + self.producers.evictions() + self.lost_requests.evictions() + self.users.evictions()
+        self.all.evictions()
+            + self.producers.evictions()
+            + self.lost_requests.evictions()
+            + self.users.evictions()
+            + self.outdated.evictions()
+            + self.encrypted.evicted()
     }
 }
 

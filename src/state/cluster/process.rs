@@ -4,7 +4,7 @@
 use smallvec::SmallVec;
 
 use crate::schema::error_codes;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::PduId;
 
@@ -68,7 +68,7 @@ impl BrokerProcess {
 pub(crate) struct BrokerProcesses {
     all: BoundedMap<ProcessId, BrokerProcess, MAX_PROCESSES>,
     /// The recent processes of each broker id, oldest first.
-    by_broker: BoundedMap<i32, SmallVec<[ProcessId; 2]>, MAX_PROCESSES>,
+    by_broker: Cache<i32, SmallVec<[ProcessId; 2]>, MAX_PROCESSES>,
     next_id: u32,
     /// The first two distinct cluster ids of new processes.
     pub(in crate::state) first_clusters: SmallVec<[Name; 2]>,

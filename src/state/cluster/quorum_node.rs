@@ -8,7 +8,7 @@
 //!   for all its connections, so the ids show which process has sent a request.
 
 use super::quorum::{LogFetch, QuorumRole};
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::Name;
 
 /// The maximum number of nodes in all clusters: controllers, and brokers as observers.
@@ -87,7 +87,7 @@ struct QuorumNodeEntry {
 #[derive(Debug, Default)]
 pub(crate) struct QuorumNodes {
     all: BoundedMap<QuorumNodeId, QuorumNodeEntry, MAX_NODES>,
-    ids: BoundedMap<QuorumNode, QuorumNodeId, MAX_NODES>,
+    ids: Cache<QuorumNode, QuorumNodeId, MAX_NODES>,
     next_id: u32,
 }
 

@@ -10,7 +10,7 @@ use crate::net::relay::{ProxyHost, RelayedRequests, WatchedRequest};
 use crate::state::State;
 use crate::state::connection::Connection;
 use crate::state::latency::breakdown::{BreakdownKey, ConnectionRole};
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::Cache;
 use crate::util::name::Endpoint;
 use crate::util::pdu::{ConnectionId, PduId};
 
@@ -82,7 +82,7 @@ pub(crate) struct Copies {
     /// The requests that a proxy may be forwarding.
     pub(crate) relayed: RelayedRequests,
     /// The hosts that are proven to forward requests, each with the address from which it has last done so.
-    pub(crate) proxies: BoundedMap<ProxyHost, ProxyHost, MAX_PROXIES>,
+    pub(crate) proxies: Cache<ProxyHost, ProxyHost, MAX_PROXIES>,
     /// The PDUs that are copies, or were ever suspected.
     statuses: HashMap<PduId, CopyStatus>,
     /// The PDUs that are suspected now.

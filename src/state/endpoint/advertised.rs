@@ -5,7 +5,7 @@ use std::hash::BuildHasher;
 use foldhash::quality::FixedState;
 
 use crate::net::dns::without_search_domains;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
 
 /// The maximum number of advertised addresses that are stored.
@@ -18,9 +18,9 @@ pub struct AdvertisedListeners {
     brokers: BoundedMap<Endpoint, i32, MAX_ADDRESSES>,
     /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are
     /// several.
-    host_name_by_port: BoundedMap<u16, Option<Name>, { 1 << 16 }>,
+    host_name_by_port: Cache<u16, Option<Name>, { 1 << 16 }>,
     /// All advertised ports.
-    ports: BoundedMap<u16, (), { 1 << 16 }>,
+    ports: Cache<u16, (), { 1 << 16 }>,
     /// For the hash of each advertised host name, the first address with it.
     by_host_name: BoundedMap<u64, Endpoint, MAX_ADDRESSES>,
     /// Whether a connection to any advertised address has failed.
@@ -56,7 +56,7 @@ impl AdvertisedListeners {
 
     /// The number of addresses that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
-        self.brokers.evictions()
+        self.brokers.evictions() + self.by_host_name.evictions()
     }
 
     /// The advertised address and the id of its broker for a name in DNS, which may end in a search domain.

@@ -30,6 +30,13 @@ pub struct EndpointState {
     pub(crate) lookups: Lookups,
 }
 
+impl EndpointState {
+    /// The number of entries that were evicted.
+    pub(super) fn evicted(&self) -> u64 {
+        self.servers.evicted() + self.advertised.evicted() + self.survey.evicted() + self.lookups.evicted()
+    }
+}
+
 impl State {
     /// Returns `server` with the host name from the client's SNI, or unchanged if there is none.
     pub(crate) fn server_by_sni(&self, server: Endpoint, session: &TlsSession) -> Endpoint {

@@ -3,7 +3,7 @@
 use crate::net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
 use crate::state::cluster::quorum_node::QuorumNodeId;
 use crate::thresholds::{BRIEF, MAX_ACTIVE_CONTROLLER_SILENCE};
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
 use crate::util::pdu::{FrameRef, PduId};
 use crate::util::time::Timestamp;
@@ -113,7 +113,7 @@ pub struct Servers {
     /// For each host that fetches as a follower, its broker id; `None` if it has used several.
     followers: BoundedMap<Name, Option<i32>, MAX_SERVERS>,
     /// For each port, the latest connection attempts over IPv4.
-    over_ipv4: BoundedMap<DualStackPort, Ipv4Attempts, { 1 << 16 }>,
+    over_ipv4: Cache<DualStackPort, Ipv4Attempts, { 1 << 16 }>,
     /// The time of the first controller response.
     pub(crate) controllers_since: Option<Timestamp>,
     /// The last two servers that sent a controller response, newest first, each with the time. Two are enough to know
@@ -126,6 +126,11 @@ pub struct Servers {
 }
 
 impl Servers {
+    /// The number of entries that were evicted.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.all.evictions() + self.controller_ports.evictions() + self.followers.evictions()
+    }
+
     /// The state of a server. An unknown server has the default state.
     pub(crate) fn get(&self, server: Endpoint) -> Server {
         self.all.get(&server).copied().unwrap_or_default()

@@ -16,7 +16,7 @@ use crate::net::tcp::{TcpEvent, TcpHeader};
 use crate::net::tls::{TlsEvent, TlsFailure, starts_with_application_data, starts_with_client_hello};
 use crate::net::tls_probe::TlsProbe;
 use crate::state::occurrences::Occurrences;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::pdu::FrameRef;
 
 /// The maximum number of servers that are stored, and of pairs of a client's host and a server.
@@ -96,18 +96,23 @@ pub(crate) struct Survey {
     /// The failed TLS handshakes, by [`handshake_key`].
     pub(crate) handshakes: BoundedMap<(ClientAndServer, u64), FailedHandshakes, MAX_PROBES>,
     /// The servers of TLS connections.
-    pub(crate) tls: BoundedMap<SocketAddr, TlsServer, MAX_SERVERS>,
+    pub(crate) tls: Cache<SocketAddr, TlsServer, MAX_SERVERS>,
     /// The servers for which content or ALPN has shown another protocol.
-    foreign: BoundedMap<SocketAddr, (), MAX_SERVERS>,
+    foreign: Cache<SocketAddr, (), MAX_SERVERS>,
     /// The client hosts that have completed a TLS handshake, each with the port of the server.
-    established: BoundedMap<(IpAddr, u16), (), MAX_SERVERS>,
+    established: Cache<(IpAddr, u16), (), MAX_SERVERS>,
     /// The TLS connections that have not had application data yet, by the index of their stream.
-    probes: BoundedMap<u32, TlsProbe, MAX_PROBES>,
+    probes: Cache<u32, TlsProbe, MAX_PROBES>,
     /// Whether the current frame has begun a series, and so may become the evidence of an entry.
     pub(crate) has_new_evidence: bool,
 }
 
 impl Survey {
+    /// The number of series of failed connections that were evicted.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.ignored.evictions() + self.refused.evictions() + self.handshakes.evictions()
+    }
+
     /// Whether a server speaks another protocol. Somebody may also try curl on a port that Kafka's clients use.
     pub(crate) fn is_foreign(&self, server: SocketAddr) -> bool {
         self.foreign.get(&server).is_some() && self.tls.get(&server).is_none_or(|tls| tls.handshakes == 0)

@@ -5,6 +5,7 @@ pub(crate) mod rebalance;
 pub(super) mod update_group;
 pub(super) mod update_rebalance;
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -35,26 +36,48 @@ const MAX_GROUPS: usize = 100_000;
 const MAX_MEMBERS: usize = 20_000;
 /// The maximum number of partitions that are stored per group.
 const MAX_PARTITIONS: usize = 100_000;
+/// The number of groups and their partitions from which on monitoring adds no more.
+const MAX_MONITORED: usize = 30_000;
 /// The number of groups for which a [`GroupHistory`] is kept.
 const MAX_HISTORIES: usize = 1_000;
 
 /// The state of all groups.
 #[derive(Debug, Default)]
 pub(crate) struct Groups {
-    /// The groups, by group id.
+    /// The groups, by group id. Only [`Groups::entry`] adds one.
     pub(crate) all: BoundedMap<Name, ConsumerGroup, MAX_GROUPS>,
-    /// The room for the groups and partitions that only monitoring shows.
-    pub(crate) monitored: MonitoredEntries,
+    /// The number of partitions of all groups together. Each [`GroupPartitions`] keeps it up to date.
+    partition_count: Rc<Cell<usize>>,
+    /// The number of times that there was no room for a group or partition that only monitoring shows.
+    rejected: u64,
     /// The rebalances of all groups.
     pub(crate) rebalances: Rebalances,
 }
 
 impl Groups {
+    /// The group with this id, which is added if it is new.
+    pub(crate) fn entry(&mut self, name: Name) -> &mut ConsumerGroup {
+        self.all.get_or_insert_with(name, || {
+            let mut group = ConsumerGroup::default();
+            group.partitions.count_in_all_groups = Rc::clone(&self.partition_count);
+            group
+        })
+    }
+
+    /// Returns whether there is room for a group or partition that is first seen in a description or an OffsetFetch
+    /// response. One response to a monitoring tool may have all those of a cluster.
+    pub(crate) fn admit_monitored(&mut self) -> bool {
+        let has_room = self.all.len() + self.partition_count.get() < MAX_MONITORED;
+        self.rejected += u64::from(!has_room);
+        has_room
+    }
+
     /// The number of groups, members and partitions that were evicted, or found no room.
     pub(super) fn evicted(&self) -> u64 {
-        let mut count = self.all.evictions() + self.monitored.rejected;
+        let mut count = self.all.evictions() + self.rejected + self.rebalances.evicted_groups();
         for group in self.all.values() {
-            count += group.members.all().evictions() + group.partitions.all().evictions();
+            count +=
+                group.members.all().evictions() + group.partitions.all().evictions() + group.subscribed.evictions();
         }
         count
     }
@@ -64,28 +87,6 @@ impl State {
     /// The member of a group that has this id, if there is one.
     pub(crate) fn member(&self, group: Name, id: Option<MemberId>) -> Option<&GroupMember> {
         self.groups.all.get(&group)?.members.all().get(&id?)
-    }
-}
-
-/// Counts the groups and partitions that are first seen in a description or an OffsetFetch response. One response to a
-/// monitoring tool may have all those of a cluster.
-#[derive(Debug, Default)]
-pub(crate) struct MonitoredEntries {
-    admitted: usize,
-    /// The number of times that there was no room for one.
-    pub(crate) rejected: u64,
-}
-
-impl MonitoredEntries {
-    /// Counts a new group or partition, and returns whether there is room for it.
-    pub(crate) const fn admit(&mut self) -> bool {
-        const MAX_ENTRIES: usize = 30_000;
-        if self.admitted == MAX_ENTRIES {
-            self.rejected += 1;
-            return false;
-        }
-        self.admitted += 1;
-        true
     }
 }
 
@@ -676,13 +677,21 @@ impl GroupProgress {
 }
 
 /// The progress of a group in each partition that it consumes.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct GroupPartitions {
     by_partition: BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS>,
     /// The sum of the lags that are known. It is needed after each fetch or commit, so it is kept up to date.
     total_lag: i128,
     /// The number of partitions whose lag is known.
     known_lags: usize,
+    /// The number of partitions of this group and all others.
+    count_in_all_groups: Rc<Cell<usize>>,
+}
+
+impl Drop for GroupPartitions {
+    fn drop(&mut self) {
+        self.replace_count(self.by_partition.len(), 0);
+    }
 }
 
 impl GroupPartitions {
@@ -693,6 +702,7 @@ impl GroupPartitions {
 
     /// Changes the progress in a partition, which is added if it is new. Returns the result of `change`.
     pub(crate) fn update<T>(&mut self, target: TopicPartition, change: impl FnOnce(&mut GroupProgress) -> T) -> T {
+        let old_count = self.by_partition.len();
         if let Some((_, evicted)) = self.by_partition.evict_if_full(&target) {
             self.replace_lag(evicted.lag(), None);
         }
@@ -701,13 +711,19 @@ impl GroupPartitions {
         let result = change(progress);
         let new_lag = progress.lag();
         self.replace_lag(old_lag, new_lag);
+        self.replace_count(old_count, self.by_partition.len());
         result
     }
 
     pub(crate) fn remove(&mut self, target: TopicPartition) {
         if let Some(removed) = self.by_partition.remove(&target) {
             self.replace_lag(removed.lag(), None);
+            self.replace_count(1, 0);
         }
+    }
+
+    fn replace_count(&self, old: usize, new: usize) {
+        self.count_in_all_groups.set(self.count_in_all_groups.get() + new - old);
     }
 
     fn replace_lag(&mut self, old: Option<i64>, new: Option<i64>) {
@@ -788,7 +804,7 @@ pub(crate) struct GroupHistory {
 }
 
 /// The state of one consumer group.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct ConsumerGroup {
     /// The group protocol: `classic`, `consumer`, `share` or `streams`; `None` if only commits were captured.
     pub(crate) protocol: Option<&'static str>,

@@ -11,7 +11,7 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::group::MemberId;
 use crate::state::occurrences::Occurrences;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::Name;
 use crate::util::pdu::{PduId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -203,10 +203,15 @@ pub(crate) struct Rebalances {
     size: usize,
     groups: BoundedMap<Name, GroupRebalances, MAX_GROUPS>,
     /// The stage of each member of a classic group.
-    pub(crate) join_stages: BoundedMap<MemberId, JoinStage, MAX_MEMBERS>,
+    pub(crate) join_stages: Cache<MemberId, JoinStage, MAX_MEMBERS>,
 }
 
 impl Rebalances {
+    /// The number of groups that were evicted.
+    pub(crate) fn evicted_groups(&self) -> u64 {
+        self.groups.evictions()
+    }
+
     /// The rebalances that are no longer pending, from the oldest to the newest.
     pub(crate) fn past(&self) -> impl Iterator<Item = &Rebalance> {
         self.stored.iter()

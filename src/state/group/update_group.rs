@@ -93,7 +93,7 @@ fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGr
 /// Adds the group if it is new. In the classic protocol, a JoinGroup request also starts or continues a rebalance.
 fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
     state.connection_mut(facts.connection).usage.left_group = None;
-    let group = state.groups.all.entry(name);
+    let group = state.groups.entry(name);
     if facts.kind.id != JOIN_GROUP_REQUEST.id {
         return;
     }
@@ -114,7 +114,7 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mu
 
 /// Applies a request that neither joins nor leaves: a heartbeat, a commit or a SyncGroup request.
 fn on_member_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
-    let group = state.groups.all.entry(pending.group);
+    let group = state.groups.entry(pending.group);
     // The member may have joined before the capture began. A consumer without a member id only commits offsets.
     if let Some(id) = pending.member {
         group.members.record(id, new_member(pending, facts));
@@ -199,10 +199,10 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
     };
     let (error, _) = response.error;
     if SERVING_CODES.contains(&error) {
-        state.groups.all.entry(request.group).coordinator = Coordinator::At(facts.server);
+        state.groups.entry(request.group).coordinator = Coordinator::At(facts.server);
     }
     if facts.kind.id == JOIN_GROUP_RESPONSE.id {
-        let rejected = &mut state.groups.all.entry(request.group).rejected_join;
+        let rejected = &mut state.groups.entry(request.group).rejected_join;
         if SERVING_CODES.contains(&error) {
             rejected.take_if(|(client, _)| *client == facts.client);
         } else {
@@ -221,7 +221,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
             if let Some(id) = request.member.or_else(|| MemberId::of(response.member_id)) {
                 let is_shared = facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id;
                 let at = if is_shared { None } else { Some(facts.pdu_ref()) };
-                let group = state.groups.all.entry(request.group);
+                let group = state.groups.entry(request.group);
                 group.members.record_assignment(id, assigned, at);
             }
         }
@@ -231,7 +231,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
     }
     // A member may still commit after it was told to rejoin.
     if let (Some(id), true) = (request.member, error != 0 || facts.kind.id != OFFSET_COMMIT_RESPONSE.id) {
-        let members = &mut state.groups.all.entry(request.group).members;
+        let members = &mut state.groups.entry(request.group).members;
         members.record_error(id, if error == 0 { None } else { Some(error) });
     }
     record_state(&mut state.groups, request.group, facts.now);
@@ -242,7 +242,7 @@ fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &Grou
     let Some(protocol) = protocol_of(facts.kind) else {
         return;
     };
-    let group = state.groups.all.entry(request.group);
+    let group = state.groups.entry(request.group);
     if protocol != CLASSIC_PROTOCOL {
         group.record_protocol(protocol);
         group.assignor = request.assignors.or(group.assignor);
@@ -261,7 +261,7 @@ fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &Grou
 }
 
 fn on_error(facts: &Facts, request: &PendingGroupRequest, error: i64, state: &mut State) {
-    let group = state.groups.all.entry(request.group);
+    let group = state.groups.entry(request.group);
     if let Some(id) = request.member {
         group.members.set_joining(id, None);
     }
@@ -285,7 +285,7 @@ fn has_left_since(facts: &Facts, request: &PendingGroupRequest, state: &State) -
 
 fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
     let completes_join = request.is_join && response.generation.is_some() && !has_left_since(facts, request, state);
-    let group = state.groups.all.entry(request.group);
+    let group = state.groups.entry(request.group);
 
     group.has_completed_join |= completes_join;
     let joined_id = if completes_join {
@@ -355,10 +355,10 @@ pub(crate) fn on_descriptions(facts: &Facts, descriptions: Vec<DescribedGroup>, 
             // A group that does not exist is `Dead`.
             _ => continue,
         };
-        if state.groups.all.get(&described.name).is_none() && !state.groups.monitored.admit() {
+        if state.groups.all.get(&described.name).is_none() && !state.groups.admit_monitored() {
             continue;
         }
-        let group = state.groups.all.entry(described.name);
+        let group = state.groups.entry(described.name);
         group.description = Some(GroupDescription {
             time: facts.now,
             state: group_state,

@@ -15,7 +15,7 @@ use self::patterns::ClientPatterns;
 use self::tracker::Timing;
 use crate::facts::client::ClientKey;
 use crate::net::tcp_timing::RttEstimator;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::cursor::SearchCursor;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::PduId;
@@ -40,9 +40,9 @@ pub(crate) struct LatencyState {
     pub(crate) patterns: BoundedMap<ClientKey, ClientPatterns, MAX_BREAKDOWNS>,
     /// The round-trip time from the capture point to the first host, measured on all its connections to the second.
     /// One connection is not enough: a client that only fetches hardly ever sends an immediate ACK.
-    pub(crate) delays: BoundedMap<(Name, Name), RttEstimator, MAX_BREAKDOWNS>,
+    pub(crate) delays: Cache<(Name, Name), RttEstimator, MAX_BREAKDOWNS>,
     /// The follower acknowledgments to each leader. The key is the host, because clients may use another port.
-    pub(crate) follower_acks: BoundedMap<Name, FollowerAcks, MAX_LEADERS>,
+    pub(crate) follower_acks: Cache<Name, FollowerAcks, MAX_LEADERS>,
     /// The timing of each exchange.
     pub(crate) timings: Timings,
 }

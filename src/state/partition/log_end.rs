@@ -1,11 +1,11 @@
 //! The end of each partition as others than its consumers show it: ListOffsets responses to anybody, and Produce responses.
 
 use crate::facts::errors::TopicPartition;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::PduRef;
 
-/// The maximum number of partitions whose end is stored.
+/// The maximum number of partitions whose end is stored: of those that groups consume, and of the others.
 const MAX_PARTITIONS: usize = 20_000;
 
 /// An offset that the log of a partition had reached.
@@ -45,7 +45,12 @@ impl LogEnd {
 /// The ends of the partitions that groups consume, or that a client has asked about.
 #[derive(Debug, Default)]
 pub(crate) struct LogEnds {
-    all: BoundedMap<TopicPartition, LogEnd, MAX_PARTITIONS>,
+    /// The partitions in which a group has an offset.
+    watched: BoundedMap<TopicPartition, LogEnd, MAX_PARTITIONS>,
+    /// The other partitions in ListOffsets responses. A monitoring tool may list all those of a cluster.
+    listed: Cache<TopicPartition, LogEnd, MAX_PARTITIONS>,
+    /// The number of times that there was no room to watch a partition.
+    rejected: u64,
     /// The cluster id in the first Metadata response.
     pub(in crate::state) cluster: Option<Name>,
     /// Whether another cluster has responded, too. It may have topics with the same names and other offsets.
@@ -55,7 +60,7 @@ pub(crate) struct LogEnds {
 impl LogEnds {
     /// The samples of a partition. There are none if they may be of another cluster.
     pub(crate) fn get(&self, target: TopicPartition) -> LogEnd {
-        match self.all.get(&target) {
+        match self.watched.get(&target).or_else(|| self.listed.get(&target)) {
             Some(end) if !self.is_ambiguous => *end,
             _ => LogEnd::default(),
         }
@@ -63,28 +68,50 @@ impl LogEnds {
 
     /// Like [`get`](Self::get), and from now on, appends to the partition are recorded.
     pub(in crate::state) fn watch(&mut self, target: TopicPartition) -> LogEnd {
-        let end = *self.all.entry(target);
+        let take_listed = || self.listed.remove(&target).unwrap_or_default();
+        let end = *self.watched.get_or_insert_with(target, take_listed);
         if self.is_ambiguous { LogEnd::default() } else { end }
+    }
+
+    /// Like [`watch`](Self::watch), but evicts no other partition. This one may have an offset from long ago.
+    pub(in crate::state) fn watch_if_room(&mut self, target: TopicPartition) -> LogEnd {
+        if self.watched.has_room_for(&target) {
+            return self.watch(target);
+        }
+        self.rejected += 1;
+        self.get(target)
+    }
+
+    /// The number of partitions of groups that were evicted, or found no room.
+    pub(super) fn evicted(&self) -> u64 {
+        self.watched.evictions() + self.rejected
     }
 
     /// Records the latest offset in a ListOffsets response.
     pub(in crate::state) fn record_listed(&mut self, target: TopicPartition, sample: EndSample) {
-        let end = self.all.entry(target);
+        let end = self
+            .watched
+            .get_mut(&target)
+            .unwrap_or_else(|| self.listed.entry(target));
         end.listed = Some(sample);
         // The topic may have been created anew.
         end.appended.take_if(|appended| appended.offset > sample.offset);
     }
 
+    fn peek_mut(&mut self, target: TopicPartition) -> Option<&mut LogEnd> {
+        self.watched.peek_mut(&target).or_else(|| self.listed.peek_mut(&target))
+    }
+
     /// Drops the high watermark that a server has listed, because that server no longer leads the partition.
     pub(in crate::state) fn record_former_leader(&mut self, target: TopicPartition, server: Endpoint) {
-        if let Some(end) = self.all.peek_mut(&target) {
+        if let Some(end) = self.peek_mut(target) {
             end.listed.take_if(|listed| listed.leader == server);
         }
     }
 
     /// Records an append, if anybody is interested in its partition.
     pub(in crate::state) fn record_appended(&mut self, target: TopicPartition, sample: EndSample) {
-        if let Some(end) = self.all.peek_mut(&target) {
+        if let Some(end) = self.peek_mut(target) {
             end.appended = Some(sample);
         }
     }

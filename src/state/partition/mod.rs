@@ -79,6 +79,11 @@ impl PartitionState {
             + self.evicted_rejections
             + self.truncations.evictions()
             + self.replicas.evicted()
+            + self.reader_accounts.evictions()
+            + self.log_ends.evicted()
+            + self.topic_sizes.evictions()
+            + self.consumed_topics.evictions()
+            + self.inferred_topics.evicted()
     }
 }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::facts::errors::TopicPartition;
 use crate::facts::replicas::{BrokerIds, IsrUpdate, NO_LEADER};
 use crate::state::occurrences::Occurrences;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Name, NameTable};
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
@@ -168,7 +168,7 @@ pub(crate) struct ReplicaSets {
     /// The last unclean election of each partition.
     pub(crate) elections: BoundedMap<TopicPartition, UncleanElection, MAX_ELECTIONS>,
     /// The ISRs whose last change has shrunk them, by topic id and partition index.
-    shrunk: BoundedMap<([u8; 16], i32), ShrunkIsr, MAX_SHRUNK>,
+    shrunk: Cache<([u8; 16], i32), ShrunkIsr, MAX_SHRUNK>,
     /// The ids of the topics that were deleted.
     pub(crate) deleted: BoundedMap<[u8; 16], (), MAX_PARTITIONS>,
 }
@@ -339,6 +339,6 @@ impl ReplicaSets {
 
     /// The number of partitions that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
-        self.all.evictions()
+        self.all.evictions() + self.elections.evictions() + self.deleted.evictions()
     }
 }

@@ -92,6 +92,11 @@ pub(crate) struct InferredTopics {
 }
 
 impl InferredTopics {
+    /// The number of entries that were evicted.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.names.evictions() + self.clients.evictions()
+    }
+
     /// The partition under its inferred name, or else unchanged.
     pub(crate) fn resolve(&self, target: TopicPartition) -> TopicPartition {
         if target.topic.kind() != NameKind::Id {

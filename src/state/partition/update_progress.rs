@@ -220,7 +220,7 @@ fn record_group_fetch(
         key: fetched.key,
         high_watermark: fetched.high_watermark,
     };
-    let partitions = &mut state.groups.all.entry(group).partitions;
+    let partitions = &mut state.groups.entry(group).partitions;
     partitions.update(fetched.target, |progress| {
         progress.record_fetch_position(LagSample::of(fetched, facts.now));
         if let Some(resuming) = resuming {
@@ -299,11 +299,11 @@ fn record_fetched_offset(name: Name, target: TopicPartition, offset: i64, respon
         .all
         .get(&name)
         .is_some_and(|group| group.partitions.all().get(&target).is_some());
-    if !is_known && !state.groups.monitored.admit() {
+    if !is_known && !state.groups.admit_monitored() {
         return;
     }
-    let log_end = state.partitions.log_ends.watch(target);
-    let group = state.groups.all.entry(name);
+    let log_end = state.partitions.log_ends.watch_if_room(target);
+    let group = state.groups.entry(name);
     // Earlier responses may have had the topic id, before a message named it.
     let former = target.before_it_was_named(&state.names);
     let earlier = former.and_then(|former| group.partitions.all().get(&former)?.committed);
@@ -374,7 +374,7 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
         record_offset_resets(facts, commit.group, accepted.clone(), state);
     }
 
-    let group = state.groups.all.entry(commit.group);
+    let group = state.groups.entry(commit.group);
     group.has_tried_commit = true;
     let mut advanced = SmallVec::<[(TopicPartition, i64); 8]>::new();
     let mut total = CommitProgress::default();

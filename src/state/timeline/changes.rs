@@ -7,7 +7,7 @@
 use crate::facts::client::ClientKey;
 use crate::facts::quorum::{Vote, VoterChange};
 use crate::state::cluster::process::ProcessId;
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::cursor::SearchCursor;
 use crate::util::name::Name;
 use crate::util::pdu::PduId;
@@ -217,7 +217,7 @@ pub(crate) struct ChangeId(u32);
 #[derive(Debug, Default)]
 pub struct Changes {
     by_id: BoundedMap<ChangeId, Change, MAX_CHANGES>,
-    ids: BoundedMap<Change, ChangeId, MAX_CHANGES>,
+    ids: Cache<Change, ChangeId, MAX_CHANGES>,
     next_id: u32,
     /// Each change with the PDU that shows it, in capture order.
     entries: Vec<(PduId, ChangeId)>,

@@ -15,7 +15,7 @@ use crate::state::partition::replicas::PartitionChange;
 use crate::state::timeline::changes::{Change, ClusterChangeId};
 use crate::state::{State, Transition};
 use crate::thresholds::{SAME_EVENT, TRANSIT};
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
@@ -116,9 +116,10 @@ struct Burst {
 /// All changes of the cluster.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterChanges {
+    /// The timeline has the same limit, and reports the changes that it omits.
     all: BoundedMap<ClusterChangeId, RecordedChange, MAX_CLUSTER_CHANGES>,
-    latest: BoundedMap<ChangeSubject, LatestValue, MAX_SUBJECTS>,
-    bursts: BoundedMap<BurstKey, Burst, MAX_BURSTS>,
+    latest: Cache<ChangeSubject, LatestValue, MAX_SUBJECTS>,
+    bursts: Cache<BurstKey, Burst, MAX_BURSTS>,
     next_id: u32,
 }
 

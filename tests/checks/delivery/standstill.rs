@@ -165,6 +165,35 @@ fn a_group_that_was_never_seen_working_is_stuck_if_its_log_grows() {
 }
 
 #[test]
+fn listed_partitions_do_not_evict_the_end_of_a_consumed_one() {
+    let mut scenario = stuck_group(5);
+    let other = TopicName("other".into());
+    let asked = (0..20_001).map(|index| {
+        ListOffsetsPartition::default()
+            .with_partition_index(index)
+            .with_timestamp(LATEST)
+    });
+    let asked = ListOffsetsTopic::default()
+        .with_name(other.clone())
+        .with_partitions(asked.collect());
+    let listed = (0..20_001).map(|index| {
+        ListOffsetsPartitionResponse::default()
+            .with_partition_index(index)
+            .with_offset(5)
+    });
+    let listed = ListOffsetsTopicResponse::default()
+        .with_name(other)
+        .with_partitions(listed.collect());
+    let request = ListOffsetsRequest::default().with_replica_id(BrokerId(-1));
+    let connection = scenario.connect(HOST_2);
+    scenario.request(connection, 7, &request.with_topics(vec![asked]));
+    scenario.respond(connection, &ListOffsetsResponse::default().with_topics(vec![listed]));
+
+    assert_eq!(reported_rules(&scenario), ["offset_standstill"]);
+    assert!(scenario.analysis.state.evictions().iter().all(|(_, count)| *count == 0));
+}
+
+#[test]
 fn a_consumer_that_may_fetch_from_a_follower_is_not_called_stuck() {
     for rack in [Some(Some("eu-1")), None] {
         let scenario = with_heartbeats(5, |round| Scrape {
