@@ -516,7 +516,7 @@ impl<'a> MessageContext<'a> {
         let id = self.kind.id;
         let is_data_response = id == PRODUCE_RESPONSE.id || id == FETCH_RESPONSE.id;
         if is_data_response && !self.view.has_error_or_throttle() {
-            state.clients.last_traffic_at = Some(self.pdu.frame.time);
+            state.cluster_view_mut(self.pdu.connection).has_traffic = true;
         }
         if let Some(config) = FetchConfig::read(id, &self.view) {
             let connection = state.connection_mut(self.pdu.connection);

@@ -35,10 +35,11 @@ use crate::diagnosis::problems::JudgedCapture;
 use crate::diagnosis::rule::Evidence;
 use crate::net::dns::{DnsKind, DnsMessage, RecentDnsMessages};
 use crate::net::framing::SnapLength;
+use crate::schema::messages::METADATA_REQUEST;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
 use crate::util::name::TextSink;
-use crate::util::pdu::{ConnectionId, Direction, FrameRef, PduId};
+use crate::util::pdu::{ConnectionId, Direction, FrameRef, PduId, PduRef};
 use crate::util::time::Timestamp;
 
 pub(crate) use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
@@ -82,6 +83,10 @@ impl Analysis {
         tape.begin_message(pdu.captured.len());
         let (mut summary, new_pdu) = conversation::identify(pdu, pass, &mut self.state);
         read::decode_pdu(&mut summary, pdu, pass, self.is_reassembly_off, &mut self.state, tape);
+        if pass == Pass::First {
+            self.update_cluster(&summary, pdu, tape);
+        }
+        summary.set_name_origin(pdu.connection, &self.state);
         if let Some(new_pdu) = new_pdu {
             diagnose::diagnose(
                 &summary,
@@ -94,6 +99,21 @@ impl Analysis {
             );
         }
         summary
+    }
+
+    /// Determines the cluster of a connection at a new PDU, before any of its names is interned.
+    fn update_cluster(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape) {
+        let (Some(id), Some((key, _))) = (summary.id, summary.api) else {
+            return;
+        };
+        if summary.direction == Direction::Request {
+            self.state.update_cluster_of(pdu.connection, id);
+        } else if key == METADATA_REQUEST.key {
+            if let Some(body) = summary.evidence(pdu.captured, tape) {
+                self.state
+                    .record_cluster_id(pdu.connection, PduRef::new(id, pdu.frame), &body);
+            }
+        }
     }
 
     /// Ends a frame of any protocol in the first pass. `start` is the time of the first frame in the file.

@@ -5,8 +5,11 @@ use crate::bytes::tape::{FieldId, LocatedFault, StructView, Tape};
 use crate::decode::message::{ForwardedMessage, RecordsWanted};
 use crate::net::pdus::PduKind;
 use crate::net::recognize::Side;
-use crate::schema::messages::{API_VERSIONS_RESPONSE, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
+use crate::schema::messages::{
+    API_VERSIONS_RESPONSE, METADATA_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE,
+};
 use crate::schema::{self, Direction, MessageSpec, header};
+use crate::state::State;
 use crate::state::connection::Connection;
 use crate::state::connection::validation::ThrottleDoubt;
 use crate::util::pdu::{ConnectionId, FrameRef, PduId};
@@ -83,6 +86,20 @@ impl Summary {
             Direction::Request => sender,
             Direction::Response => sender.other(),
         }
+    }
+
+    /// Lets the name table intern names in the cluster of this PDU. A response has the names of its request, unless it
+    /// tells the cluster itself.
+    pub fn set_name_origin(&self, connection: ConnectionId, state: &State) {
+        let (Some(id), Some((key, _))) = (self.id, self.api) else {
+            return;
+        };
+        let decisive = if key == METADATA_REQUEST.key {
+            id
+        } else {
+            self.request.unwrap_or(id)
+        };
+        state.set_name_origin(connection, decisive, key);
     }
 
     /// The fields of the body that may be used as evidence. Returns `None` if the body is malformed or was not decoded.

@@ -138,6 +138,7 @@ fn check_end(state: &State, out: &mut Recorder) {
     group::at_end(state, out);
     delivery::at_end(state, out);
     latency::at_end(state, out);
+    out.retract_mixed();
     protocol::at_end(state, out);
     planned::at_end(state, out);
 }

@@ -276,6 +276,23 @@ impl<'a> Recorder<'a> {
         }
     }
 
+    /// At the end of the capture, removes the episodes of groups and partitions whose state is a mix of two clusters. An
+    /// error that a server has sent is true in either.
+    pub(crate) fn retract_mixed(&mut self) {
+        let namespaces = self.state.names.namespaces();
+        let is_mixed = |episode: &&Rc<Episode>| {
+            episode.involved.error.is_none()
+                && episode
+                    .component
+                    .group_and_topic()
+                    .any(|name| namespaces.is_mixed(name))
+        };
+        let mixed: Vec<_> = self.episodes().filter(is_mixed).cloned().collect();
+        for episode in mixed {
+            self.engine.discard(&episode);
+        }
+    }
+
     /// At the end of the capture, withdraws the causes with this rule that later traffic has refuted. Their expert items stay.
     pub(crate) fn withdraw(&mut self, rule: &Rule, is_refuted: impl Fn(&LoggedFinding) -> bool) {
         self.engine

@@ -16,6 +16,7 @@ use crate::diagnosis::frames::FrameSet;
 use crate::diagnosis::problems::Diagnosed;
 use crate::diagnosis::sentence::{Argument, Certainty, Sentence, say};
 use crate::facts::client::ClientKey;
+use crate::report::scope::Labels;
 use crate::state::State;
 use crate::thresholds::STALE;
 use crate::util::name::{Name, NameKind, NameTable, RedactableText};
@@ -278,7 +279,8 @@ impl<'a> EntryBuilder<'a> {
         let mut headlines: Vec<&LoggedFinding> = group.members.iter().map(|member| &*member.headline).collect();
         headlines.retain(|headline| known.insert(headline.id));
         let tally = Tally::of(group);
-        let (text, cause) = self.text_and_cause(group, &headlines, &tally);
+        let (mut text, cause) = self.text_and_cause(group, &headlines, &tally);
+        write_clusters(group, self.state, &mut text);
         Entry {
             number: group.number,
             rule: RuleName::of_entry(explanation.rule.name),
@@ -470,7 +472,8 @@ fn write_other_targets(problems: &[&LoggedFinding], names: &NameTable, out: &mut
     let mut known = HashSet::default();
     let mut targets = Vec::new();
     for target in problems.iter().filter_map(|explained| explained.text.target()) {
-        if known.insert((names.resolve_placeholder(target.topic), target.partition)) {
+        let topic = names.resolve_placeholder(target.topic);
+        if known.insert((names.namespaces().original(topic), target.partition)) {
             targets.push(target);
         }
     }
@@ -480,6 +483,24 @@ fn write_other_targets(problems: &[&LoggedFinding], names: &NameTable, out: &mut
             Argument::Target(*target).write(names, out);
         });
     }
+}
+
+/// Names the clusters of an entry, if another cluster has a group or topic with the same name.
+fn write_clusters(group: &EntryGroup, state: &State, out: &mut RedactableText) {
+    let labels = group
+        .members
+        .iter()
+        .flat_map(|problem| Labels::of_problem(problem, state));
+    let mut clusters: Vec<Name> = labels.filter_map(|labels| labels.distinct_cluster(state)).collect();
+    clusters.sort_unstable();
+    clusters.dedup();
+    let start = match clusters.len() {
+        0 => return,
+        1 => say!("In cluster "),
+        _ => say!("In clusters "),
+    };
+    start.write_next(&state.names, out);
+    write_abbreviated_list(&clusters, out, |cluster, out| state.names.write(*cluster, out));
 }
 
 /// Writes `a, b and c`, or `a, b, c and 7 more`.

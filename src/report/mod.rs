@@ -393,7 +393,8 @@ pub enum NotReadReason {
     Clock,
     /// Frames have an unknown link type, or messages have an unknown API or version.
     Undecoded,
-    /// State was evicted, because the capture has more of something than can be tracked.
+    /// State was evicted, because the capture has more of something than can be tracked. Or it was discarded, because it
+    /// mixes two clusters.
     Limit,
     /// A file is truncated or corrupt. Everything before the damage was read.
     FileDamaged,

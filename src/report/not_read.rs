@@ -24,6 +24,7 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     ));
     list.add_missing_tcp();
     list.add_clock_faults();
+    list.add_mixed_names();
     for (what, count) in analysis.state.evictions() {
         list.add_evictions(what, count);
     }
@@ -124,6 +125,18 @@ impl NotReadList<'_> {
             remedy: remedy.to_owned(),
             count,
         });
+    }
+
+    /// Adds the names that two clusters have used before the capture shows their ids.
+    fn add_mixed_names(&mut self) {
+        let mixed: Vec<_> = self.state.names.namespaces().mixed().collect();
+        let Some(&name) = mixed.iter().min() else { return };
+        let text = say!(
+            "Topics or groups with the same name in two clusters, such as {name}, are only judged once Metadata responses tell the clusters apart",
+            name
+        );
+        let remedy = "To judge the time before, filter the capture by the addresses of one cluster";
+        self.push(NotReadReason::Limit, mixed.len() as u64, text, remedy);
     }
 
     /// Adds the entry for one reason in the account of bytes.

@@ -83,31 +83,31 @@ const EXCERPTS: [Excerpt; 14] = [
     ])
     .without(is_first_epoch_error),
     Excerpt::new("producers", "Sent", &[
-        "Client", CLIENT_ADDRESS, "Status", "Topic", "Sent", "Acknowledged", "Failed", "Sent again", "Acks", "Record age", "Latency", "Last",
+        "Client", CLIENT_ADDRESS, "Status", "Topic", "Cluster", "Sent", "Acknowledged", "Failed", "Sent again", "Acks", "Record age", "Latency", "Last",
         "Pause", "Records/request",
     ])
     .unless_zero(&["Failed", "Sent again"]),
     Excerpt::new("consumers", "Received", &[
-        "Client", CLIENT_ADDRESS, "Status", "Topic", "Received", "Delivered", "Delivered again", "Skipped", "Aborted", "Unfetched", "Fetches",
+        "Client", CLIENT_ADDRESS, "Status", "Topic", "Cluster", "Received", "Delivered", "Delivered again", "Skipped", "Aborted", "Unfetched", "Fetches",
         "Last record", "Last fetch", "Pause", "Isolation",
     ])
     .unless_zero(&["Delivered again", "Skipped", "Aborted"])
     .only_if(&[("Received", |row| row.get("delivered").is_none_or(|cell| *cell == Cell::Unknown))]),
     Excerpt::new("groups", "Lag", &[
-        "Group", "Status", "State", "Members", "Rebalances", "Lag", "Lag partitions", "Partitions", "Protocol", "Assignor",
+        "Group", "Cluster", "Status", "State", "Members", "Rebalances", "Lag", "Lag partitions", "Partitions", "Protocol", "Assignor",
         "Generation",
     ])
     .only_if(&[("Lag partitions", has_partial_lag), ("Partitions", has_partial_lag)]),
     Excerpt::new("members", "Last", &[
-        "Group", "Client", CLIENT_ADDRESS, "Status", "State", "First", "Last", "Subscription", "Assignment", "Rebalance timeout",
+        "Group", "Cluster", "Client", CLIENT_ADDRESS, "Status", "State", "First", "Last", "Subscription", "Assignment", "Rebalance timeout",
     ]),
     Excerpt::new("offsets", "Lag", &[
-        "Group", "Status", "Partition", "Owner", CLIENT_ADDRESS, "Committed", "Position", "Log end", "Lag", "Last advance",
+        "Group", "Cluster", "Status", "Partition", "Owner", CLIENT_ADDRESS, "Committed", "Position", "Log end", "Lag", "Last advance",
         "Last fetch",
     ]),
-    Excerpt::new("rebalances", "Start", &["Group", "Generation", "Start", "Duration", "Trigger", "Assignment"]),
+    Excerpt::new("rebalances", "Start", &["Group", "Cluster", "Generation", "Start", "Duration", "Trigger", "Assignment"]),
     Excerpt::new("topics", "Records produced", &[
-        "Topic", "Status", "Partitions", "Replicas", "Under-replicated", "Offline", "Last metadata", "Records produced",
+        "Topic", "Cluster", "Status", "Partitions", "Replicas", "Under-replicated", "Offline", "Last metadata", "Records produced",
         "Records consumed", "Bytes produced", "Leaders", "Producers", "Consumers",
     ])
     .unless_zero(&["Under-replicated", "Offline", "Bytes produced"])

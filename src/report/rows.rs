@@ -164,6 +164,17 @@ pub(crate) const fn problem<R>() -> Column<R> {
     }
 }
 
+/// The column with the cluster id of a row, if another cluster has a group or topic with the same name.
+pub(crate) const fn cluster<R: Row>() -> Column<R> {
+    text("Cluster", |row, analysis, out| {
+        write_name(
+            row.labels(&analysis.state).distinct_cluster(&analysis.state),
+            analysis,
+            out,
+        );
+    })
+}
+
 impl<R> Column<R> {
     const fn kind(&self) -> ColumnType {
         match self.source {
@@ -375,6 +386,16 @@ impl<'a> TableContext<'a> {
         filter.compact()
     }
 
+    /// Whether a row has the state of a group that has turned out to be two groups in different clusters.
+    fn is_of_mixed_group(&self, row: &impl Row) -> bool {
+        match row.owner(self.analysis) {
+            Some(RowOwner::Group(group) | RowOwner::Member(group, _) | RowOwner::GroupPartition(group, _)) => {
+                self.analysis.state.names.namespaces().is_mixed(group)
+            }
+            _ => false,
+        }
+    }
+
     /// Renders up to [`MAX_ROWS`] rows, and prefers those with an entry in the report. `omitted_rows` is the number of
     /// further rows.
     pub(crate) fn section<R: Row>(
@@ -384,6 +405,7 @@ impl<'a> TableContext<'a> {
     ) -> TableSection {
         let entry_of = |row: &R| self.entries.of(row.owner(self.analysis)?);
         let mut rows: Vec<_> = rows.into_iter().collect();
+        rows.retain(|row| !self.is_of_mixed_group(row.borrow()));
         if let Some(scope) = self.scope {
             rows.retain(|row| scope.contains(row.borrow().labels(&self.analysis.state)));
         }

@@ -96,6 +96,12 @@ impl Labels {
         self
     }
 
+    /// The cluster id of the group or the topic, if another cluster has one with the same name.
+    pub(crate) fn distinct_cluster(self, state: &State) -> Option<Name> {
+        let mut names = self.group.into_iter().chain(self.topic);
+        names.find_map(|name| state.names.namespaces().distinct_cluster(name))
+    }
+
     pub(crate) fn of_component(component: Component, state: &State) -> Labels {
         let labels = match component {
             _ if is_of_cluster(component) => return Labels::default(),

@@ -214,7 +214,8 @@ impl TappedPdu {
         if key != FETCH_REQUEST.key && !is_member_api(key) {
             return None;
         }
-        state.clients.get(self.client)?.group()
+        let group = state.clients.get(self.client)?.group()?;
+        Some(state.group_on(self.connection, group))
     }
 
     /// Whether the PDU is a request with this API key.

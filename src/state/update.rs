@@ -39,7 +39,7 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     }
     let has_deleted_topic_error = facts.errors.with_code(DELETED_TOPIC_ERRORS).next().is_some();
     if facts.kind.id == DELETE_TOPICS_RESPONSE.id || has_deleted_topic_error {
-        state.partitions.topic_deleted_at = facts.now;
+        state.cluster_view_mut(facts.connection).topic_deleted_at = facts.now;
     }
 
     for error in facts.errors.with_code(&[NOT_LEADER, NOT_COORDINATOR]) {

@@ -1,3 +1,4 @@
-//! Tests of the limits of the state.
+//! Tests of the state: its limits, and its clusters.
 
+mod clusters;
 mod eviction;

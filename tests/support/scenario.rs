@@ -335,6 +335,7 @@ impl Scenario {
             captured: &message.bytes,
             ..message.template
         };
+        message.summary.set_name_origin(pdu.connection, &self.analysis.state);
         TappedPdu::new(&message.summary, &pdu, &message.tape, &self.analysis.state).expect("every message is recorded")
     }
 

@@ -69,6 +69,7 @@ fn behind(context: &Context, partitions: &[FetchedPartition], out: &mut Recorder
     let Some(group) = context.known_client().and_then(|client| client.group()) else {
         return;
     };
+    let group = context.state.group_on(context.connection, group);
     let Some(known) = context.state.groups.all.get(&group) else {
         return;
     };

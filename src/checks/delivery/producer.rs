@@ -21,7 +21,6 @@ use crate::state::State;
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ProducedPartition;
 use crate::state::partition::producer_account::{Duplicates, ProducerAccount};
-use crate::state::partition::topic::ClusterKey;
 use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
 
@@ -78,9 +77,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         check_dropped(key, account, out);
     }
     let starts = starts(state);
-    for (key @ (client, target), produced) in state.partitions.produced.iter() {
-        let cluster = state.cluster_key(client, Some(produced.last.server));
-        check_retention(key, produced, starts.get(&(cluster, target)).copied(), out);
+    for (key @ (_, target), produced) in state.partitions.produced.iter() {
+        check_retention(key, produced, starts.get(&target).copied(), out);
     }
 }
 
@@ -130,15 +128,14 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
 }
 
 /// For each partition, the consumer that has last started at its first offset, that offset, and the response.
-fn starts(state: &State) -> HashMap<(ClusterKey, TopicPartition), (ClientKey, i64, PduRef)> {
+fn starts(state: &State) -> HashMap<TopicPartition, (ClientKey, i64, PduRef)> {
     let all = state
         .partitions
         .consumed
         .iter()
         .filter_map(|((client, target), reading)| {
             let (start, seen) = reading.reset_to_earliest?;
-            let leader = reading.last.and_then(|last| state.connection(last.connection).server());
-            Some(((state.cluster_key(client, leader), target), (client, start, seen)))
+            Some((target, (client, start, seen)))
         });
     all.collect()
 }

@@ -122,7 +122,7 @@ impl<'a> StandstillFinder<'a> {
             fetching => fetching,
         };
         // Unless the brokers have no racks, a consumer may fetch from a follower (KIP-392), and commit rarely.
-        let must_use_leader = self.state.clients.has_racks == Some(false);
+        let must_use_leader = self.state.endpoints.cluster_view(latest.leader).has_racks == Some(false);
         let is_committing = commits_others || standstill.is_committed_again;
         let is_conclusive = length >= LONG_STANDSTILL && (is_committing || must_use_leader);
         let is_stuck = is_conclusive && matches!(fetching, Fetching::Stopped(owner) if !self.may_pause(owner));

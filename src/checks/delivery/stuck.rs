@@ -292,7 +292,7 @@ fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Opti
         return None;
     }
 
-    let name = known.group()?;
+    let name = state.group_on(last.connection, known.group()?);
     let group = state
         .groups
         .all

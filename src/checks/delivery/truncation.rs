@@ -56,13 +56,6 @@ pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
 
 /// Adds the partitions that have lost their end.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    let clusters: HashSet<Name> = state
-        .endpoints
-        .servers
-        .all
-        .values()
-        .filter_map(|server| server.metadata_cluster)
-        .collect();
     for (target, truncation) in state.partitions.truncations.iter() {
         // Partitions in two clusters have offsets of their own.
         let client = state.clients.get(truncation.client);
@@ -76,7 +69,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 .unclean_election_before(target, truncation.response.frame, &state.names);
         let is_one_log = truncation
             .servers
-            .is_none_or(|servers| are_in_one_cluster(servers, clusters.len(), state));
+            .is_none_or(|servers| are_in_one_cluster(servers, state));
         let mut failure =
             lost(target, truncation.from, truncation.to, truncation.response).of_client(truncation.client);
         if !is_one_log && election.is_none() {
@@ -122,11 +115,15 @@ fn unclean_election(leader: i32, target: TopicPartition, to: i64, is_proven: boo
         .about(target)
 }
 
-/// Whether Metadata responses show that two servers are brokers of one cluster. They have `cluster_count` cluster ids.
-fn are_in_one_cluster(servers: [Endpoint; 2], cluster_count: usize, state: &State) -> bool {
-    if let [Some(one), Some(other)] = servers.map(|server| state.endpoints.servers.get(server).metadata_cluster) {
+/// Whether Metadata responses show that two servers are brokers of one cluster.
+fn are_in_one_cluster(servers: [Endpoint; 2], state: &State) -> bool {
+    if let [Some(one), Some(other)] = servers.map(|server| state.endpoints.cluster_of_server(server)) {
         return one == other;
     }
     let is_advertised = |server: &Endpoint| state.endpoints.advertised.find(*server, &state.names).is_some();
-    cluster_count <= 1 && servers.iter().all(is_advertised)
+    let clusters: HashSet<Name> = servers
+        .iter()
+        .flat_map(|server| state.endpoints.possible_clusters(*server))
+        .collect();
+    clusters.len() <= 1 && servers.iter().all(is_advertised)
 }

@@ -107,7 +107,8 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     }
 
     let is_visible = would_show_fetches(client, member, state);
-    if !is_visible && state.clients.last_traffic_at.is_some() {
+    let coordinator = state.connection(member.connection).server();
+    if !is_visible && coordinator.is_none_or(|server| state.endpoints.cluster_view(server).has_traffic) {
         return None;
     }
     let text = say!(

@@ -13,7 +13,6 @@ use crate::facts::errors::TopicPartition;
 use crate::schema::Direction;
 use crate::state::State;
 use crate::state::group::{Assignment, ConsumerGroup, GroupMember};
-use crate::state::partition::topic::ClusterKey;
 use crate::thresholds::{PATIENCE, STALE};
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;
@@ -55,7 +54,6 @@ fn unassigned(
     state: &State,
 ) -> Option<Vec<(TopicPartition, Failure)>> {
     let member = group.last_active_member()?;
-    let cluster = state.cluster_key_of_member(member);
     let (_, assigned_at) = assignment.by;
     let assigned_topics: HashSet<Name> = assignment.partitions.iter().map(|target| target.topic).collect();
     let is_left_out = |(target, _): &(TopicPartition, PduRef)| !assignment.partitions.contains(target);
@@ -64,11 +62,11 @@ fn unassigned(
     for (topic, ()) in group.subscribed.iter() {
         let is_topic_assigned = assigned_topics.contains(&topic);
         let mut left_out: BTreeMap<_, _> = written
-            .of_topic(cluster, topic)
+            .of_topic(topic)
             .filter(is_left_out)
             .take(MAX_UNASSIGNED)
             .collect();
-        if let (true, Some(size)) = (is_topic_assigned, state.partitions.topic_sizes.get(&(cluster, topic))) {
+        if let (true, Some(size)) = (is_topic_assigned, state.partitions.topic_sizes.get(&topic)) {
             left_out.extend(size.partitions_from(0, topic).filter(is_left_out).take(MAX_UNASSIGNED));
         }
         for (target, known_since) in left_out {
@@ -83,7 +81,6 @@ fn unassigned(
 /// them. Returns `None` if the group has no members.
 fn added_since_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<Vec<(TopicPartition, Failure)>> {
     let member = group.last_active_member()?;
-    let cluster = state.cluster_key_of_member(member);
     let rebalanced = state.groups.rebalances.series(name).map(|series| series.all.last.pdu);
     let assigned = member.assigned.map(|(_, response)| response.pdu);
     let known_since = member.first_request.max(rebalanced.max(assigned).unwrap_or_default());
@@ -96,7 +93,7 @@ fn added_since_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Op
         let size = state
             .partitions
             .topic_sizes
-            .get(&(cluster, topic))
+            .get(&topic)
             .filter(|size| size.since.pdu > known_since);
         let Some((size, before)) = size.and_then(|size| Some((size, size.before?))) else {
             continue;
@@ -140,9 +137,9 @@ fn unassigned_since(
 /// The partitions to which records were produced.
 struct WrittenPartitions {
     /// The first Produce response for each partition.
-    first: BTreeMap<(ClusterKey, TopicPartition), PduRef>,
+    first: BTreeMap<TopicPartition, PduRef>,
     /// The last append to each partition: its time, and the host of its producer.
-    last: HashMap<(ClusterKey, TopicPartition), (Timestamp, Name)>,
+    last: HashMap<TopicPartition, (Timestamp, Name)>,
 }
 
 impl WrittenPartitions {
@@ -152,18 +149,17 @@ impl WrittenPartitions {
             last: HashMap::default(),
         };
         for ((client, target), produced) in state.partitions.produced.iter() {
-            let key = (state.cluster_key(client, Some(produced.last.server)), target);
-            let first = written.first.entry(key).or_insert(produced.first_response);
+            let first = written.first.entry(target).or_insert(produced.first_response);
             *first = std::cmp::min_by_key(*first, produced.first_response, |response| response.pdu);
-            written.last.insert(key, (produced.last.time, client.host));
+            written.last.insert(target, (produced.last.time, client.host));
         }
         written
     }
 
-    fn of_topic(&self, cluster: ClusterKey, topic: Name) -> impl Iterator<Item = (TopicPartition, PduRef)> {
-        let from_topic = self.first.range((cluster, TopicPartition::topic(topic))..);
-        let of_topic = from_topic.take_while(move |((of, target), _)| *of == cluster && target.topic == topic);
-        of_topic.map(|((_, target), response)| (*target, *response))
+    fn of_topic(&self, topic: Name) -> impl Iterator<Item = (TopicPartition, PduRef)> {
+        let from_topic = self.first.range(TopicPartition::topic(topic)..);
+        let of_topic = from_topic.take_while(move |(target, _)| target.topic == topic);
+        of_topic.map(|(target, response)| (*target, *response))
     }
 }
 
@@ -175,11 +171,10 @@ fn abandoned(name: Name, group: &ConsumerGroup, written: &WrittenPartitions, sta
     if !has_exited || state.has_lost_coordinator(last) || group.live_members(state.now).next().is_some() {
         return None;
     }
-    let cluster = state.cluster_key_of_member(last);
     let is_still_written = |target: &TopicPartition| {
         written
             .last
-            .get(&(cluster, *target))
+            .get(target)
             .is_some_and(|(at, host)| *at - last.last_request.time >= PATIENCE && *host != last.client.host)
     };
     let target = group

@@ -142,7 +142,7 @@ impl Backlog {
         state: &State,
     ) -> Option<Backlog> {
         let last = reading.last?.response;
-        let group = reading.group.or_else(|| state.clients.get(client)?.group());
+        let group = state.group_of_consumer(client, target);
         let progress = group.and_then(|group| state.groups.all.get(&group)?.partitions.all().get(&target));
         let own = reading
             .backlog_trend

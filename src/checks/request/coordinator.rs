@@ -46,15 +46,15 @@ pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurre
     };
     let is_group = name.kind() == NameKind::Group;
     // If anybody has found a coordinator, the topic exists.
-    let clients = &context.state.clients;
+    let cluster = context.state.endpoints.cluster_view(context.server);
     let has_coordinator = if is_group {
-        clients.has_group_coordinator
+        cluster.has_group_coordinator
     } else {
-        clients.has_transaction_coordinator
+        cluster.has_transaction_coordinator
     };
     // A Metadata response only lists the brokers that are running and have the client's listener. If there are others, the
     // topic may just as well exist, and one of them be the coordinator.
-    let has_other_brokers = clients.max_replicas > count || clients.has_unlisted_broker;
+    let has_other_brokers = cluster.max_replicas > count || cluster.has_unlisted_broker;
     if has_coordinator || has_other_brokers || !has_lasted(&streak) {
         return None;
     }

@@ -49,7 +49,8 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
 
 /// Returns `None` if no records are missed: a new replica begins at offset 0, and so does a topic that was created anew.
 fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
-    let is_recreated = context.now - context.state.partitions.topic_deleted_at <= EPISODE_GAP;
+    let is_recreated =
+        context.now - context.state.endpoints.cluster_view(context.server).topic_deleted_at <= EPISODE_GAP;
     if context.kind.id != FETCH_RESPONSE.id || is_recreated || is_node(context.client, context.state) {
         return None;
     }

@@ -14,8 +14,8 @@ use crate::facts::fetch::FetchConfig;
 use crate::report::cell::ColumnType;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, observed, optional_seconds, optional_timestamp, status,
-    text, to_total, total, write_client, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, cluster, data, observed, optional_seconds,
+    optional_timestamp, status, text, to_total, total, write_client, write_name,
 };
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
@@ -135,6 +135,7 @@ impl Row for ConsumerRow {
         data("Filter", ColumnType::Text, |row, context| {
             context.client_filter(row.client).into()
         }),
+        cluster(),
     ];
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
@@ -176,6 +177,7 @@ impl Row for ConsumedPartitionRow {
         total("Position", |row, _| row.position?.next_offset),
         total("Log end", |row, _| row.position?.end_offset),
         total("Committed offset", ConsumedPartitionRow::committed_offset),
+        cluster(),
     ];
 
     fn labels(&self, state: &State) -> Labels {
@@ -190,12 +192,7 @@ impl ConsumedPartitionRow {
         let ReaderId::Consumer(client) = self.reader else {
             return None;
         };
-        let resumed_group = state
-            .partitions
-            .consumed
-            .get(&(client, self.target))
-            .and_then(|consumed| consumed.group);
-        let group = resumed_group.or_else(|| state.clients.get(client)?.group())?;
+        let group = state.group_of_consumer(client, self.target)?;
         let progress = state.groups.all.get(&group)?.partitions.all().get(&self.target)?;
         Some(progress.committed?.offset)
     }
@@ -271,6 +268,10 @@ fn accounts_by_topic<'a>(context: &TableContext<'a>) -> BTreeMap<(ReaderId, Name
         return by_topic;
     }
     for ((reader, target), account) in all.iter() {
+        // The offsets of two logs say nothing about repeated or skipped records.
+        if context.analysis.state.names.namespaces().is_mixed(target.topic) {
+            continue;
+        }
         if context.selection.contains(account.last_response.pdu) && !matches!(reader, ReaderId::Replica(_)) {
             let target = latest_name(target, context.analysis);
             by_topic

@@ -14,8 +14,8 @@ use crate::facts::errors::TopicPartition;
 use crate::report::cell::{Cell, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, number, problem, status, text, total, write_filter,
-    write_name,
+    Column, CountedRows, Row, TableContext, TableSection, cluster, data, number, problem, status, text, total,
+    write_filter, write_name,
 };
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
@@ -77,6 +77,7 @@ impl Row for GroupRow {
         text("Filter", |row, analysis, out| {
             write_filter("kraft.group_id", row.group, analysis, out);
         }),
+        cluster(),
     ];
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {

@@ -6,7 +6,7 @@ use crate::analysis::Analysis;
 use crate::report::cell::{Cell, ColumnType, PLAIN_LIST};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, optional_seconds, status, text, timestamp,
+    Column, CountedRows, Row, TableContext, TableSection, cluster, data, optional_seconds, status, text, timestamp,
     write_client, write_name,
 };
 use crate::report::scope::Labels;
@@ -53,6 +53,7 @@ impl Row for MemberRow {
         data("Filter", ColumnType::Text, |row, context| {
             context.client_filter(row.member.client).into()
         }),
+        cluster(),
     ];
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {

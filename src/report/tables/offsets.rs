@@ -11,8 +11,8 @@ use crate::facts::errors::TopicPartition;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::MAX_ROWS;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, optional_timestamp, status, text, total, write_client,
-    write_filter, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, cluster, optional_timestamp, status, text, total,
+    write_client, write_filter, write_name,
 };
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
@@ -67,6 +67,7 @@ impl Row for OffsetRow {
         text("Filter", |row, analysis, out| {
             write_filter("kraft.group_id", row.group, analysis, out);
         }),
+        cluster(),
     ];
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
@@ -171,14 +172,11 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
     // Share groups and streams groups assign partitions in other ways.
     if !matches!(group.protocol, Some("share" | "streams")) {
         let state = &analysis.state;
-        let cluster = group
-            .last_active_member()
-            .and_then(|member| state.cluster_key_of_member(member));
         for topic in subscribed {
             let size = state
                 .partitions
                 .topic_sizes
-                .get(&(cluster, topic))
+                .get(&topic)
                 .map_or(0, |size| size.partitions);
             for index in (0..size).take(MAX_ROWS.saturating_sub(rows.len())) {
                 let target = TopicPartition {
@@ -189,6 +187,7 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
             }
         }
     }
+    rows.retain(|target, _| !analysis.state.names.namespaces().is_mixed(target.topic));
     for row in rows.values_mut() {
         row.add_listed_end(&analysis.state);
     }

@@ -12,8 +12,8 @@ use crate::facts::errors::TopicPartition;
 use crate::report::cell::ColumnType;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, data, observed, optional_seconds, optional_timestamp, status,
-    text, to_total, total, write_client, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, cluster, data, observed, optional_seconds,
+    optional_timestamp, status, text, to_total, total, write_client, write_name,
 };
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
@@ -100,6 +100,7 @@ impl Row for ProducerRow {
         data("Filter", ColumnType::Text, |row, context| {
             context.client_filter(row.client).into()
         }),
+        cluster(),
     ];
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
@@ -134,6 +135,7 @@ impl Row for ProducedPartitionRow {
         observed("Acknowledged", |row| row.outcomes.acknowledged),
         observed("Failed", |row| row.outcomes.failed),
         observed("Sent again", |row| row.outcomes.sent_again),
+        cluster(),
     ];
 
     fn labels(&self, state: &State) -> Labels {

@@ -9,7 +9,8 @@ use crate::facts::errors::TopicPartition;
 use crate::facts::group::CLASSIC_PROTOCOL;
 use crate::report::cell::{Cell, ColumnType, Keys, keys};
 use crate::report::rows::{
-    Column, MAX_ROWS, Row, TableContext, TableSection, data, optional_seconds, text, timestamp, total, write_filter,
+    Column, MAX_ROWS, Row, TableContext, TableSection, cluster, data, optional_seconds, text, timestamp, total,
+    write_filter,
 };
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
@@ -52,6 +53,7 @@ impl Row for RebalanceRow {
         text("Filter", |row, analysis, out| {
             write_filter("kraft.group_id", row.group, analysis, out);
         }),
+        cluster(),
     ];
 
     fn labels(&self, _: &State) -> Labels {

@@ -14,8 +14,8 @@ use crate::facts::traffic::{TopicTraffic, TopicUse};
 use crate::report::cell::{Cell, ColumnType, PLAIN_LIST};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, count, data, observed, optional_seconds, optional_timestamp,
-    problem, status, text, total, write_filter,
+    Column, CountedRows, Row, TableContext, TableSection, cluster, count, data, observed, optional_seconds,
+    optional_timestamp, problem, status, text, total, write_filter,
 };
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
@@ -153,6 +153,7 @@ impl Row for TopicRow {
         optional_timestamp("Last metadata", |row| row.layout.as_deref().map(|(_, time)| *time)),
         problem(),
         text("Filter", TopicRow::write_filter),
+        cluster(),
     ];
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {

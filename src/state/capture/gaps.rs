@@ -92,7 +92,8 @@ impl State {
         let may_be_node = connection.client.is_none() || connection.role(&self.names) != ClientRole::Application;
 
         if may_be_node {
-            self.capture.gaps.of_nodes = Some(at);
+            let gaps = &mut self.capture.gaps;
+            gaps.of_nodes = gaps.of_nodes.filter(|later| later.frame > at.frame).or(Some(at));
         }
         if let Some((_, evicted)) = self.capture.gaps.by_host.insert(host, at) {
             self.capture.gaps.evicted = Some(evicted);

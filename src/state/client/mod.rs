@@ -19,7 +19,7 @@ use crate::state::connection::parties::ClientRole;
 use crate::state::connection::usage::Activity;
 use crate::state::occurrences::Occurrences;
 use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
+use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
 
@@ -105,7 +105,7 @@ impl Client {
         }
     }
 
-    /// The client's group, or `None` unless it is a member of exactly one.
+    /// The client's group, or `None` unless it is a member of exactly one. [`State::group_on`] finds it in a cluster.
     pub(crate) fn group(&self) -> Option<Name> {
         self.membership?.group
     }
@@ -211,7 +211,12 @@ pub(crate) struct Membership {
 
 impl Membership {
     /// Returns the membership after a `request` to `group`. `previous` is `None` for the client's first such request.
-    pub(crate) fn after_request(previous: Option<Membership>, group: Name, request: PduId) -> Membership {
+    pub(crate) fn after_request(
+        previous: Option<Membership>,
+        group: Name,
+        request: PduId,
+        names: &NameTable,
+    ) -> Membership {
         let Some(mut membership) = previous else {
             return Membership {
                 group: Some(group),
@@ -225,9 +230,9 @@ impl Membership {
                 stable_from: None,
             };
         };
-        if membership.group != Some(group) {
-            membership.group = None;
-        }
+        let original = |name| names.namespaces().original(name);
+        let is_same = membership.group.map(original) == Some(original(group));
+        membership.group = if is_same { Some(group) } else { None };
         membership.last_request = request;
         membership
     }
@@ -318,20 +323,6 @@ pub(crate) struct Clients {
     pub(crate) users: BoundedMap<(Name, bool), (), MAX_CLIENTS>,
     /// Whether any client has got beyond bootstrapping, and so has found a broker.
     pub(crate) has_any_bootstrapped: bool,
-    /// The time of the last successful Produce or Fetch response to any client.
-    pub(crate) last_traffic_at: Option<Timestamp>,
-    /// Whether any client has found a group coordinator.
-    pub(crate) has_group_coordinator: bool,
-    /// Whether a broker has a rack in any Metadata response; `None` if no response has shown it.
-    pub(crate) has_racks: Option<bool>,
-    /// The highest number of replicas that a partition has in any Metadata response.
-    pub(crate) max_replicas: usize,
-    /// Whether a Metadata response with an error has named a replica whose broker it does not list.
-    pub(crate) has_unlisted_broker: bool,
-    /// Whether any client has found a transaction coordinator.
-    pub(crate) has_transaction_coordinator: bool,
-    /// Whether any client has received Metadata responses from two clusters.
-    pub(crate) has_two_clusters: bool,
 }
 
 impl Clients {
@@ -440,7 +431,7 @@ mod tests {
             session: None,
             max_poll_interval: Some(TimeDelta::from_millis(20)),
         };
-        let mut member = Membership::after_request(None, Name::MIN, PduId(0));
+        let mut member = Membership::after_request(None, Name::MIN, PduId(0), &NameTable::default());
         member.on_joined(timeouts, at(0));
         assert!(!member.is_stable(at(39)) && member.is_stable(at(40)));
         member.on_leave(None, false, at(50));

@@ -67,7 +67,8 @@ pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
             .record(broker.id, broker.host, broker.port, &state.names);
     }
     // One rack outweighs any number of responses without one, and those outweigh `None`.
-    state.clients.has_racks = state.clients.has_racks.max(metadata::has_racks(&facts.message));
+    let view = state.cluster_view_mut(facts.connection);
+    view.has_racks = view.has_racks.max(metadata::has_racks(&facts.message));
     count_bootstrap_attempt(facts, state);
     if facts.is_complete {
         record_cluster(facts, state);
@@ -109,28 +110,20 @@ fn record_cluster(facts: &Facts, state: &mut State) {
         return;
     };
     client.record_cluster_id(cluster, facts.pdu_ref());
-    state.clients.has_two_clusters |= client.other_cluster.is_some();
-    state.partitions.log_ends.record_cluster(cluster);
-    state.endpoints.servers.all.entry(facts.server).metadata_cluster = Some(cluster);
 }
 
 /// Records the number of partitions of each topic in a Metadata response.
 fn record_topic_sizes(facts: &Facts, state: &mut State) {
     let since = facts.pdu_ref();
-    let cluster = state.cluster_key(facts.client, Some(facts.server));
     for (topic, partitions) in metadata::partition_counts(&facts.message, &state.names) {
-        let before = state
-            .partitions
-            .topic_sizes
-            .get(&(cluster, topic))
-            .map(|known| known.partitions);
+        let before = state.partitions.topic_sizes.get(&topic).map(|known| known.partitions);
         if before != Some(partitions) {
             let size = TopicSize {
                 partitions,
                 since,
                 before,
             };
-            state.partitions.topic_sizes.insert((cluster, topic), size);
+            state.partitions.topic_sizes.insert(topic, size);
         }
     }
 }
@@ -144,11 +137,13 @@ fn record_isrs(facts: &Facts, state: &mut State) {
         !live.contains(&id)
     };
 
+    let mut max_replicas = 0;
+    let mut has_unlisted_broker = false;
     for (topic, update) in IsrUpdate::from_metadata(&facts.message) {
         let replica_count = update.replicas.as_ref().map_or(0, |replicas| replicas.len());
-        state.clients.max_replicas = state.clients.max_replicas.max(replica_count);
+        max_replicas = max_replicas.max(replica_count);
         if !facts.errors.is_empty() {
-            state.clients.has_unlisted_broker |= update.replicas.iter().flatten().any(|id| is_down(*id));
+            has_unlisted_broker |= update.replicas.iter().flatten().any(|id| is_down(*id));
         }
         if let Some(partition) = state
             .partitions
@@ -160,6 +155,9 @@ fn record_isrs(facts: &Facts, state: &mut State) {
                 .get_or_insert_with(|| state.names.intern(NameKind::Topic, topic));
         }
     }
+    let view = state.cluster_view_mut(facts.connection);
+    view.max_replicas = view.max_replicas.max(max_replicas);
+    view.has_unlisted_broker |= has_unlisted_broker;
 }
 
 /// Records the persistent topic errors in a Metadata response, and removes those that its topics no longer have.
@@ -211,9 +209,9 @@ pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
     }
     client.has_producer_id_or_coordinator = true;
     if key.kind() == NameKind::Group {
-        state.clients.has_group_coordinator = true;
+        state.cluster_view_mut(facts.connection).has_group_coordinator = true;
     } else {
-        state.clients.has_transaction_coordinator = true;
+        state.cluster_view_mut(facts.connection).has_transaction_coordinator = true;
     }
 }
 

@@ -24,14 +24,40 @@ pub(crate) struct Parties {
     pub(crate) requesters: ValueHistory<Requester>,
     /// The quorum node that sends the responses, over time.
     pub(crate) nodes: ValueHistory<QuorumNodeId>,
+    /// The cluster of the server, over time.
+    pub(crate) clusters: ValueHistory<ClusterEvidence>,
+}
+
+/// The id of a server's cluster, and how certain it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClusterEvidence {
+    /// A response shows that the server is in this cluster.
+    Confirmed(Name),
+    /// The client has bootstrapped from this cluster, and from no other.
+    Assumed(Name),
+}
+
+impl ClusterEvidence {
+    /// The cluster id.
+    pub(crate) const fn id(self) -> Name {
+        match self {
+            ClusterEvidence::Confirmed(id) | ClusterEvidence::Assumed(id) => id,
+        }
+    }
 }
 
 impl Parties {
+    /// The id of the server's cluster, if it is known or assumed by now.
+    pub(crate) fn cluster(&self) -> Option<Name> {
+        self.clusters.last().map(ClusterEvidence::id)
+    }
+
     /// Evicts the values that had already been replaced at `oldest`.
     pub(super) fn evict_before(&mut self, oldest: PduId) {
         self.client_ids.evict_before(oldest);
         self.requesters.evict_before(oldest);
         self.nodes.evict_before(oldest);
+        self.clusters.evict_before(oldest);
     }
 }
 

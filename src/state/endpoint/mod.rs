@@ -1,6 +1,7 @@
 //! The addresses and host names that clients try, whether or not Kafka responds there.
 
 pub(crate) mod advertised;
+pub(crate) mod clusters;
 pub(crate) mod lookups;
 pub(crate) mod server;
 pub(crate) mod survey;
@@ -12,6 +13,7 @@ use crate::net::ports::{is_common_broker_port, resembles_default_port};
 use crate::net::tls_session::TlsSession;
 use crate::state::State;
 use crate::state::endpoint::advertised::AdvertisedListeners;
+use crate::state::endpoint::clusters::ClusterViews;
 use crate::state::endpoint::lookups::Lookups;
 use crate::state::endpoint::server::Servers;
 use crate::state::endpoint::survey::Survey;
@@ -24,6 +26,8 @@ pub struct EndpointState {
     pub servers: Servers,
     /// The addresses that brokers advertise to clients.
     pub advertised: AdvertisedListeners,
+    /// The clusters to which the servers belong.
+    pub(crate) clusters: ClusterViews,
     /// The connections on which no Kafka message was read.
     pub(crate) survey: Survey,
     /// The DNS lookups that fail. Once a Kafka request is read, only those of advertised names are followed.
@@ -33,7 +37,11 @@ pub struct EndpointState {
 impl EndpointState {
     /// The number of entries that were evicted.
     pub(super) fn evicted(&self) -> u64 {
-        self.servers.evicted() + self.advertised.evicted() + self.survey.evicted() + self.lookups.evicted()
+        self.servers.evicted()
+            + self.advertised.evicted()
+            + self.clusters.evicted()
+            + self.survey.evicted()
+            + self.lookups.evicted()
     }
 }
 

@@ -1,6 +1,7 @@
 //! The state of consumer groups: their members, their rebalances, and their consumer lag.
 
 mod coordinator;
+mod coordinator_commits;
 pub(crate) mod rebalance;
 pub(super) mod update_group;
 pub(super) mod update_rebalance;
@@ -18,6 +19,7 @@ use crate::facts::fetch::FetchedPartition;
 use crate::facts::group::{MemberId, MemberTimeouts};
 use crate::facts::partitions::PartitionKey;
 use crate::state::State;
+use crate::state::group::coordinator_commits::CoordinatorCommits;
 use crate::state::group::rebalance::Rebalances;
 use crate::state::occurrences::{Occurrences, RepeatedOffset};
 use crate::state::partition::log_end::LogEnd;
@@ -50,6 +52,8 @@ pub(crate) struct Groups {
     partition_count: Rc<Cell<usize>>,
     /// The number of times that there was no room for a group or partition that only monitoring shows.
     rejected: u64,
+    /// The recent commits at each coordinator.
+    pub(crate) coordinator_commits: CoordinatorCommits,
     /// The rebalances of all groups.
     pub(crate) rebalances: Rebalances,
 }

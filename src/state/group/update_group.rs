@@ -36,7 +36,7 @@ pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
     update_rebalance::on_request(facts, request, &pending, state);
 
     let client = state.clients.all.entry(facts.client);
-    let mut membership = Membership::after_request(client.membership, pending.group, facts.id);
+    let mut membership = Membership::after_request(client.membership, pending.group, facts.id, &state.names);
     if request.action == MemberAction::Join {
         membership.on_join_request(facts.connection, facts.now);
     }

@@ -2,7 +2,7 @@
 
 use crate::facts::errors::TopicPartition;
 use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Endpoint, Name};
+use crate::util::name::Endpoint;
 use crate::util::pdu::PduRef;
 
 /// The maximum number of partitions whose end is stored: of those that groups consume, and of the others.
@@ -51,26 +51,19 @@ pub(crate) struct LogEnds {
     listed: Cache<TopicPartition, LogEnd, MAX_PARTITIONS>,
     /// The number of times that there was no room to watch a partition.
     rejected: u64,
-    /// The cluster id in the first Metadata response.
-    pub(in crate::state) cluster: Option<Name>,
-    /// Whether another cluster has responded, too. It may have topics with the same names and other offsets.
-    is_ambiguous: bool,
 }
 
 impl LogEnds {
-    /// The samples of a partition. There are none if they may be of another cluster.
+    /// The samples of a partition.
     pub(crate) fn get(&self, target: TopicPartition) -> LogEnd {
-        match self.watched.get(&target).or_else(|| self.listed.get(&target)) {
-            Some(end) if !self.is_ambiguous => *end,
-            _ => LogEnd::default(),
-        }
+        let end = self.watched.get(&target).or_else(|| self.listed.get(&target));
+        end.copied().unwrap_or_default()
     }
 
     /// Like [`get`](Self::get), and from now on, appends to the partition are recorded.
     pub(in crate::state) fn watch(&mut self, target: TopicPartition) -> LogEnd {
         let take_listed = || self.listed.remove(&target).unwrap_or_default();
-        let end = *self.watched.get_or_insert_with(target, take_listed);
-        if self.is_ambiguous { LogEnd::default() } else { end }
+        *self.watched.get_or_insert_with(target, take_listed)
     }
 
     /// Like [`watch`](Self::watch), but evicts no other partition. This one may have an offset from long ago.
@@ -114,10 +107,5 @@ impl LogEnds {
         if let Some(end) = self.peek_mut(target) {
             end.appended = Some(sample);
         }
-    }
-
-    /// Records the cluster id in a Metadata response.
-    pub(in crate::state) fn record_cluster(&mut self, id: Name) {
-        self.is_ambiguous |= *self.cluster.get_or_insert(id) != id;
     }
 }

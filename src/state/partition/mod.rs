@@ -16,8 +16,7 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::partitions::PartitionKey;
-use crate::state::State;
-use crate::state::group::{GroupMember, LagSample, LagTrend};
+use crate::state::group::{LagSample, LagTrend};
 use crate::state::occurrences::RepeatedOffset;
 use crate::state::partition::appends::Appends;
 use crate::state::partition::lags::FetchLags;
@@ -25,7 +24,7 @@ use crate::state::partition::log_end::LogEnds;
 use crate::state::partition::producer_account::ProducerAccounts;
 use crate::state::partition::reader_account::ReaderAccounts;
 use crate::state::partition::replicas::ReplicaSets;
-use crate::state::partition::topic::{ClusterKey, ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
+use crate::state::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
 use crate::thresholds::{LONG, NOTICEABLE_DELAY, REPEATED};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
@@ -66,8 +65,6 @@ pub(crate) struct PartitionState {
     pub(crate) consumed_topics: ConsumedTopics,
     /// The names of topic ids that follow from commits.
     pub(crate) inferred_topics: InferredTopics,
-    /// The time of the last message that hinted at a deleted topic. A recreated topic starts again at offset 0.
-    pub(crate) topic_deleted_at: Timestamp,
 }
 
 impl PartitionState {
@@ -84,24 +81,6 @@ impl PartitionState {
             + self.topic_sizes.evictions()
             + self.consumed_topics.evictions()
             + self.inferred_topics.evicted()
-    }
-}
-
-impl State {
-    /// The cluster of a server, or else the one that its client has bootstrapped from.
-    pub(crate) fn cluster_key(&self, client: ClientKey, server: Option<Endpoint>) -> ClusterKey {
-        let of_server = server.and_then(|server| self.endpoints.servers.get(server).metadata_cluster);
-        let cluster = of_server.or_else(|| self.clients.get(client)?.only_cluster());
-        if cluster == self.partitions.log_ends.cluster {
-            None
-        } else {
-            cluster
-        }
-    }
-
-    /// The cluster of a member's coordinator.
-    pub(crate) fn cluster_key_of_member(&self, member: &GroupMember) -> ClusterKey {
-        self.cluster_key(member.client, self.connection(member.connection).server())
     }
 }
 

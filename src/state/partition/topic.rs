@@ -32,12 +32,8 @@ pub(crate) type ConsumedTopics = BoundedMap<Name, (), MAX_TOPICS>;
 /// For each topic and each of its [`PERSISTENT_ERRORS`]: the time and the PDU of the first response with that error.
 pub(crate) type FailingTopics = BoundedMap<(Name, i64), (Timestamp, PduId), MAX_TOPICS>;
 
-/// Tells apart the clusters of a capture, which may have topics with the same names, as with MirrorMaker. It is the
-/// cluster id, or `None` for the first cluster in the capture and for an unknown one.
-pub(crate) type ClusterKey = Option<Name>;
-
-/// The size of each topic, by cluster and name.
-pub(crate) type TopicSizes = BoundedMap<(ClusterKey, Name), TopicSize, MAX_SIZES>;
+/// The size of each topic.
+pub(crate) type TopicSizes = BoundedMap<Name, TopicSize, MAX_SIZES>;
 
 /// The size of a topic, according to Metadata responses.
 #[derive(Clone, Copy, Debug)]

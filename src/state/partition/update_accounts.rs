@@ -158,6 +158,7 @@ fn on_acquired(partition: &PartitionEntry, response: &Facts, state: &mut State) 
     };
     let consumer = ReaderId::Consumer(response.client);
     let group = state.clients.get(response.client).and_then(|client| client.group());
+    let group = group.map(|group| state.group_on(response.connection, group));
     let reader = group.map_or(consumer, ReaderId::ShareGroup);
     let key = (reader, target);
     state.transitions.push(Transition::Reader(key, ReaderChange::Acquired));

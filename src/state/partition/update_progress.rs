@@ -60,7 +60,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         connection,
         longest_pause,
     });
-    let client_group = client.group();
+    let client_group = client.group().map(|group| state.group_on(facts.connection, group));
 
     let tracker = &mut state.connection_mut(facts.connection).latency;
     tracker.outcome.fetch = if facts.is_complete {
@@ -70,7 +70,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
     };
 
     if has_redirect {
-        on_fetch_redirects(facts, client_group, state);
+        on_fetch_redirects(facts, state);
     }
 
     let mut last_group = None;
@@ -82,7 +82,8 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         consumed.record_fetch(fetched, facts.connection, response);
         consumed.update_backlog_trend(fetched, facts.now, pause);
 
-        let group = consumed.group.or(client_group);
+        let resumed_group = consumed.group.map(|group| state.group_on(facts.connection, group));
+        let group = resumed_group.or(client_group);
 
         match previous {
             Some(last) if last.is_truncated_by(fetched) => record_truncation(facts, last, fetched, state),
@@ -101,7 +102,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
 
 /// Ends what is known of the partitions that a consumer has to fetch elsewhere. The offsets that it has received stay, because
 /// they show whether the next leader has lost records.
-fn on_fetch_redirects(facts: &Facts, client_group: Option<Name>, state: &mut State) {
+fn on_fetch_redirects(facts: &Facts, state: &mut State) {
     let redirected = facts.partitions.iter().filter(|partition| partition.is_redirected());
     for target in redirected.filter_map(|partition| partition.target(&state.names)) {
         let target = state.partitions.inferred_topics.resolve(target);
@@ -112,7 +113,7 @@ fn on_fetch_redirects(facts: &Facts, client_group: Option<Name>, state: &mut Sta
         consumed.backlog_trend = None;
         consumed.rewinds = None;
 
-        let group = consumed.group.or(client_group);
+        let group = state.group_of_consumer(facts.client, target);
         if let Some(group) = group.and_then(|group| state.groups.all.get_mut(&group)) {
             group.partitions.update(target, GroupProgress::forget_fetches);
         }
@@ -139,7 +140,7 @@ fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition,
     /// The first version of Fetch with topic ids (KIP-516).
     const WITH_TOPIC_IDS: i16 = 13;
 
-    if last.response.time <= state.partitions.topic_deleted_at {
+    if last.response.time <= state.endpoints.cluster_view(facts.server).topic_deleted_at {
         return;
     }
     let former = state.connection(last.connection).server().unwrap_or(Endpoint::UNKNOWN);
@@ -362,16 +363,21 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
     let commit = &pending.commit;
     let response = facts.pdu_ref();
     let failed: HashSet<TopicPartition> = facts.errors.errors.iter().filter_map(ResponseError::target).collect();
-    let by = if commit.is_transactional {
-        None
-    } else {
-        Some((facts.client, facts.server))
-    };
+    let by = commit_sender(facts, pending);
 
     let offsets = commit.offsets.iter().copied();
     let accepted = offsets.filter(|(target, offset)| *offset >= 0 && !failed.contains(target));
     if is_from_tool(facts, pending, state) {
         record_offset_resets(facts, commit.group, accepted.clone(), state);
+    }
+    let commits = &mut state.groups.coordinator_commits;
+    for (target, offset) in accepted.clone() {
+        commits.record(
+            facts.server,
+            commit.group,
+            target,
+            CommittedOffset { offset, by, response },
+        );
     }
 
     let group = state.groups.entry(commit.group);
@@ -416,6 +422,14 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
     }
     record_lag(&mut state.groups, commit.group, facts.now);
     state.connection_mut(facts.connection).latency.outcome.commit = Some(total);
+}
+
+/// The client and the coordinator of a commit; `None` if a producer makes it in a transaction.
+fn commit_sender(response: &Facts, pending: &PendingCommit) -> Option<(ClientKey, Endpoint)> {
+    if pending.commit.is_transactional {
+        return None;
+    }
+    Some((response.client, response.server))
 }
 
 /// Records the `offsets` that a tool has committed for a group as changes of the cluster, unless it keeps advancing them.
@@ -520,7 +534,9 @@ pub(crate) fn on_produce_response(
         let key = (client, target);
         let produced = state.partitions.produced.get_or_insert_with(key, first_append);
 
-        if produced.last.time > state.partitions.topic_deleted_at && produced.is_truncated_by(append) {
+        if produced.is_truncated_by(append)
+            && produced.last.time > state.endpoints.cluster_view(server).topic_deleted_at
+        {
             let truncation = Truncation {
                 client,
                 from: produced.last.offset.saturating_add(1),
@@ -548,11 +564,19 @@ pub(crate) fn on_produce_response(
             produced.record_transactional_append(start, last_end.unwrap_or_default());
         }
 
-        if state.clients.has_two_clusters {
-            let cluster = state.endpoints.servers.get(server).metadata_cluster;
-            if let Some(client) = state.clients.all.get_mut(&client) {
-                client.record_produce(target.topic, cluster);
-            }
-        }
+        record_cluster_of_append(client, target.topic, server, state);
+    }
+}
+
+/// Records in which cluster a client has produced to a topic, if there are several.
+fn record_cluster_of_append(client: ClientKey, topic: Name, server: Endpoint, state: &mut State) {
+    if state.endpoints.clusters.count() < 2 {
+        return;
+    }
+    if let Some(client) = state.clients.all.get_mut(&client) {
+        client.record_produce(
+            state.names.namespaces().original(topic),
+            state.endpoints.cluster_of_server(server),
+        );
     }
 }

@@ -1,6 +1,8 @@
 //! Interned names from the wire: hosts, topics, client ids and so on. Each name is stored once and carries its kind.
 
-use std::cell::RefCell;
+pub(crate) mod namespace;
+
+use std::cell::{Ref, RefCell};
 use std::fmt::{self, Display, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZeroU32;
@@ -9,6 +11,7 @@ use std::rc::Rc;
 
 use foldhash::HashMap;
 
+use self::namespace::{NameOrigin, Namespaces};
 use super::bounded::BoundedMap;
 use super::pdu::PduId;
 use super::text::{kafka_uuid, truncate_utf8, write_text};
@@ -70,8 +73,7 @@ const MAX_LENGTH: usize = 256;
 pub struct Name(NonZeroU32);
 
 impl Name {
-    /// A name for tests that have no table.
-    #[cfg(test)]
+    /// The lowest handle.
     pub(crate) const MIN: Name = Name(NonZeroU32::MIN);
 
     const fn new(kind: NameKind, number: usize) -> Name {
@@ -135,6 +137,8 @@ pub(crate) fn truncate_name(bytes: &[u8]) -> &[u8] {
 pub struct NameTable {
     /// One interner for each [`NameKind`].
     interners: RefCell<[Interner; NameKind::ALL.len()]>,
+    /// The clusters of the topics, groups and ids.
+    namespaces: RefCell<Namespaces>,
     /// A cache that avoids formatting an IP address again.
     addresses: RefCell<HashMap<IpAddr, Name>>,
     /// The topic ids that were used in place of a topic name, each with its interned text form.
@@ -181,7 +185,8 @@ impl Interner {
         let name: Rc<[u8]> = bytes.into();
         self.total_bytes += bytes.len();
         self.names.push(Rc::clone(&name));
-        self.numbers.insert(name, number);
+        // A namesake does not replace the first number of its text.
+        self.numbers.entry(name).or_insert(number);
         number
     }
 }
@@ -189,11 +194,48 @@ impl Interner {
 impl NameTable {
     /// Returns the handle of a name, adding the name if it is new. Long names of most kinds are truncated. If the table
     /// is full, the handle is not [known](Name::is_known).
+    ///
+    /// A topic, a group or an id is that of the cluster whose message was dissected last: equal bytes in two clusters are
+    /// two names.
     pub fn intern(&self, kind: NameKind, bytes: &[u8]) -> Name {
         let keep_whole = matches!(kind, NameKind::Client | NameKind::ServerMessage);
         let bytes = if keep_whole { bytes } else { truncate_name(bytes) };
         let number = self.interners.borrow_mut()[kind as usize].intern(bytes);
-        Name::new(kind, number)
+        let name = Name::new(kind, number);
+        if !matches!(kind, NameKind::Topic | NameKind::Group | NameKind::Id) {
+            return name;
+        }
+        self.namespaces.borrow_mut().localize(name, || self.add_namesake(name))
+    }
+
+    /// Sets the exchange whose names are interned from now on.
+    pub(crate) fn set_origin(&self, origin: NameOrigin) {
+        self.namespaces.borrow_mut().origin = origin;
+    }
+
+    /// Returns the handle that the text of `name` has in a cluster, adding it if it is new.
+    pub(crate) fn name_in(&self, cluster: Name, name: Name) -> Name {
+        let original = self.namespaces().original(name);
+        self.namespaces
+            .borrow_mut()
+            .claim(original, cluster, || self.add_namesake(name))
+    }
+
+    /// Adds another handle with the text of `name`.
+    fn add_namesake(&self, name: Name) -> Name {
+        let bytes = self.bytes(name);
+        let number = self.interners.borrow_mut()[name.kind() as usize].add(&bytes);
+        Name::new(name.kind(), number)
+    }
+
+    /// The clusters of the names. Nothing can be interned while they are borrowed.
+    pub(crate) fn namespaces(&self) -> Ref<'_, Namespaces> {
+        self.namespaces.borrow()
+    }
+
+    /// The clusters of the names, for updating.
+    pub(crate) fn namespaces_mut(&mut self) -> &mut Namespaces {
+        self.namespaces.get_mut()
     }
 
     /// Interns an IP address as a host name.
@@ -266,7 +308,10 @@ impl NameTable {
     /// Returns the name of a topic id. While the name is unknown, the text form of the id is its placeholder.
     pub(crate) fn topic_name_or_id(&self, id: [u8; 16]) -> Name {
         if let Some((name, _)) = self.topic_name(id) {
-            return name;
+            return self
+                .namespaces
+                .borrow_mut()
+                .replace_mixed(name, || self.add_namesake(name));
         }
         let key = u128::from_be_bytes(id);
         if let Some(&placeholder) = self.topic_placeholders.borrow().get(&key) {
