@@ -177,7 +177,10 @@ fn record_client_id(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
         state.connection_mut(pdu.connection).parties.empty_client_id = Some(empty).filter(|name| name.is_known());
     }
     let name = intern_client_id(bytes, &state.names);
-    state.connection_mut(pdu.connection).parties.client_ids.set(id, name);
+    let parties = &mut state.connection_mut(pdu.connection).parties;
+    if parties.client_ids.set(id, name) {
+        parties.role_proven_by = None;
+    }
 }
 
 /// Updates a connection from the header of a response. `api` is the key and version of its request, if that was

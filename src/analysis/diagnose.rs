@@ -36,6 +36,7 @@ use crate::state::capture::coverage::count_with_example;
 use crate::state::cluster::raft;
 use crate::state::connection::Connection;
 use crate::state::connection::PendingRequest;
+use crate::state::connection::update_role::{self, RoleEvidence};
 use crate::state::connection::validation::ThrottleDoubt;
 use crate::state::latency::tracker::MessageTimes;
 use crate::state::latency::update_latency;
@@ -87,6 +88,10 @@ pub(crate) fn diagnose(
     }
 
     let counts = copies::classify(summary, new_pdu, pdu, expects_response, &mut pending, state);
+    if counts {
+        count_header(summary, new_pdu.id, pdu, state);
+    }
+    record_role(&decoded, message.as_ref(), pending.is_complete, state);
     if !counts {
         settle_copy(pdu, state);
         // The response to a copy still needs its request to be decoded.
@@ -97,7 +102,6 @@ pub(crate) fn diagnose(
         return;
     }
 
-    count_header(summary, new_pdu.id, pdu, state);
     if let Some(message) = message {
         message.process_all(&mut pending, expects_response, state, engine);
     } else if summary.kind == PduKind::Stray && !is_request && may_be_other_protocol(state.connection(pdu.connection)) {
@@ -113,6 +117,22 @@ pub(crate) fn diagnose(
     }
     settle(&decoded, pending.is_doubtful, state);
     track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
+}
+
+/// Records what a request shows about the role of its sender. Does nothing for other PDUs.
+fn record_role(decoded: &DecodedPdu, message: Option<&MessageContext>, is_complete: bool, state: &mut State) {
+    if decoded.summary.direction != Direction::Request {
+        return;
+    }
+    let Some((key, _)) = decoded.summary.api else { return };
+    let evidence = RoleEvidence {
+        request: decoded.new_pdu.id,
+        sender: decoded.pdu.sender,
+        key,
+        body: message.map(|message| &message.view),
+        is_complete,
+    };
+    update_role::on_request(&evidence, decoded.pdu.connection, state);
 }
 
 /// Whether unexpected bytes may show the protocol of the server. After a gap, they may be any part of a record.
@@ -306,11 +326,8 @@ impl<'a> MessageContext<'a> {
 
     /// Records the request of a finished exchange, if its client has chosen a version that Kafka 4 has removed.
     fn record_outdated_request(&self, state: &mut State) {
-        /// The APIs with removed versions that only brokers send. Brokers raise their versions during the upgrade.
-        const BROKER_APIS: [i16; 2] = [WRITE_TXN_MARKERS_REQUEST.key, ALTER_PARTITION_REQUEST.key];
-
-        let Some(api @ (key, _)) = self.summary.api else { return };
-        if schema::removed_in_kafka_4(api).is_none() || BROKER_APIS.contains(&key) {
+        let Some(api) = self.summary.api else { return };
+        if schema::removed_in_kafka_4(api).is_none() {
             return;
         }
         let connection = state.connection(self.pdu.connection);
@@ -321,7 +338,8 @@ impl<'a> MessageContext<'a> {
             .api_versions
             .as_ref()
             .is_some_and(|server| server.forces_removed_versions);
-        if connection.is_follower(&state.names) || has_adapted {
+        // Brokers raise their versions during the upgrade.
+        if connection.is_from_node() || has_adapted {
             return;
         }
 
@@ -490,7 +508,7 @@ impl<'a> MessageContext<'a> {
     fn read_fetched_partitions(&self, state: &State) -> Option<Vec<FetchedPartition<'a>>> {
         let connection = state.connection(self.pdu.connection);
         let config = connection.fetch.config;
-        if connection.is_follower(&state.names) {
+        if connection.is_from_node() {
             return None;
         }
 

@@ -11,7 +11,6 @@ use crate::bytes::budget::WorkBudget;
 use crate::bytes::tape::{StructView, Tape};
 use crate::decode::compression::Codec;
 use crate::decode::records::{BatchError, RecordCursor, batch_headers};
-use crate::facts::client::{is_coordinator_client_id, is_node_client_id};
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchConfig;
 use crate::facts::group::GroupRequest;
@@ -21,11 +20,9 @@ use crate::facts::registration::{Registration, listener_protocols};
 use crate::report::not_read::{CountedItems, describe_oversized_messages};
 use crate::report::{NotRead, NotReadReason};
 use crate::schema::messages::{
-    ALLOCATE_PRODUCER_IDS_REQUEST, ALTER_PARTITION_REQUEST, API_VERSIONS_REQUEST, BROKER_REGISTRATION_REQUEST,
-    CONTROLLED_SHUTDOWN_REQUEST, FETCH_REQUEST, GET_TELEMETRY_SUBSCRIPTIONS_REQUEST, HEARTBEAT_REQUEST,
-    LEADER_AND_ISR_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST, OFFSET_FOR_LEADER_EPOCH_REQUEST,
-    PRODUCE_REQUEST, PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST,
-    SHARE_ACKNOWLEDGE_REQUEST, STOP_REPLICA_REQUEST, UPDATE_METADATA_REQUEST,
+    API_VERSIONS_REQUEST, BROKER_REGISTRATION_REQUEST, FETCH_REQUEST, GET_TELEMETRY_SUBSCRIPTIONS_REQUEST,
+    HEARTBEAT_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST, OFFSET_FOR_LEADER_EPOCH_REQUEST, PRODUCE_REQUEST,
+    PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST, SHARE_ACKNOWLEDGE_REQUEST,
 };
 use crate::schema::values::{self, SECURITY_PROTOCOLS, ValueNames};
 use crate::schema::{self, Direction, MessageSpec};
@@ -33,22 +30,13 @@ use crate::state::State;
 use crate::state::capture::coverage::count_with_example;
 use crate::state::connection::Connection;
 use crate::state::connection::fetch::is_fetch_api;
+use crate::state::connection::parties::ClientRole;
 use crate::state::connection::usage::is_regular_api;
-use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::name::{Name, NameKind};
 use crate::util::pdu::PduId;
 
 /// The maximum number of behaviors of all programs together.
 const MAX_BEHAVIORS: usize = 200_000;
-
-/// The APIs between the brokers of a ZooKeeper cluster and the one that is their controller.
-const ZOOKEEPER_NODE_APIS: [i16; 6] = [
-    LEADER_AND_ISR_REQUEST.key,
-    STOP_REPLICA_REQUEST.key,
-    UPDATE_METADATA_REQUEST.key,
-    CONTROLLED_SHUTDOWN_REQUEST.key,
-    ALTER_PARTITION_REQUEST.key,
-    ALLOCATE_PRODUCER_IDS_REQUEST.key,
-];
 
 /// The APIs that one run of a program uses and the next does not.
 const TIMING_DEPENDENT_APIS: [i16; 9] = [
@@ -114,8 +102,6 @@ enum Behavior {
     },
     /// The client has a connection whose start was not captured.
     UnknownAuthentication,
-    /// The client sends requests to a broker, so it is no node, whatever its id is. This has no line.
-    UsesBrokers,
     Acks(i16),
     Idempotence(bool),
     Transactions,
@@ -185,7 +171,7 @@ impl BaselineBuilder {
         match (summary.direction, request_id, summary.api) {
             (Direction::Request, Some(id), Some((key, version))) => {
                 let request = SentRequest {
-                    client: client_of(id, connection, state),
+                    client: client_of(id, key, connection, state),
                     key,
                     version,
                     connection,
@@ -194,7 +180,7 @@ impl BaselineBuilder {
             }
             // A request in a fetch session only names the partitions that have changed.
             (Direction::Response, Some(request), Some((key, _))) if is_fetch_api(key) => {
-                if let Some(client) = client_of(request, connection, state) {
+                if let Some(client) = client_of(request, key, connection, state) {
                     self.add_fetched_topics(client, summary, pdu, tape, state);
                 }
             }
@@ -203,7 +189,7 @@ impl BaselineBuilder {
     }
 
     fn add_request(&mut self, request: &SentRequest, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
-        self.add_api(request, state);
+        self.add_api(request);
         let decoded = summary.body.zip(summary.evidence(pdu.captured, tape));
         let (Some((message, body)), None) = (decoded, tape.stop()) else {
             count_with_example(&mut self.damaged, pdu.frame.frame);
@@ -227,7 +213,7 @@ impl BaselineBuilder {
     }
 
     /// Adds what the header and the connection of a request show.
-    fn add_api(&mut self, request: &SentRequest, state: &State) {
+    fn add_api(&mut self, request: &SentRequest) {
         let Some(client) = request.client else { return };
         // Java authenticates without its client id.
         if client == Program::Client(None) && !is_regular_api(request.key) {
@@ -238,11 +224,6 @@ impl BaselineBuilder {
         }
         if request.key != API_VERSIONS_REQUEST.key {
             self.add(client, authentication_of(request.connection));
-        }
-        let is_between_nodes =
-            ZOOKEEPER_NODE_APIS.contains(&request.key) || is_to_controller(request.connection, state);
-        if is_regular_api(request.key) && !is_between_nodes {
-            self.add(client, Behavior::UsesBrokers);
         }
     }
 
@@ -371,12 +352,12 @@ impl BaselineBuilder {
 
     /// Returns the baseline. `not_read` has the defects of the capture.
     pub(crate) fn finish(&self, mut not_read: Vec<NotRead>, state: &State) -> Baseline {
+        let node_ids = node_client_ids(state);
         let mut by_program: BTreeMap<String, Vec<Behavior>> = BTreeMap::new();
         for &(program, behavior) in &self.behaviors {
-            let uses_brokers = self.behaviors.contains(&(program, Behavior::UsesBrokers));
             let label = match program {
                 Program::Broker(id) => format!("broker {id}"),
-                Program::Client(id) if !uses_brokers && is_node_client_id(id, &state.names) => continue,
+                Program::Client(id) if node_ids.contains(&id) => continue,
                 Program::Client(id) => format!("client {}", client_name(id, state)),
             };
             by_program.entry(label).or_default().push(behavior);
@@ -385,7 +366,7 @@ impl BaselineBuilder {
         let mut lines = BTreeSet::new();
         for (label, behaviors) in &by_program {
             for behavior in stable_behaviors(behaviors) {
-                lines.extend(behavior.describe(state).map(|text| format!("{label}: {text}")));
+                lines.insert(format!("{label}: {}", behavior.describe(state)));
             }
         }
         not_read.extend(self.not_read(state));
@@ -443,21 +424,23 @@ fn incomplete(text: &str, remedy: &str) -> NotRead {
 
 /// The client that has sent a request. Returns `None` for a node, whose requests follow from elections and from the leaders
 /// of partitions.
-fn client_of(request: PduId, connection: &Connection, state: &State) -> Option<Program> {
+fn client_of(request: PduId, key: i16, connection: &Connection, state: &State) -> Option<Program> {
     let id = connection.client_id(request).filter(|id| !state.names.equals(*id, b""));
-    let is_coordinator = id.is_some_and(|id| is_coordinator_client_id(&state.names.bytes(id)));
-    if is_coordinator || connection.is_follower(&state.names) || connection.parties.requesters.at(request).is_some() {
+    // Only a later request shows who has sent ApiVersions, so `node_client_ids` decides that at the end.
+    if is_regular_api(key) && connection.is_from_node_at(request) {
         return None;
     }
     Some(Program::Client(id))
 }
 
-/// Whether the server of a connection is a controller.
-fn is_to_controller(connection: &Connection, state: &State) -> bool {
-    let is_controller = |server: Endpoint| {
-        state.endpoints.servers.get(server).is_controller || state.capture.ports.is_controller_port(server.port)
-    };
-    connection.server().is_some_and(is_controller)
+/// The client ids that nodes use, and no application.
+fn node_client_ids(state: &State) -> HashSet<Option<Name>> {
+    let clients = state.clients.all.iter().map(|(client, _)| client);
+    let mut ids: HashSet<_> = clients.clone().map(|client| client.id).collect();
+    for application in clients.filter(|client| state.role_of(*client) == ClientRole::Application) {
+        ids.remove(&application.id);
+    }
+    ids
 }
 
 fn authentication_of(connection: &Connection) -> Behavior {
@@ -505,11 +488,10 @@ impl Behavior {
         }
     }
 
-    fn describe(self, state: &State) -> Option<String> {
+    fn describe(self, state: &State) -> String {
         let name = |name| stable_name(name, state);
         let topic = |topic| name_of_topic(topic, state).map_or_else(|| "<topic id>".to_owned(), name);
-        Some(match self {
-            Behavior::UsesBrokers => return None,
+        match self {
             Behavior::Api { key, version } => match schema::api(key) {
                 Some(api) => format!("API {} v{version}", api.name),
                 None => format!("API {key} v{version}"),
@@ -551,7 +533,7 @@ impl Behavior {
             } => describe_feature(&name(feature), min, max),
             Behavior::Rack(Some(rack)) => format!("rack {}", name(rack)),
             Behavior::Rack(None) => "rack (none)".to_owned(),
-        })
+        }
     }
 }
 

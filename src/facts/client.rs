@@ -36,17 +36,16 @@ pub(crate) fn raft_node_id(client_id: &[u8]) -> Option<i32> {
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
-/// Whether a client id is one that brokers and controllers use. Towards controllers, a broker uses its bare `node.id`.
-pub(crate) fn is_node_client_id(id: Option<Name>, names: &NameTable) -> bool {
-    let Some(id) = id else { return false };
-    let name = names.bytes(id);
+/// Whether a client id is one that brokers and controllers use, except to replicate partitions. Towards controllers, a
+/// broker uses its bare `node.id`.
+pub(crate) fn is_node_client_id(name: &[u8]) -> bool {
     let is_number = name.iter().all(u8::is_ascii_digit);
-    is_replica_fetcher(&name) || raft_node_id(&name).is_some() || is_number
+    is_number || raft_node_id(name).is_some() || is_coordinator_client_id(name)
 }
 
 /// Whether a client id is one with which a coordinator of transactions or share groups, or the leader of a partition, calls
 /// another broker (`TransactionMarkerChannelManager`, `BrokerServer`).
-pub(crate) fn is_coordinator_client_id(name: &[u8]) -> bool {
+fn is_coordinator_client_id(name: &[u8]) -> bool {
     let prefixes: [&[u8]; 2] = [b"AddPartitionsManager-client-", b"Persister-client-"];
     let sends_markers = name.starts_with(b"broker-") && name.ends_with(b"-txn-marker-sender");
     sends_markers || prefixes.iter().any(|prefix| name.starts_with(prefix))

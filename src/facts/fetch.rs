@@ -219,7 +219,7 @@ fn read_partition_max_bytes(request: &StructView) -> Option<u32> {
 }
 
 /// Reads the replica id, which newer versions have inside `ReplicaState`. A consumer sends a negative one.
-fn read_replica_id(request: &StructView) -> Option<i32> {
+pub(crate) fn read_replica_id(request: &StructView) -> Option<i32> {
     const REPLICA_ID: u16 = FETCH_REQUEST.ord("ReplicaId");
     const STATE: u16 = FETCH_REQUEST.ord("ReplicaState");
     const STATE_REPLICA_ID: u16 = FETCH_REQUEST.ord("ReplicaState.ReplicaId");

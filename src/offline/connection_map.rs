@@ -8,7 +8,7 @@ use foldhash::{HashMap, HashSet};
 use super::dissect::FrameContent;
 use crate::analysis::{Pdu, Summary};
 use crate::bytes::tape::{FieldValue, Tape, payload};
-use crate::facts::client::{ClientKey, is_node_client_id};
+use crate::facts::client::ClientKey;
 use crate::facts::metadata::TopicIdFields;
 use crate::report::selection::TappedPdu;
 use crate::schema::values::ValueNames;
@@ -105,8 +105,8 @@ impl ConnectionMap {
             return;
         };
         let client = tapped.client;
-        let is_new = self.clients.insert((stream, client));
-        if tapped.is_replica || is_new && is_node_client_id(client.id, &state.names) {
+        self.clients.insert((stream, client));
+        if tapped.is_replica {
             self.nodes.insert(stream);
             self.node_hosts.insert(client.host);
         }

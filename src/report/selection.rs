@@ -44,7 +44,7 @@ pub struct TappedPdu {
     pub(crate) forwarded: Option<ForwardedHeader>,
     /// The sender of the response.
     pub(crate) server: Endpoint,
-    /// Whether the client is a broker or controller that replicates partitions.
+    /// Whether the client is a broker or a controller, so that what it fetches is not consumed.
     pub(crate) is_replica: bool,
     /// The frame that completes the PDU.
     pub frame_ref: FrameRef,
@@ -93,7 +93,7 @@ impl TappedPdu {
             client: connection.client_key(client_side, summary.request.unwrap_or(id)),
             forwarded,
             server: connection.endpoints[client_side.other() as usize],
-            is_replica: connection.is_follower(&state.names) || connection.parties.requesters.at(id).is_some(),
+            is_replica: connection.is_from_node_at(id),
             frame_ref: pdu.frame,
             timing,
             bytes: pdu.length,

@@ -118,7 +118,7 @@ pub(super) fn record_direction(summary: &Summary, pdu: &Pdu, state: &State) -> O
         return Some(RecordDirection::Fetch);
     }
     let is_fetch_response = key == FETCH_RESPONSE.key && is_response;
-    if is_fetch_response && !state.connection(pdu.connection).is_follower(&state.names) {
+    if is_fetch_response && !state.connection(pdu.connection).is_from_node() {
         return Some(RecordDirection::Fetch);
     }
     None

@@ -10,7 +10,6 @@ use crate::analysis::Analysis;
 use crate::bytes::budget::WorkBudget;
 use crate::decode::compression::Codec;
 use crate::facts::client::ClientKey;
-use crate::facts::client::is_node_client_id;
 use crate::facts::produce::ProducerSettings;
 use crate::report::cell::{Cell, ColumnType, Keys, keys};
 use crate::report::row_entries::RowOwner;
@@ -25,9 +24,10 @@ use crate::schema::Api;
 use crate::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
 use crate::state::State;
 use crate::state::connection::Connection;
+use crate::state::connection::parties::ClientRole;
 use crate::state::connection::usage::is_regular_api;
 use crate::util::name::{Name, RedactableText};
-use crate::util::pdu::{ConnectionId, Direction, PduId};
+use crate::util::pdu::{ConnectionId, Direction};
 use crate::util::time::TimeDelta;
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
@@ -58,8 +58,6 @@ struct Identity {
     mechanism: Option<Name>,
     user: Option<Name>,
     uses_tls: bool,
-    /// Whether a broker or a controller has identified itself on the connection.
-    is_node: bool,
     /// Whether the start of the connection was captured up to a regular response, so that SASL would have been seen.
     is_complete: bool,
 }
@@ -73,7 +71,6 @@ impl Identity {
             software: session.software.or(self.software),
             mechanism: session.mechanism.or(self.mechanism),
             user: session.user.or(self.user),
-            is_node: self.is_node || connection.parties.requesters.at(PduId(u32::MAX)).is_some(),
             uses_tls: self.uses_tls || connection.tls.is_decrypted,
             is_complete: self.is_complete || is_complete,
         }
@@ -193,8 +190,6 @@ struct ClientRow {
     stage: ConnectionStage,
     /// A copy from that connection, for when it is evicted.
     identity: Identity,
-    /// Whether the client replicates partitions, or talks to controllers as a node.
-    is_node: bool,
     apis: Vec<ApiUsage>,
     producer: Option<Box<ProducerProfile>>,
     requests: u32,
@@ -276,7 +271,6 @@ impl ClientRow {
             connection: first_request.connection,
             stage: ConnectionStage::Unknown,
             identity: Identity::default(),
-            is_node: false,
             apis: Vec::new(),
             producer: None,
             requests: 0,
@@ -308,7 +302,6 @@ impl ClientRow {
         }
 
         let is_regular = pdu.api_key().is_some_and(is_regular_api);
-        self.is_node |= is_regular && pdu.is_replica;
         if pdu.connection != self.connection {
             return;
         }
@@ -358,10 +351,10 @@ impl ClientRow {
 
     fn write_role(&self, analysis: &Analysis, out: &mut RedactableText) {
         let uses = |key| self.apis.iter().any(|usage| usage.api.request.key == key);
-        let has_node_id = is_node_client_id(self.client.id, &analysis.state.names);
+        let is_node = analysis.state.role_of(self.client) != ClientRole::Application;
         let is_consumer = uses(FETCH_REQUEST.key) || uses(SHARE_FETCH_REQUEST.key);
         out.text.push_str(match (uses(PRODUCE_REQUEST.key), is_consumer) {
-            (false, _) if self.is_node || has_node_id || self.identity(analysis).is_node => "cluster",
+            (false, _) if is_node => "cluster",
             (true, true) => "producer, consumer",
             (true, false) => "producer",
             (false, true) => "consumer",

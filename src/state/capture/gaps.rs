@@ -8,7 +8,6 @@ use std::ops::RangeInclusive;
 
 use crate::facts::client::ClientKey;
 use crate::state::State;
-use crate::state::connection::parties::ClientRole;
 use crate::state::group::GroupMember;
 use crate::thresholds::{SAME_EVENT, STALE};
 use crate::util::bounded::Cache;
@@ -89,7 +88,7 @@ impl State {
             return;
         }
         let host = connection.endpoints[connection.likely_client() as usize].host;
-        let may_be_node = connection.client.is_none() || connection.role(&self.names) != ClientRole::Application;
+        let may_be_node = connection.client.is_none() || connection.is_from_node();
 
         if may_be_node {
             let gaps = &mut self.capture.gaps;

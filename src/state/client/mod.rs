@@ -35,6 +35,8 @@ pub(super) const MAX_CONNECTIONS: usize = 8;
 pub(crate) struct Client {
     /// The most recent connections, newest first.
     pub(crate) connections: SmallVec<[ConnectionId; MAX_CONNECTIONS]>,
+    /// The role that a request has last proven.
+    pub(super) role: Option<ClientRole>,
     /// The topic in the last Metadata request that named exactly one.
     pub(crate) topic: Option<Name>,
     /// The last group whose coordinator or offsets the client has requested.
@@ -391,14 +393,10 @@ impl State {
             .filter(|connection| !connection.is_copy())
     }
 
-    /// The role of a client, according to its newest connection or else to its client id.
+    /// The role of a client. Its client id only decides until a request on any of its connections proves one.
     pub(crate) fn role_of(&self, key: ClientKey) -> ClientRole {
-        match self.connections_of(key).next() {
-            Some(connection) if connection.parties.client_ids.last().flatten() == key.id => {
-                connection.role(&self.names)
-            }
-            _ => ClientRole::of_client_id(key.id, &self.names),
-        }
+        let proven = self.clients.get(key).and_then(|client| client.role);
+        proven.unwrap_or_else(|| ClientRole::of_client_id(key.id, &self.names))
     }
 
     /// The library of a client. An unknown client counts as the Java client.

@@ -7,6 +7,7 @@ pub(crate) mod request_ids;
 pub mod session;
 mod tls;
 mod transport;
+pub(crate) mod update_role;
 pub(super) mod update_session;
 pub(crate) mod usage;
 pub(crate) mod validation;
@@ -16,8 +17,7 @@ use smallvec::SmallVec;
 use std::net::SocketAddr;
 
 use crate::decode::echoed_secrets::EchoedSecrets;
-use crate::facts::client::{ClientKey, ForwardedClient, is_replica_fetcher};
-use crate::facts::group::is_member_api;
+use crate::facts::client::{ClientKey, ForwardedClient};
 use crate::facts::message::RequestInfo;
 use crate::facts::partitions::PartitionKey;
 use crate::net::correlation::InFlightRequests;
@@ -31,16 +31,16 @@ use crate::schema::messages::*;
 use crate::state::State;
 use crate::state::connection::copies::{Copies, CopyRelation};
 use crate::state::connection::fetch::{FetchOffsetChange, FetchState};
-use crate::state::connection::parties::{ClientRole, Parties, Requester};
+use crate::state::connection::parties::{ClientRole, Parties};
 use crate::state::connection::request_ids::RequestIds;
 use crate::state::connection::session::Session;
 use crate::state::connection::tls::Encryption;
 use crate::state::connection::transport::{Closing, TransportState};
-use crate::state::connection::usage::{Activity, ConnectionUsage};
+use crate::state::connection::usage::ConnectionUsage;
 use crate::state::connection::validation::Validation;
 use crate::state::latency::LatencyState;
 use crate::state::latency::tracker::LatencyTracker;
-use crate::util::name::{Endpoint, Name, NameTable};
+use crate::util::name::{Endpoint, Name};
 use crate::util::numbered::NumberedList;
 use crate::util::pdu::{ConnectionId, FindingId, FrameRef, PduId};
 use crate::util::time::Timestamp;
@@ -229,8 +229,8 @@ impl Connection {
         ];
 
         if key == FETCH_REQUEST.key {
-            // A node that fetches the metadata log is a requester, if its request could be read.
-            return self.parties.requesters.last().is_none() && !self.transport.gaps.is_truncated;
+            // A request that was cut may be for the metadata log.
+            return self.parties.roles.last() != Some(ClientRole::Node) && !self.transport.gaps.is_truncated;
         }
         BROKER_ONLY_APIS.contains(&key)
     }
@@ -249,45 +249,20 @@ impl Connection {
         self.exchanges.has_seen_response() && !self.usage.is_served && !self.exchanges.is_empty()
     }
 
-    /// Whether the client replicates partitions. Newer Fetch requests have the replica id at their end, which a snap
-    /// length may cut off, so the client id counts, too.
-    pub(crate) fn is_follower(&self, names: &NameTable) -> bool {
-        let client_id = self.parties.client_ids.last().flatten();
-        self.fetch.config.replica_id.is_some() || client_id.is_some_and(|id| is_replica_fetcher(&names.bytes(id)))
+    /// Whether the client is a broker or a controller, as far as is known now.
+    pub(crate) fn is_from_node(&self) -> bool {
+        self.parties
+            .roles
+            .last()
+            .is_some_and(|role| role != ClientRole::Application)
     }
 
-    /// The role of the client. Its requests count for more than its client id.
-    pub(crate) fn role(&self, names: &NameTable) -> ClientRole {
-        let is_of_application =
-            |activity: Activity| activity.api.0 == PRODUCE_REQUEST.key || is_member_api(activity.api.0);
-        if self.is_cluster_member() {
-            ClientRole::Node
-        } else if self.fetch.config.replica_id.is_some() {
-            ClientRole::Follower
-        } else if self.is_from_zookeeper_controller() {
-            ClientRole::Controller
-        } else if self.usage.activity.is_some_and(is_of_application) {
-            ClientRole::Application
-        } else {
-            ClientRole::of_client_id(self.parties.client_ids.last().flatten(), names)
-        }
-    }
-
-    /// Whether the client registers as a broker or fetches the metadata log.
-    fn is_cluster_member(&self) -> bool {
-        matches!(self.parties.requesters.last(), Some(Requester::Broker(_))) || self.session.replica.is_some()
-    }
-
-    /// Whether the last workload request is LeaderAndIsr, StopReplica or UpdateMetadata.
-    pub(crate) fn is_from_zookeeper_controller(&self) -> bool {
-        const CONTROL_APIS: [i16; 3] = [
-            LEADER_AND_ISR_REQUEST.key,
-            STOP_REPLICA_REQUEST.key,
-            UPDATE_METADATA_REQUEST.key,
-        ];
-        self.usage
-            .activity
-            .is_some_and(|activity| CONTROL_APIS.contains(&activity.api.0))
+    /// Whether the client was known as a broker or a controller at `pdu`. This is the same in every pass.
+    pub(crate) fn is_from_node_at(&self, pdu: PduId) -> bool {
+        self.parties
+            .roles
+            .at(pdu)
+            .is_some_and(|role| role != ClientRole::Application)
     }
 
     /// The client's side. Without any other hint, that is the side with the higher port.

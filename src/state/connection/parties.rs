@@ -20,6 +20,10 @@ pub(crate) struct Parties {
     pub(crate) empty_client_id: Option<Name>,
     /// The client to which the connection was last added.
     pub(crate) recorded_client: Option<ClientKey>,
+    /// The role of the client over time.
+    pub(super) roles: ValueHistory<ClientRole>,
+    /// The API key of the last request that has proven the role; `None` if none has since the client id was set.
+    pub(crate) role_proven_by: Option<i16>,
     /// The broker or quorum node that sends the requests, over time.
     pub(crate) requesters: ValueHistory<Requester>,
     /// The quorum node that sends the responses, over time.
@@ -55,6 +59,7 @@ impl Parties {
     /// Evicts the values that had already been replaced at `oldest`.
     pub(super) fn evict_before(&mut self, oldest: PduId) {
         self.client_ids.evict_before(oldest);
+        self.roles.evict_before(oldest);
         self.requesters.evict_before(oldest);
         self.nodes.evict_before(oldest);
         self.clusters.evict_before(oldest);
@@ -78,7 +83,7 @@ pub(crate) enum ClientRole {
     Application,
     /// A broker that replicates partitions.
     Follower,
-    /// A broker or a voter that talks to a controller.
+    /// A broker or a voter that talks to a controller, or a broker that calls another one for transactions or share groups.
     Node,
     /// The controller of a ZooKeeper cluster, which sends its decisions to the brokers.
     Controller,
@@ -89,7 +94,7 @@ impl ClientRole {
     pub(crate) fn of_client_id(id: Option<Name>, names: &NameTable) -> ClientRole {
         match id.map(|id| names.bytes(id)) {
             Some(id) if is_replica_fetcher(&id) => ClientRole::Follower,
-            _ if is_node_client_id(id, names) => ClientRole::Node,
+            Some(id) if is_node_client_id(&id) => ClientRole::Node,
             _ => ClientRole::Application,
         }
     }

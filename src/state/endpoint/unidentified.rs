@@ -5,10 +5,9 @@ use std::net::SocketAddr;
 
 use foldhash::HashSet;
 
-use crate::facts::client::is_node_client_id;
 use crate::net::ports::{ASSUMED_PORTS, is_well_known_port};
 use crate::state::State;
-use crate::state::connection::parties::Requester;
+use crate::state::connection::parties::ClientRole;
 use crate::state::endpoint::survey::TlsServer;
 use crate::util::name::{Endpoint, Name, NameKind};
 
@@ -132,9 +131,7 @@ fn broker_hosts(state: &State) -> HashSet<Name> {
     );
     for connection in state.connections() {
         let Some(client) = connection.client else { continue };
-        if matches!(connection.parties.requesters.last(), Some(Requester::Broker(_)))
-            || connection.is_follower(&state.names)
-        {
+        if connection.is_from_node() {
             hosts.insert(connection.endpoints[client as usize].host);
         }
     }
@@ -144,6 +141,6 @@ fn broker_hosts(state: &State) -> HashSet<Name> {
 /// Whether readable messages show a client at work that is neither a broker nor a controller.
 fn has_readable_clients(state: &State) -> bool {
     let all = state.clients.all.iter();
-    let mut clients = all.filter(|(key, _)| !is_node_client_id(key.id, &state.names));
+    let mut clients = all.filter(|(key, _)| state.role_of(*key) == ClientRole::Application);
     clients.any(|(_, client)| client.is_served || state.activity_of(client).next().is_some())
 }

@@ -65,10 +65,10 @@ pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &m
 
 /// Records a complete request with the API key `api`. Returns whether it shared a segment with the previous request.
 pub(crate) fn on_request(api: i16, times: MessageTimes, connection: &mut Connection) -> bool {
-    let is_node = connection.fetch.config.replica_id.is_some() || connection.parties.requesters.last().is_some();
-    let is_controller = connection.is_from_zookeeper_controller();
+    // Before its first regular request, an application may be mistaken for a node because of its client id.
+    let is_node = connection.is_from_node() && is_regular_api(api);
     let tracker = &mut connection.latency;
-    if is_node || is_controller {
+    if is_node {
         tracker.role = ConnectionRole::Cluster;
     } else if tracker.role == ConnectionRole::Other {
         if api == PRODUCE_REQUEST.key {

@@ -76,7 +76,7 @@ fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
     let connection = state.connection(response.connection);
     let reader = match connection.fetch.config.replica_id {
         Some(id) => ReaderId::Replica(id),
-        None if connection.is_follower(&state.names) => return,
+        None if connection.is_from_node() => return,
         None => ReaderId::Consumer(response.client),
     };
     let target = state.partitions.inferred_topics.resolve(by_id);

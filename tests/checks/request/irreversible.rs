@@ -63,8 +63,8 @@ pub const PAIRS: &[Pair] = &[
     },
     Pair {
         rule: "offset_out_of_range",
-        triggers: |scenario| fetch_out_of_range(scenario, "worker-1"),
-        does_not_trigger: |scenario| fetch_out_of_range(scenario, "broker-1-fetcher-0"),
+        triggers: |scenario| fetch_out_of_range(scenario, "worker-1", -1),
+        does_not_trigger: |scenario| fetch_out_of_range(scenario, "broker-1-fetcher-0", 1),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(3),
         text: "Records of topic orders were likely deleted before worker-1 consumed them: its offset is out of range. Raise retention.ms of \
@@ -81,11 +81,11 @@ pub const PAIRS: &[Pair] = &[
     },
 ];
 
-fn fetch_out_of_range(scenario: &mut Scenario, client: &'static str) {
+fn fetch_out_of_range(scenario: &mut Scenario, client: &'static str, replica: i32) {
     let connection = connect_client(scenario, client);
     let mut response = fetch_response("orders", Vec::new());
     response.responses[0].partitions[0].error_code = 1;
-    scenario.request(connection, 12, &FetchRequest::default());
+    scenario.request(connection, 12, &FetchRequest::default().with_replica_id(replica.into()));
     scenario.respond(connection, &response);
 }
 
