@@ -177,7 +177,12 @@ fn common_cause(context: &Context, code: i64, range: ByteRange) -> Option<Findin
     if context.kind.id == BROKER_REGISTRATION_RESPONSE.id {
         return Some(cause);
     }
-    let key = (context.server, context.kind.key, cause.text.wording());
+    let key = (
+        context.server,
+        context.kind.key,
+        cause.text.wording(),
+        cause.text.user(),
+    );
     Some(cause.once_per(key))
 }
 
@@ -194,21 +199,13 @@ fn is_late_vote(response: &Facts) -> bool {
 fn access_denied(context: &Context, range: ByteRange) -> Finding {
     let is_voter_change = [ADD_RAFT_VOTER_RESPONSE.id, REMOVE_RAFT_VOTER_RESPONSE.id].contains(&context.kind.id);
     let right = if is_voter_change { "Alter" } else { "ClusterAction" };
-    match context.user {
-        Some(user) => {
-            let cause = say!(
-                "SASL user {user} is not authorized for {right} on the cluster",
-                user,
-                right
-            );
-            ACCESS_DENIED.at(range, cause, "Check the controller's ACLs and super.users")
-        }
-        None => {
-            let cause = say!("The sender is not authorized for {right} on the cluster", right);
-            let remedy = "Check the controller's ACLs and super.users, and the sender's SASL or TLS identity";
-            ACCESS_DENIED.at(range, cause, remedy)
-        }
-    }
+    let cause = say!(
+        "The sender{user} is not authorized for {right} on the cluster",
+        user = Argument::User(context.user),
+        right
+    );
+    let remedy = "Check the controller's ACLs and super.users, and the sender's SASL or TLS identity";
+    ACCESS_DENIED.at(range, cause, remedy)
 }
 
 fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {

@@ -13,12 +13,13 @@ use crate::state::State;
 use crate::state::connection::parties::ClientRole;
 use crate::util::name::{Name, NameKind};
 
-/// The SASL user, or else the client: `User alice`.
-pub(crate) fn user_or_client(context: &Context) -> Sentence {
-    match (context.user, context.client) {
-        (Some(user), _) => say!("User {user}", user),
-        (None, client) => sender(client, context.state),
-    }
+/// The sender of a request, with its SASL user if that is known: `Client shop (user alice)`.
+pub(crate) fn sender_with_user(context: &Context) -> Sentence {
+    say!(
+        "{sender}{user}",
+        sender = sender(context.client, context.state),
+        user = Argument::User(context.user)
+    )
 }
 
 /// A sender by its role: `Client shop`, `Follower broker-2-fetcher-0`, `Controller 2`.

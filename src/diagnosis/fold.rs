@@ -186,11 +186,16 @@ impl<'a> EntryGroup<'a> {
 }
 
 /// Joins the problems whose headlines say the same about different clients or partitions, and keeps their order.
+/// Different SASL users stay apart. A problem whose user is unknown joins the first user with the same words.
 pub(crate) fn group_by_cause<'a>(problems: impl Iterator<Item = &'a Diagnosed>) -> Vec<EntryGroup<'a>> {
     let mut groups: Vec<EntryGroup> = Vec::new();
     let mut indexes = HashMap::default();
+    let mut first_users = HashMap::default();
     for problem in problems {
-        let index = *indexes.entry(problem.headline.text.wording()).or_insert(groups.len());
+        let wording = problem.headline.text.wording();
+        let user = problem.headline.text.user();
+        let other_user = user.filter(|user| first_users.entry(wording).or_insert(*user) != user);
+        let index = *indexes.entry((wording, other_user)).or_insert(groups.len());
         if index == groups.len() {
             groups.push(EntryGroup {
                 members: Vec::new(),

@@ -67,6 +67,9 @@ pub(crate) enum Argument {
     Name(Name),
     /// The client that has the problem, by its id or else by its host. The cause is the same if it hits another one.
     Party(Name),
+    /// The SASL user after the name of a client: ` (user alice)`, or nothing if it is unknown. The cause is the same
+    /// whether or not the authentication was captured.
+    User(Option<Name>),
     /// The topic or partition that the problem is about: `orders-0`. The cause is the same if it hits another one.
     Target(TopicPartition),
     /// An address.
@@ -137,6 +140,8 @@ impl Argument {
     pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
         let _ = match self {
             Argument::Name(name) | Argument::Party(name) => return names.write(*name, out),
+            Argument::User(None) => return,
+            Argument::User(Some(user)) => return say!(" (user {user})", user = *user).write(names, out),
             Argument::Machine(machine) => return names.write_endpoint(*machine, out),
             Argument::Uuid(id) => return out.write_name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id))),
             Argument::Process(id) => return out.write_name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id)[..6])),
@@ -201,6 +206,7 @@ impl Hash for Argument {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         match self {
             Argument::Party(_)
+            | Argument::User(_)
             | Argument::Target(_)
             | Argument::Measure(_)
             | Argument::Time(_)
@@ -337,6 +343,7 @@ impl Sentence {
             .zip(&self.values)
             .flat_map(|(name, value)| match value {
                 Argument::Part(part) => part.values(),
+                Argument::User(None) => Vec::new(),
                 _ => vec![(*name, value)],
             });
         all.collect()
@@ -372,6 +379,14 @@ impl Sentence {
             Some(*target)
         } else {
             None
+        }
+    }
+
+    /// The SASL user that it adds to the name of a client.
+    pub(crate) fn user(&self) -> Option<Name> {
+        match self.find(&|value| matches!(value, Argument::User(_)))? {
+            Argument::User(user) => *user,
+            _ => None,
         }
     }
 

@@ -431,6 +431,7 @@ fn to_cell(argument: &Argument, names: &NameTable) -> Cell {
         | Argument::Level(number)
         | Argument::Size(number) => Cell::Number(number),
         Argument::Seconds(duration) | Argument::Time(duration) => Cell::Float(duration.as_secs_f64()),
+        Argument::User(Some(user)) => build_text(|out| names.write(user, out)).into(),
         _ => build_text(|out| argument.write(names, out)).into(),
     }
 }

@@ -395,7 +395,7 @@ impl EventLog {
         let key = if rule.is_about_log {
             self.unique_key()
         } else {
-            EventKey::for_finding(logged)
+            self.key_for_user(logged, log)
         };
         if !self.counted_in_pdu.insert(key) {
             return;
@@ -404,6 +404,23 @@ impl EventLog {
         let is_source_evicted = matches!(event.source, EventSource::Finding(first) if log.get(first).is_none());
         if is_source_evicted {
             event.source = EventSource::Finding(finding);
+        }
+    }
+
+    /// The key of a finding. It is only another one for its SASL user if the event with its words names a different user.
+    fn key_for_user(&mut self, finding: &LoggedFinding, log: &ExpertLog) -> EventKey {
+        let key = EventKey::for_finding(finding);
+        let Some(user) = finding.text.user() else { return key };
+        let shown = match self.events.get_mut(&key).map(|event| &event.source) {
+            Some(EventSource::Finding(first)) => log.get(*first).and_then(|first| first.text.user()),
+            _ => None,
+        };
+        if shown.is_none_or(|shown| shown == user) {
+            return key;
+        }
+        EventKey::Finding {
+            text_hash: FixedState::default().hash_one((key, user)),
+            party: None,
         }
     }
 

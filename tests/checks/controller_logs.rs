@@ -105,7 +105,7 @@ const REGISTRATION_ERRORS: &[RegistrationError] = &[
         log: "Principal = User:{} is Denied operation = CLUSTER_ACTION from host = {} on resource = \
               Cluster:LITERAL:kafka-cluster for request = BrokerRegistration ",
         rule: "access_denied",
-        text_part: "SASL user {0} is not authorized for ClusterAction on the cluster",
+        text_part: "The sender (user {0}) is not authorized for ClusterAction on the cluster",
         evidence_info: None,
         predicted_by: &[],
     },
@@ -159,7 +159,7 @@ const OTHER_ERRORS: &[OtherError] = &[
         scene: "no-cluster-action",
         log: "Principal = User:{} is Denied operation = CLUSTER_ACTION from host = ",
         rule: "access_denied",
-        text_part: &["SASL user {0} is not authorized for ClusterAction on the cluster"],
+        text_part: &["The sender (user {0}) is not authorized for ClusterAction on the cluster"],
         evidence_info: None,
         repeats: false,
     },

@@ -52,7 +52,7 @@ const UNRESOLVED: [(&str, ReportSection, &str, &str); 14] = [
         "same-client-id.pcap",
         Problems,
         "access_denied",
-        "User alice is not authorized for WRITE on topic orders",
+        "Client rdkafka (user alice) is not authorized for WRITE on topic orders",
     ),
     (
         "seventeenth.pcap",

@@ -1,7 +1,7 @@
 //! A client lacks a right: who, which right, and on what.
 
 use crate::checks::context::Context;
-use crate::checks::words::user_or_client;
+use crate::checks::words::sender_with_user;
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Sentence, say};
@@ -71,7 +71,7 @@ pub(super) fn denied(context: &Context, error: &ResponseError) -> Option<Finding
         return None;
     }
     let (missing, remedy) = missing(context, error);
-    let cause = say!("{who} {missing}", who = user_or_client(context), missing);
+    let cause = say!("{who} {missing}", who = sender_with_user(context), missing);
     let finding = ACCESS_DENIED.at(error.range, cause, remedy);
     // The name of a topic may be learned between two errors, so the text does not identify the finding.
     Some(match error.topic {

@@ -4,7 +4,7 @@ use super::operations::purpose;
 use super::records::is_unverified_transaction;
 use super::topics::is_internal;
 use crate::checks::context::{Context, is_node};
-use crate::checks::words::{error_message, said, sender, user_or_client};
+use crate::checks::words::{error_message, said, sender, sender_with_user};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::Failure;
 use crate::diagnosis::finding::Finding;
@@ -105,7 +105,7 @@ fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
     });
     say!(
         "{who} cannot {purpose}: {why}",
-        who = user_or_client(context),
+        who = sender_with_user(context),
         purpose = purpose(context, rejection),
         why
     )

@@ -10,9 +10,12 @@ use kafka_protocol::messages::{
 use crate::checks::pair::Pair;
 use crate::support::consumer::billing;
 use crate::support::recordings::{cause_of, only_alarm, report_of_recording};
-use crate::support::scenario::{ConnectionHandle, Scenario};
+use crate::support::reports::{problem_rules, report, timeline};
+use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 use crate::support::scenes::broker::{REGISTRATION_VERSION, exchange_registration};
-use crate::support::scenes::clients::{connect_client, init_producer_id, look_up_topic, orders, produce};
+use crate::support::scenes::clients::{
+    connect_client, exchange_produce, init_producer_id, look_up_topic, orders, produce,
+};
 use crate::support::scenes::messages::{CLUSTER, accepted, registration, rejected};
 use crate::support::scenes::quorum_errors::{
     add_voter, add_voter_response, fetch_log, fetch_log_on, fetch_log_truncated, partition_error, register_controller,
@@ -41,8 +44,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL user alice is not authorized for ClusterAction on the cluster. Check the controller's ACLs and \
-               super.users",
+        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Check the controller's \
+               ACLs and super.users, and the sender's SASL or TLS identity",
     },
     Pair {
         rule: "access_denied",
@@ -68,7 +71,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_as_alice(scenario, 7),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL user alice is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users",
+        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Check the controller's \
+               ACLs and super.users, and the sender's SASL or TLS identity",
     },
     Pair {
         rule: "access_denied",
@@ -76,8 +80,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter_as_alice(scenario, 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL user alice is not authorized for Alter on the cluster. Check the controller's ACLs and \
-               super.users",
+        text: "The sender (user alice) is not authorized for Alter on the cluster. Check the controller's \
+               ACLs and super.users, and the sender's SASL or TLS identity",
     },
     Pair {
         rule: "access_denied",
@@ -212,4 +216,42 @@ fn delete_group(scenario: &mut Scenario, error: i16) {
         &DeleteGroupsRequest::default().with_groups_names(vec![billing()]),
     );
     scenario.respond(connection, &DeleteGroupsResponse::default().with_results(vec![result]));
+}
+
+/// Denies a Produce request of one client on a connection for each user. `None` is one whose start was not captured.
+fn deny_as(users: [Option<&str>; 2]) -> Scenario {
+    let mut scenario = Scenario::new();
+    scenario.client_id = "shop";
+    for user in users {
+        let connection = match user {
+            Some(user) => authenticate(&mut scenario, user),
+            None => scenario.connect(HOST_1),
+        };
+        exchange_produce(&mut scenario, connection, 29, None, 0);
+    }
+    scenario
+}
+
+#[test]
+fn a_denial_is_told_once_whether_or_not_the_authentication_was_captured() {
+    for users in [[Some("alice"), None], [None, Some("alice")]] {
+        let scenario = deny_as(users);
+        assert_eq!(problem_rules(&scenario), ["access_denied"]);
+        assert_eq!(report(&scenario).problems[0].count, Some(2));
+        assert_eq!(timeline(&scenario).len(), 1);
+    }
+}
+
+#[test]
+fn the_denials_of_two_users_stay_apart() {
+    let users = ["alice", "bob"];
+    let scenario = deny_as(users.map(Some));
+    let report = report(&scenario);
+    let entries = report.problems.iter().flat_map(kraft::Entry::with_related);
+    let headlines: Vec<_> = entries.map(|entry| entry.headline().to_string()).collect();
+    assert_eq!(
+        headlines,
+        users.map(|user| format!("Client shop (user {user}) is not authorized for WRITE on topic orders"))
+    );
+    assert_eq!(timeline(&scenario).len(), 2);
 }

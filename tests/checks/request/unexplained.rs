@@ -77,7 +77,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| forward_create_topics(scenario, 29),
         field: "ResponseData..Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "User alice cannot create topic orders: Replication factor: 3 larger than available brokers: 1. The error is \
+        text: "Client admin (user alice) cannot create topic orders: Replication factor: 3 larger than available brokers: 1. The error is \
                INVALID_REPLICATION_FACTOR (38). Use from 1 to the number of running brokers",
     },
     Pair {
