@@ -11,7 +11,7 @@ use crate::schema::messages::SASL_AUTHENTICATE_REQUEST;
 use crate::schema::{self, Direction, header};
 use crate::state::State;
 use crate::state::connection::session::SaslTurn;
-use crate::state::connection::usage::{ReceivedResponse, is_regular_api};
+use crate::state::connection::usage::{ReceivedResponse, is_regular_api, is_workload_api};
 use crate::state::connection::{Connection, PendingRequest};
 use crate::util::name::NameKind;
 use crate::util::pdu::PduId;
@@ -104,6 +104,7 @@ fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
 
     state.capture.pdus.record(pdu.frame, header, None);
     if let Some(api) = header.api {
+        record_hosts(pdu, api, state);
         on_request_header(pdu, api, state.connection_mut(pdu.connection));
         record_client_id(pdu, id, api, state);
     } else if opens_with_kerberos(pdu, state.connection(pdu.connection)) {
@@ -143,6 +144,20 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
         correlation_id: header.correlation_id,
         exchange,
     }
+}
+
+/// Records what the first request on a connection shows about its hosts, and what the first workload request does.
+fn record_hosts(pdu: &Pdu, (key, _): (i16, i16), state: &mut State) {
+    let connection = state.connection(pdu.connection);
+    let begins_work = connection.usage.activity.is_none() && is_workload_api(key);
+    if connection.usage.first_request_at.is_some() && !begins_work {
+        return;
+    }
+    let ends = connection.endpoints;
+    state.relate_hosts(ends);
+    let facts = state.host_facts_mut(ends[0].host);
+    facts.has_requests = true;
+    facts.has_bootstrapped |= begins_work;
 }
 
 /// Updates a connection from the API key and version of a request.
@@ -214,9 +229,6 @@ pub(crate) fn count_header(summary: &Summary, id: PduId, pdu: &Pdu, state: &mut 
 fn count_request(pdu: &Pdu, state: &mut State) {
     state.capture.coverage.has_requests = true;
     state.record_client_connection(pdu.connection, pdu.sender);
-    if state.connection(pdu.connection).usage.activity.is_some() {
-        state.clients.has_any_bootstrapped = true;
-    }
 }
 
 fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State) {
@@ -234,16 +246,13 @@ fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State)
         }
     }
     if is_first_response {
-        state.endpoints.servers.record_first_response(server, is_plaintext);
+        state.record_first_response(server, is_plaintext);
         if state.connection(pdu.connection).transport.has_proxy_header {
             state.endpoints.servers.all.entry(server).accepts_proxy_header = true;
         }
     }
     if schema::CONTROLLER_APIS.contains(&key) {
-        state
-            .endpoints
-            .servers
-            .record_controller_response(server, pdu.frame.time);
+        state.record_controller_response(server, pdu.frame.time);
     }
 }
 

@@ -146,7 +146,7 @@ fn on_tcp_event(
             record_unreachable(client.host, server, event == TcpEvent::Refused, at, state);
         }
         (TcpEvent::Closed, Some(id)) if awaits_response && !state.connection(id).exchanges.has_seen_response() => {
-            state.endpoints.servers.record_failure(server, at.time);
+            state.record_failed_connection(server, at.time);
         }
         (TcpEvent::Closed, Some(id)) if frame.sender != client_side && is_busy(state.connection(id)) => {
             state.endpoints.servers.all.entry(server).closed_busy_connection_at = Some(at.time);
@@ -175,8 +175,12 @@ fn record_unreachable(client_host: Name, server: Endpoint, is_refused: bool, at:
         .servers
         .record_unreachable(server, is_refused, at, &state.names);
     state.clients.lost_requests.remove(&(client_host, server));
-    if state.endpoints.advertised.find(server, &state.names).is_some() {
-        state.endpoints.advertised.has_failed_connection = true;
+    state.record_failed_connection(server, at.time);
+    if let Some(advertised) = state.advertised_to(client_host, server) {
+        // A connection to localhost comes from localhost, so only the advertised name leads to its client.
+        for host in [client_host, advertised.address.host] {
+            state.host_facts_mut(host).has_failed_connection = true;
+        }
     }
 }
 

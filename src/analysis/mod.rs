@@ -37,6 +37,7 @@ use crate::net::dns::{DnsKind, DnsMessage, RecentDnsMessages};
 use crate::net::framing::SnapLength;
 use crate::schema::messages::METADATA_REQUEST;
 use crate::state::State;
+use crate::state::endpoint::unidentified::may_be_sought_name;
 use crate::state::occurrences::Occurrences;
 use crate::util::name::TextSink;
 use crate::util::pdu::{ConnectionId, Direction, FrameRef, PduId, PduRef};
@@ -143,14 +144,19 @@ impl Analysis {
         let (Some(message), Some(hosts)) = (DnsMessage::parse(bytes), hosts) else {
             return;
         };
-        let [_, receiver] = hosts;
+        let [sender, receiver] = hosts;
         if self.recent_dns.is_duplicate(bytes, receiver, at.time) {
             return;
         }
         if matches!(message.kind, DnsKind::Resolved | DnsKind::NxDomain) {
             events::on_dns_response(&message, hosts, at, &mut self.state, &mut self.engine);
         }
-        if !self.state.capture.coverage.has_requests
+        let querier = if message.kind == DnsKind::Query {
+            sender
+        } else {
+            receiver
+        };
+        if may_be_sought_name(querier, &message.name, &self.state)
             || self.state.endpoints.advertised.find_name(&message.name).is_some()
         {
             self.state.endpoints.lookups.record(&message, hosts, at);

@@ -23,6 +23,7 @@ use crate::state::cluster::broker::Broker;
 use crate::state::connection::parties::ClientRole;
 use crate::state::connection::session::{SaslTurn, Session};
 use crate::state::connection::{Connection, PendingRequest};
+use crate::state::endpoint::hosts::HostFacts;
 use crate::state::endpoint::server::Server;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{EPISODE_GAP, PATIENCE, REPEATED};
@@ -245,11 +246,16 @@ impl<'a> EventContext<'a> {
         Some(self.client)
     }
 
-    /// Whether the server is a controller: it has responded as one, or has their port in a capture that shows others.
+    /// Whether the server is a controller: it has responded as one, or has their port among hosts that have others.
     pub(crate) fn is_at_controller(&self) -> bool {
         let has_their_port =
             self.tcp.is_some_and(|tcp| tcp.is_controller_port) && !is_common_broker_port(self.server.port);
-        self.known_server().is_controller || (has_their_port && self.state.endpoints.servers.has_controllers())
+        self.known_server().is_controller || (has_their_port && self.hosts().has_controllers())
+    }
+
+    /// The facts about the hosts at both ends, and those that are related to them.
+    pub(crate) fn hosts(&self) -> HostFacts {
+        self.state.path_facts(self.client.host, self.server)
     }
 
     /// The event as one of a series that only means something if it is long. Its episode has no entry until it gets a finding.

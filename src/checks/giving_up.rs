@@ -30,8 +30,8 @@ pub(super) struct Achievements<'a> {
     connected_hosts: HashSet<Name>,
     /// The hosts that have just opened a connection, which has no request yet and so could be any client's.
     connecting_hosts: HashSet<Name>,
-    /// The kinds of address of the hosts that were served or are connected.
-    successful_kinds: HashSet<AddressKind>,
+    /// The kinds of address of the hosts that were served or are connected: each with `None`, and with each client id there.
+    successful_kinds: HashSet<(AddressKind, Option<Name>)>,
 }
 
 impl<'a> Achievements<'a> {
@@ -49,9 +49,18 @@ impl<'a> Achievements<'a> {
         let open = state.connections().filter(|connection| !connection.is_closed());
         let connected_hosts = open.map(|connection| connection.endpoints[connection.likely_client() as usize].host);
         let connected_hosts: HashSet<Name> = connected_hosts.collect();
-        let successful = served_hosts.iter().chain(&connected_hosts);
+        let successful = &served_hosts | &connected_hosts;
+        let mut successful_kinds: HashSet<_> = successful
+            .iter()
+            .map(|host| (AddressKind::of(*host, state), None))
+            .collect();
+        for (client, _) in state.clients.all.iter() {
+            if successful.contains(&client.host) {
+                successful_kinds.insert((AddressKind::of(client.host, state), client.id));
+            }
+        }
         Achievements {
-            successful_kinds: successful.map(|host| AddressKind::of(*host, state)).collect(),
+            successful_kinds,
             state,
             working_clients,
             served_hosts,
@@ -132,16 +141,21 @@ impl<'a> Achievements<'a> {
             && !may_be_served
             && !is_connected
             && !is_of_node
-            && !self.may_work_from_other_address(host)
+            && !self.may_work_from_other_address(host, episode)
     }
 
-    /// Whether a successful host may be this one. Nothing in a capture ties the addresses of one host together.
-    fn may_work_from_other_address(&self, host: Name) -> bool {
-        match AddressKind::of(host, self.state) {
-            AddressKind::Loopback => !self.successful_kinds.is_empty(),
-            AddressKind::Ipv4 => self.successful_kinds.contains(&AddressKind::Ipv6),
-            AddressKind::Ipv6 => self.successful_kinds.contains(&AddressKind::Ipv4),
-        }
+    /// Whether a successful host may be this one. Nothing in a capture ties the addresses of one host together, but a
+    /// client has the same id on all of them.
+    fn may_work_from_other_address(&self, host: Name, episode: &Failure) -> bool {
+        let other_kinds: &[AddressKind] = match AddressKind::of(host, self.state) {
+            AddressKind::Loopback => &[AddressKind::Loopback, AddressKind::Ipv4, AddressKind::Ipv6],
+            AddressKind::Ipv4 => &[AddressKind::Ipv6],
+            AddressKind::Ipv6 => &[AddressKind::Ipv4],
+        };
+        let id = episode.involved.client.and_then(|client| client.id);
+        other_kinds
+            .iter()
+            .any(|kind| self.successful_kinds.contains(&(*kind, id)))
     }
 }
 

@@ -383,8 +383,10 @@ impl NotReadList<'_> {
             servers.retain(|server| server.address.port() != port);
 
             let reason = match busiest.hint {
-                TlsHint::BrokerHost => "A broker runs on that host, and no client was served in readable traffic",
-                _ => "No Kafka message could be read, so ports 9090 to 9098 are assumed to be Kafka's",
+                TlsHint::BrokerHost => {
+                    "A broker runs on that host, and none of its clients was served in readable traffic"
+                }
+                _ => "No Kafka message of these hosts could be read, so ports 9090 to 9098 are assumed to be Kafka's",
             };
             let text = say!(
                 "The traffic to {server} is encrypted. {reason}",

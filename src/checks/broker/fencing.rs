@@ -163,8 +163,7 @@ fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
     // A controller that restarts starts new sessions, so no broker is fenced.
     let was_cut_off = context
         .state
-        .endpoints
-        .servers
+        .host_facts(context.server.host)
         .cut_off_at
         .is_some_and(|cut_off_at| cut_off_at > history.last.time);
     match context.state.session_end(heartbeat.cluster, &history)? {

@@ -165,7 +165,7 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (i32, Failure)> {
         }
     }
 
-    brokers.retain(|id, _| !state.has_announced_shutdown(*id));
+    brokers.retain(|id, _| !state.has_announced_shutdown(None, *id));
     brokers
         .into_iter()
         .map(|(id, absences)| (id, out_of_sync(id, absences, state)))
@@ -204,7 +204,9 @@ fn has_dropped_out(replica: &OutOfSyncReplica, state: &State) -> bool {
         IsrSource::Metadata => seen.duration() >= PATIENCE && state.now - seen.last.time <= METADATA_AGE,
     };
     // After a planned restart, a broker has to copy all that it has missed.
-    let mut restarts = state.life_cycles_of(replica.broker).flat_map(|life| &life.restarts);
+    let mut restarts = state
+        .life_cycles_of(None, replica.broker)
+        .flat_map(|life| &life.restarts);
     let is_catching_up = restarts.any(|restart| seen.first.time <= restart.ended && state.now - restart.ended < WINDOW);
     replica.is_lost && is_lasting && !is_catching_up
 }

@@ -23,12 +23,13 @@ use crate::schema::messages::METADATA_RESPONSE as METADATA;
 use crate::state::State;
 use crate::state::client::Client;
 use crate::state::connection::Connection;
+use crate::state::endpoint::hosts::HostSet;
 use crate::state::endpoint::lookups::LookupSeries;
 use crate::state::endpoint::server::is_ipv6;
 use crate::thresholds::{
     BOOTSTRAP_INTERVAL, BRIEF, GIVING_UP, LATE_RESPONSE, MAX_SEARCH_DOMAIN_DELAY, REPEATED, RESTART,
 };
-use crate::util::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
+use crate::util::name::{Endpoint, Name, NameKind, is_loopback};
 use crate::util::pdu::FindingId;
 
 rules! {
@@ -65,12 +66,12 @@ pub(crate) fn on_name_resolved(out: &mut Recorder) {
 
 /// Judges each advertised address by what has happened to it, and the clients by whether they have found a broker.
 pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
-    let hosts = ClientHosts::new(state, achievements);
+    let hosts = progress_by_origin(state, achievements);
     for (host, lookups) in state.endpoints.lookups.failures() {
         unresolved_name(host, lookups, &hosts, state, out);
     }
     out.revise(&[&UNKNOWN_HOST, &CANNOT_CONNECT], |episode, _| {
-        let progress = host_at_unreached_address(episode, state).and_then(|host| hosts.get(host));
+        let progress = origin_at_unreached_address(episode, state).and_then(|origin| hosts.get(&origin).copied());
         if progress.is_some_and(HostProgress::has_given_up) {
             mark_given_up(&mut episode.failure);
         }
@@ -91,10 +92,9 @@ fn judge_unused_addresses(state: &State, achievements: &Achievements, out: &mut 
     let serious = out
         .episodes()
         .filter(|episode| is_serious(episode) && !episode.may_be_intended);
-    let failing: HashSet<Name> = serious
-        .filter_map(|episode| host_at_unreached_address(episode, state))
+    let failing: HashSet<Origin> = serious
+        .filter_map(|episode| origin_at_unreached_address(episode, state))
         .collect();
-    let fails_on_localhost = failing.iter().any(|host| is_loopback(&state.names.bytes(*host)));
     let mut working_paths = HashSet::default();
     for connection in state
         .connections()
@@ -110,7 +110,10 @@ fn judge_unused_addresses(state: &State, achievements: &Achievements, out: &mut 
         let Some(client) = episode.component.client() else {
             return false;
         };
-        if fails_on_localhost || failing.contains(&client.host) {
+        if Origin::all_of(client, state)
+            .iter()
+            .any(|origin| failing.contains(origin))
+        {
             return false;
         }
         let keeps_asking = !episode.causes.is_empty();
@@ -145,60 +148,64 @@ impl HostProgress {
     }
 }
 
-/// The hosts of Kafka's clients.
-struct ClientHosts<'a> {
-    names: &'a NameTable,
-    by_address: HashMap<Name, HostProgress>,
-    /// All hosts together. Traffic to localhost comes from localhost, whichever address its client has used before.
-    any: HostProgress,
+/// The clients that may have tried an advertised address.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Origin {
+    Host(Name),
+    /// Any client that may have been given the address. Traffic to localhost comes from localhost, whichever address its
+    /// client has used before.
+    AnyOf(HostSet),
 }
 
-impl<'a> ClientHosts<'a> {
-    fn new(state: &'a State, achievements: &Achievements) -> ClientHosts<'a> {
-        let mut by_address = HashMap::default();
-        let mut any = HostProgress::default();
-        for (key, _) in state.clients.all.iter() {
-            let is_at_work = achievements.has_begun_work(key);
-            let mut exit_frame = None;
-            if !is_at_work && achievements.has_exited_without_result(key) {
-                let last_frames = state
-                    .connections_of(key)
-                    .filter_map(|connection| state.last_frame_of(connection));
-                exit_frame = last_frames.map(|last| last.frame).max();
-            }
-            for host in [by_address.entry(key.host).or_default(), &mut any] {
-                host.is_at_work |= is_at_work;
-                host.client = Some(key);
-                host.exit_frame = host.exit_frame.max(exit_frame);
-            }
-        }
-        ClientHosts {
-            names: &state.names,
-            by_address,
-            any,
+impl Origin {
+    /// The origin of a connection or a DNS lookup from `host` for an advertised address.
+    fn of_attempt(host: Name, advertised: Endpoint, state: &State) -> Origin {
+        if is_loopback(&state.names.bytes(host)) {
+            Origin::AnyOf(state.host_set(advertised.host))
+        } else {
+            Origin::Host(host)
         }
     }
 
-    /// The progress of a host, or `None` if it has no client.
-    fn get(&self, host: Name) -> Option<HostProgress> {
-        if is_loopback(&self.names.bytes(host)) {
-            return Some(self.any);
-        }
-        self.by_address.get(&host).copied()
+    /// The origins that include a client.
+    fn all_of(client: ClientKey, state: &State) -> [Origin; 2] {
+        [Origin::Host(client.host), Origin::AnyOf(state.host_set(client.host))]
     }
+}
+
+/// The progress of each origin that has a client.
+fn progress_by_origin(state: &State, achievements: &Achievements) -> HashMap<Origin, HostProgress> {
+    let mut by_origin: HashMap<Origin, HostProgress> = HashMap::default();
+    for (key, _) in state.clients.all.iter() {
+        let is_at_work = achievements.has_begun_work(key);
+        let mut exit_frame = None;
+        if !is_at_work && achievements.has_exited_without_result(key) {
+            let last_frames = state
+                .connections_of(key)
+                .filter_map(|connection| state.last_frame_of(connection));
+            exit_frame = last_frames.map(|last| last.frame).max();
+        }
+        for origin in Origin::all_of(key, state) {
+            let progress = by_origin.entry(origin).or_default();
+            progress.is_at_work |= is_at_work;
+            progress.client = Some(key);
+            progress.exit_frame = progress.exit_frame.max(exit_frame);
+        }
+    }
+    by_origin
 }
 
 /// Records failed lookups, if they are those of a client for an advertised name.
 fn unresolved_name(
     host: IpAddr,
     lookups: &LookupSeries,
-    hosts: &ClientHosts,
+    hosts: &HashMap<Origin, HostProgress>,
     state: &State,
     out: &mut Recorder,
 ) -> Option<FindingId> {
     let (server, id) = state.endpoints.advertised.find_name(&lookups.name)?;
     let client_host = state.names.host(host);
-    let progress = hosts.get(client_host)?;
+    let progress = hosts.get(&Origin::of_attempt(client_host, server, state))?;
     let seen = lookups.messages;
     let name = state.names.intern(NameKind::Host, &lookups.name);
     let has_resolved = state.endpoints.lookups.has_resolved(host, &lookups.name);
@@ -209,7 +216,8 @@ fn unresolved_name(
     let may_try_next_domain = seen.count == 1 && is_recent;
     let may_be_other_host = progress.is_at_work && lookups.name.len() > state.names.bytes(server.host).len();
     let has_other_resolver = has_resolved && is_unanswered;
-    if may_try_next_domain || may_be_other_host || has_other_resolver || state.has_announced_shutdown(id) {
+    let is_stopped = state.has_announced_shutdown(state.host_facts(server.host).only_cluster(), id);
+    if may_try_next_domain || may_be_other_host || has_other_resolver || is_stopped {
         return None;
     }
 
@@ -241,20 +249,21 @@ fn unresolved_name(
     episode.because(ADVERTISED_NAME.says(cause, remedy))
 }
 
-/// The client's host, if an open episode is about an advertised address that nobody has reached.
-fn host_at_unreached_address(episode: &Episode, state: &State) -> Option<Name> {
+/// The origin of an open episode, if that is about an advertised address that nobody has reached.
+fn origin_at_unreached_address(episode: &Episode, state: &State) -> Option<Origin> {
     let Component::Endpoint { client_host, server } = episode.component else {
         return None;
     };
     // An address that only shares its port with an advertised name may be a spare bootstrap server. After an IPv6
     // address, the client may be about to try IPv4.
-    let advertised = state.endpoints.advertised.find(server, &state.names);
+    let advertised = state.advertised_to(client_host, server);
     let is_advertised = advertised
         .is_some_and(|found| (found.is_certain && !is_ipv6(server, &state.names)) || episode.attempts >= REPEATED);
     let is_unreached =
         *episode.symptom == CANNOT_CONNECT && is_advertised && !state.endpoints.servers.get(server).is_up;
     if episode.is_open() && (is_unreached || *episode.symptom == UNKNOWN_HOST) {
-        Some(client_host)
+        let address = advertised.map_or(server, |found| found.address);
+        Some(Origin::of_attempt(client_host, address, state))
     } else {
         None
     }
@@ -335,7 +344,10 @@ fn keeps_asking(context: &Context, client: &Client) -> bool {
         return false;
     };
     let duration = context.now - search.began;
-    if search.count + 1 < REPEATED || duration < GIVING_UP || state.endpoints.advertised.has_failed_connection {
+    if search.count + 1 < REPEATED
+        || duration < GIVING_UP
+        || state.host_facts(context.client.host).has_failed_connection
+    {
         return false;
     }
     let is_in_hurry = search.count >= 2 * REPEATED && duration <= BOOTSTRAP_INTERVAL * i64::from(search.count);

@@ -44,9 +44,10 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
     let state = context.state;
     let servers = &state.endpoints.servers;
     let tcp = context.tcp?;
-    let advertised = state.endpoints.advertised.find(context.server, &state.names);
+    let advertised = state.advertised_to(context.client.host, context.server);
     let broker = advertised.and_then(|advertised| advertised.broker);
-    if broker.is_some_and(|id| state.has_announced_shutdown(id)) {
+    let cluster = advertised.and_then(|advertised| state.host_facts(advertised.address.host).only_cluster());
+    if broker.is_some_and(|id| state.has_announced_shutdown(cluster, id)) {
         return None;
     }
     // A client that gets through over IPv4 each time has not failed.
@@ -68,14 +69,16 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
     } else if known.is_controller || tcp.is_controller_port {
         // Controllers start in any order, and a quorum goes on working while one of several restarts.
         let now = context.at.time;
-        let is_replaced = servers.has_other_controller_responded(context.server, now - BRIEF, now);
+        let is_replaced = context
+            .hosts()
+            .has_other_controller_responded(context.server, now - BRIEF, now);
         failure.grace = if known.is_up && !is_replaced { RESTART } else { PATIENCE };
     }
     // Nodes retry within a second, so a longer pause lies between two outages.
     let may_be_controller = servers
         .kind(Some(context.server.host), context.server.port, tcp.is_controller_port)
         .is_some();
-    if is_refused(context) && may_be_controller && servers.has_controllers() && advertised.is_none() {
+    if is_refused(context) && may_be_controller && context.hosts().has_controllers() && advertised.is_none() {
         failure.max_pause = BRIEF;
     }
     Some(failure)
@@ -114,20 +117,22 @@ fn only_over_ipv6(context: &EventContext) -> Option<(Sentence, &'static str)> {
     })
 }
 
-/// Whether the server has a usual port of brokers, and no broker is known.
+/// Whether the server has a usual port of brokers, and its client knows no broker.
 fn is_bootstrap_server(context: &EventContext) -> bool {
     let port = context.server.port;
     let state = context.state;
     let is_usual =
         state.capture.ports.brokers.contains(&port) || (is_common_broker_port(port) && port < FIRST_EPHEMERAL_PORT);
-    is_usual && state.endpoints.advertised.is_empty() && !state.clients.has_any_bootstrapped
+    let hosts = context.hosts();
+    is_usual && !hosts.has_advertised && !hosts.has_bootstrapped && advertiser(context).is_none()
 }
 
 fn bootstrap(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let server = context.server;
     let cause = say!(
-        "{server} does not accept connections, and no broker was reached",
-        server
+        "{server} does not accept connections, and no broker was reached from {host}",
+        server,
+        host = context.host()
     );
     // A client that tries 127.0.0.1, too, may take a moment for that.
     let over_ipv6 = only_over_ipv6(context);
@@ -153,15 +158,10 @@ const fn how_it_fails(is_refused: bool) -> &'static str {
 /// The broker that advertises the server of an event. A capture may begin after the clients have learned the addresses,
 /// so a server that has served them counts, too.
 fn advertiser(context: &EventContext) -> Option<AdvertisedBroker> {
-    if let Some(found) = context
-        .state
-        .endpoints
-        .advertised
-        .find(context.server, &context.state.names)
-    {
+    if let Some(found) = context.state.advertised_to(context.client.host, context.server) {
         return Some(found);
     }
-    if !context.known_server().is_kafka || !context.state.clients.has_any_bootstrapped || context.is_at_controller() {
+    if !context.known_server().is_kafka || !context.hosts().has_bootstrapped || context.is_at_controller() {
         return None;
     }
     Some(AdvertisedBroker {
@@ -179,7 +179,8 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
         is_certain,
     } = advertiser;
     // If the address has worked, or clients work with other brokers, it is likely right: the broker may be restarting.
-    let is_right = context.known_server().is_up || context.state.clients.has_any_bootstrapped;
+    let is_right =
+        context.known_server().is_up || context.state.path_facts(context.client.host, server).has_bootstrapped;
     let is_repeated = streak.count >= REPEATED;
     let is_enough = if is_right {
         is_repeated && streak.duration() >= RESTART
@@ -274,10 +275,10 @@ pub(super) fn is_like_node(kind: ServerKind, server: Endpoint, is_answered: bool
 
 /// Whether a controller has not accepted connections for longer than its start or restart would explain.
 fn is_down(context: &EventContext, streak: &Occurrences) -> bool {
-    let servers = &context.state.endpoints.servers;
     let now = context.at.time;
+    let hosts = context.hosts();
     let was_up = context.known_server().is_up;
-    let is_replaced = was_up && servers.has_other_controller_responded(context.server, streak.first.time, now);
+    let is_replaced = was_up && hosts.has_other_controller_responded(context.server, streak.first.time, now);
     if is_replaced && streak.duration() < PATIENCE {
         return false;
     }
@@ -287,23 +288,19 @@ fn is_down(context: &EventContext, streak: &Occurrences) -> bool {
 
     let patience = if was_up {
         RESTART
-    } else if servers.has_controllers() && !context.state.cluster.quorums.awaits_voter() {
+    } else if hosts.has_controllers() && !context.state.cluster.quorums.awaits_voter(hosts.only_cluster()) {
         // All controllers are known, and this is not one of them.
         WRONG_ADDRESS
     } else {
         // Brokers may be started before their controllers.
         PATIENCE
     };
-    let since = streak
-        .first
-        .time
-        .max(servers.controllers_since.unwrap_or(Timestamp::MIN));
+    let since = streak.first.time.max(hosts.controllers_since.unwrap_or(Timestamp::MIN));
     streak.count >= REFUSALS && now - since >= patience
 }
 
 fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Timestamp) -> Finding {
     let server = context.server;
-    let servers = &context.state.endpoints.servers;
     let is_refused = is_refused(context);
     let fails = if is_refused {
         "refuses all connections"
@@ -326,7 +323,10 @@ fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Times
             "Check that the controller is running. {address}",
             address = CHECK_ADDRESS
         )
-    } else if servers.has_other_controller_responded(server, since, context.at.time) {
+    } else if context
+        .hosts()
+        .has_other_controller_responded(server, since, context.at.time)
+    {
         say!("Check whether it is down, and see its log. Another controller leads")
     } else {
         say!("Check whether it is down, and see its log. No other controller responds")

@@ -8,7 +8,7 @@ use crate::checks::context::{EventContext, NetworkEvent};
 use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
 use crate::net::tls::TlsEvent;
 use crate::net::tls_session::{MAX_SHORT_RECORD, TlsSession};
-use crate::state::client::encrypted::first_label;
+use crate::state::client::encrypted::is_like_broker;
 use crate::state::connection::Connection;
 use crate::thresholds::{
     CLOSE_AFTER_REJECTION, FAILED_AUTHENTICATION_DELAY, HANG, LATE_RESPONSE, RECONNECT, SHORTEST_CONNECT_TIMEOUT,
@@ -176,10 +176,4 @@ pub(crate) fn unresolvable_name(context: &EventContext) -> Option<(Name, Endpoin
     } else {
         None
     }
-}
-
-/// Whether a host name suggests a broker.
-pub(super) fn is_like_broker(name: &[u8]) -> bool {
-    let label = String::from_utf8_lossy(first_label(name));
-    label.contains("kafka") || label.contains("broker")
 }

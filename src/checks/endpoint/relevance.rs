@@ -1,5 +1,7 @@
 //! Decides at the end which of the failing endpoints are Kafka's, and how much their failures matter.
 
+use foldhash::HashSet;
+
 use super::connect::is_like_node;
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
 use super::step::{
@@ -17,7 +19,7 @@ use crate::diagnosis::rule::Rule;
 use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use crate::state::State;
 use crate::thresholds::{BRIEF, REPEATED};
-use crate::util::name::{Endpoint, is_loopback};
+use crate::util::name::{Endpoint, Name, is_loopback};
 use crate::util::time::TimeDelta;
 
 /// The symptoms that are recorded for any server that may be Kafka's.
@@ -35,21 +37,13 @@ static OF_ANY_SERVER: [&Rule; 9] = [
 
 /// Drops the endpoints that may not be Kafka's, and judges the others by what else their hosts have reached.
 pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
-    // If only one direction was captured, every connection seems to fail.
-    if state.byte_account().is_one_way() {
-        out.revise(&OF_ANY_SERVER, |_, _| false);
-        out.revise(
-            &[&UNKNOWN_HOST, &ENCRYPTED_UNANSWERED, &BROKER_HANGS, &REQUEST_LOST],
-            |_, _| false,
-        );
-        return;
-    }
+    drop_one_way(state, out);
 
     out.revise(&OF_ANY_SERVER, |episode, _| match episode.component {
         Component::Endpoint { client_host, server } if episode.is_open() => {
-            judge_open(episode, server, achievements.is_served(client_host), state)
+            judge_open(episode, client_host, server, achievements.is_served(client_host), state)
         }
-        Component::Endpoint { server, .. } => is_kafka(server, state),
+        Component::Endpoint { client_host, server } => is_kafka(client_host, server, state),
         _ => true,
     });
 
@@ -77,8 +71,44 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
     });
 }
 
+/// Drops the failures among hosts of which only one direction was captured. There, every connection seems to fail.
+fn drop_one_way(state: &State, out: &mut Recorder) {
+    let account = state.byte_account();
+    if account.one_way_hosts.is_empty() {
+        return;
+    }
+    let sets_of = |hosts: &HashSet<Name>| hosts.iter().map(|host| state.host_set(*host)).collect::<HashSet<_>>();
+    let one_way = sets_of(&account.one_way_hosts);
+    let two_way = sets_of(&account.two_way_hosts);
+    let is_credible = |episode: &Episode| {
+        let client_host = client_host_of(episode);
+        let server_host = episode.involved.server.map(|server| server.host);
+        let is_in = |sets: &HashSet<_>| {
+            client_host
+                .iter()
+                .chain(&server_host)
+                .any(|host| sets.contains(&state.host_set(*host)))
+        };
+        // Hosts without any message are taken to be captured like the others.
+        is_in(&two_way) || (!is_in(&one_way) && !two_way.is_empty())
+    };
+    out.revise(&OF_ANY_SERVER, |episode, _| is_credible(episode));
+    out.revise(
+        &[&UNKNOWN_HOST, &ENCRYPTED_UNANSWERED, &BROKER_HANGS, &REQUEST_LOST],
+        |episode, _| is_credible(episode),
+    );
+}
+
+/// The host whose connections or requests fail in an episode.
+fn client_host_of(episode: &Episode) -> Option<Name> {
+    match episode.component {
+        Component::Endpoint { client_host, .. } => Some(client_host),
+        component => Some(component.client()?.host),
+    }
+}
+
 /// Judges an episode that has not ended by what ties its server to Kafka. Returns whether to keep it.
-fn judge_open(episode: &mut Episode, server: Endpoint, is_host_served: bool, state: &State) -> bool {
+fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_host_served: bool, state: &State) -> bool {
     let servers = &state.endpoints.servers;
     // Clients try all addresses of a host name in turn.
     if servers.works_over_ipv4(server, episode.last.at.time, &state.names) {
@@ -87,14 +117,19 @@ fn judge_open(episode: &mut Episode, server: Endpoint, is_host_served: bool, sta
     let counts = episode.grace < TimeDelta::MAX;
     // A failed handshake only lacks a cause if its host has completed another one.
     let may_have_exited = *episode.symptom == HANDSHAKE_FAILED && episode.causes.is_empty();
-    if counts && weigh_by_host(&mut episode.failure, server, is_host_served || may_have_exited, state) {
+    let is_served = is_host_served || may_have_exited;
+    if counts && weigh_by_host(&mut episode.failure, client_host, server, is_served, state) {
         return true;
     }
 
-    let are_all_unanswered = state.capture.coverage.has_requests && !servers.is_any_served;
+    let hosts = state.path_facts(client_host, server);
+    // A proxy on localhost connects from another address of its machine.
+    let localhost = state.endpoints.hosts.of_localhost();
+    let are_all_unanswered =
+        (hosts.has_requests || localhost.has_requests) && !hosts.has_responses && !localhost.has_responses;
     let may_be_behind_proxy = are_all_unanswered && state.capture.ports.is_server_port(server.port);
     let is_refused = episode.outcome == Some(REFUSED_OUTCOME);
-    if counts && (may_be_behind_proxy || is_assumed(server, is_refused, state)) {
+    if counts && (may_be_behind_proxy || is_assumed(client_host, server, is_refused, state)) {
         // A port proves nothing, so this is a warning at most, and only if it lasts.
         episode.failure.may_be_intended = true;
         episode.failure.grace = BRIEF;
@@ -106,15 +141,16 @@ fn judge_open(episode: &mut Episode, server: Endpoint, is_host_served: bool, sta
 }
 
 /// Whether one failure is enough if its host then gives up. It must be at a Kafka address, and not at a guessed port.
-fn is_conclusive(episode: &Failure, state: &State) -> bool {
-    let Some(server) = episode.involved.server else {
+fn is_conclusive(episode: &Episode, state: &State) -> bool {
+    let Some((client_host, server)) = client_host_of(episode).zip(episode.involved.server) else {
         return false;
     };
+    let is_kafka = is_kafka(client_host, server, state);
     let known = state.endpoints.servers.get(server);
     // Until then, the server may be starting, and the next attempt may be due.
     let has_stayed_away = state.capture.clock.observed_time(episode.last.at.time, state.now) >= BRIEF;
     if *episode.symptom == CANNOT_CONNECT {
-        return is_kafka(server, state) && !known.is_up && has_stayed_away;
+        return is_kafka && !known.is_up && has_stayed_away;
     }
 
     let is_closed_at = |step| episode.is_for(FailedStep::new(step, Ending::ByServer));
@@ -126,7 +162,7 @@ fn is_conclusive(episode: &Failure, state: &State) -> bool {
         return false;
     }
     // Scanners and HTTP probes fail at brokers, too.
-    has_kafka_client(episode, server, state) || (is_kafka(server, state) && !is_closed_at(Step::OtherData))
+    has_kafka_client(episode, server, state) || (is_kafka && !is_closed_at(Step::OtherData))
 }
 
 /// Whether a client has sent a Kafka request, or has begun TLS on a port that is configured for Kafka.
@@ -141,14 +177,20 @@ fn has_kafka_client(episode: &Failure, server: Endpoint, state: &State) -> bool 
 }
 
 /// Adapts an episode that has not ended to what else its host has reached. Returns whether it is about Kafka at all.
-fn weigh_by_host(episode: &mut Failure, server: Endpoint, is_host_served: bool, state: &State) -> bool {
+fn weigh_by_host(
+    episode: &mut Failure,
+    client_host: Name,
+    server: Endpoint,
+    is_host_served: bool,
+    state: &State,
+) -> bool {
     let is_handshake = [&HANDSHAKE_FAILED, &FOREIGN_RESPONSE].contains(&episode.symptom);
     let has_kafka_client = has_kafka_client(episode, server, state);
     let is_node = is_node_at_controller(episode, server, state);
     if is_host_served {
         // A list of bootstrap servers may have spare addresses.
-        episode.may_be_intended |= !has_kafka_client && !is_node && !is_known_as_kafka(server, state);
-        return has_kafka_client || is_node || is_kafka(server, state);
+        episode.may_be_intended |= !has_kafka_client && !is_node && !is_known_as_kafka(client_host, server, state);
+        return has_kafka_client || is_node || is_kafka(client_host, server, state);
     }
 
     // All attempts of this host have failed, which is worth a warning however short the capture is.
@@ -157,10 +199,10 @@ fn weigh_by_host(episode: &mut Failure, server: Endpoint, is_host_served: bool, 
     } else if has_kafka_client && episode.attempts < REPEATED && episode.persistence == Persistence::Transient {
         episode.persistence = Persistence::Final;
         episode.may_be_intended = true;
-    } else if is_node && !state.endpoints.servers.is_any_served {
+    } else if is_node && !state.path_facts(client_host, server).has_responses {
         episode.grace = TimeDelta::ZERO;
     }
-    has_kafka_client || is_node || is_kafka(server, state) || has_broker_port(server, episode.symptom)
+    has_kafka_client || is_node || is_kafka(client_host, server, state) || has_broker_port(server, episode.symptom)
 }
 
 /// Whether failed connections look like those of a node that tries to reach a controller.
@@ -178,17 +220,17 @@ fn is_node_at_controller(episode: &Failure, server: Endpoint, state: &State) -> 
 }
 
 /// Whether a server has responded like Kafka, or a broker advertises its address.
-fn is_known_as_kafka(server: Endpoint, state: &State) -> bool {
+fn is_known_as_kafka(client_host: Name, server: Endpoint, state: &State) -> bool {
     state.endpoints.servers.get(server).is_kafka
         || state.clients.encrypted.servers.get(&server).is_some()
-        || state.endpoints.advertised.find(server, &state.names).is_some()
+        || state.advertised_to(client_host, server).is_some()
 }
 
 /// Whether a server is known as Kafka, or has a port that the user has configured for Kafka in this capture.
-fn is_kafka(server: Endpoint, state: &State) -> bool {
+fn is_kafka(client_host: Name, server: Endpoint, state: &State) -> bool {
     let is_controller =
-        state.capture.ports.is_controller_port(server.port) && state.endpoints.servers.has_controllers();
-    is_known_as_kafka(server, state) || is_controller || state.capture.ports.brokers.contains(&server.port)
+        state.capture.ports.is_controller_port(server.port) && state.path_facts(client_host, server).has_controllers();
+    is_known_as_kafka(client_host, server, state) || is_controller || state.capture.ports.brokers.contains(&server.port)
 }
 
 /// Whether brokers usually have the port of a server. An ephemeral port only counts if something listens on it.

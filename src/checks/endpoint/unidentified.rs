@@ -1,4 +1,4 @@
-//! The traffic that a capture has in place of Kafka messages: DNS lookups and connections that fail, and TLS on unknown ports.
+//! The traffic that hosts have in place of Kafka messages: DNS lookups and connections that fail, and TLS on unknown ports.
 //!
 //! Nothing proves that this traffic is Kafka's, so it only gets notes. A lasting failure on an assumed port is a warning.
 
@@ -7,7 +7,6 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
 
-use super::encrypted::is_like_broker;
 use super::step::{Ending, FailedStep, Step, UNKNOWN_HOST};
 use super::tls::cause_of;
 use crate::checks::context::{EventContext, NetworkEvent};
@@ -24,12 +23,15 @@ use crate::net::recognize::Side;
 use crate::net::tls::TlsEvent;
 use crate::state::State;
 use crate::state::capture::coverage::Frontend;
+use crate::state::client::encrypted::is_like_broker;
 use crate::state::endpoint::lookups::LookupSeries;
 use crate::state::endpoint::survey::{ClientAndServer, FailedHandshakes};
-use crate::state::endpoint::unidentified::{TlsHint, UnidentifiedTls, has_assumed_port, may_be_sought, tls_servers};
+use crate::state::endpoint::unidentified::{
+    TlsHint, UnidentifiedTls, has_assumed_port, may_be_sought, may_be_sought_name, tls_servers,
+};
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, REPEATED, SHORTEST_CONNECT_TIMEOUT};
-use crate::util::name::{Endpoint, NameKind};
+use crate::util::name::{Endpoint, Name, NameKind};
 
 rules! {
     note NAME_UNRESOLVED = "name_unresolved", "Without readable Kafka: a host name does not resolve", state;
@@ -76,7 +78,7 @@ impl Observation<'_> {
         is_lasting
             && self
                 .failing_ends()
-                .is_some_and(|(_, server)| suggests_kafka(server, is_refused, state))
+                .is_some_and(|ends| suggests_kafka(ends, is_refused, state))
     }
 
     /// Makes the failure of this observation a note, or at most a warning.
@@ -93,10 +95,8 @@ impl Observation<'_> {
 /// Adds the most frequent observations that no other check has reported. Other failures never crowd out a name like `kafka`.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let mut observations = tls_observations(state);
-    if !state.capture.coverage.has_requests {
-        observations.extend(failed_attempts(state));
-        observations.extend(failed_lookups(state, out));
-    }
+    observations.extend(failed_attempts(state));
+    observations.extend(failed_lookups(state, out));
     observations.retain(|observation| !is_covered(observation, state, out));
     observations.sort_by_key(|observation| {
         let may_be_broker = matches!(observation, Observation::Lookup(_, lookups) if is_like_broker(&lookups.name));
@@ -145,13 +145,13 @@ fn failed_attempts(state: &State) -> Vec<Observation<'_>> {
         // Both addresses of localhost are one server.
         let ipv4 = SocketAddr::from((Ipv4Addr::LOCALHOST, server.port()));
         let is_twin = server.ip() == Ipv6Addr::LOCALHOST && survey.refused.get(&(ipv4.ip(), ipv4)).is_some();
-        if may_be_sought(server, state) && !is_twin {
+        if may_be_sought(ends, state) && !is_twin {
             observations.push(Observation::Connect(ends, *attempts, Ending::ByServer));
         }
     }
-    for (ends @ (_, server), attempts) in survey.ignored.iter() {
+    for (ends, attempts) in survey.ignored.iter() {
         // Unless the client has waited and tried again, the capture may have ended too early.
-        if may_be_sought(server, state) && attempts.duration() >= SHORTEST_CONNECT_TIMEOUT {
+        if may_be_sought(ends, state) && attempts.duration() >= SHORTEST_CONNECT_TIMEOUT {
             observations.push(Observation::Connect(ends, *attempts, Ending::Unanswered));
         }
     }
@@ -161,6 +161,7 @@ fn failed_attempts(state: &State) -> Vec<Observation<'_>> {
 /// The lookups that fail. Other unknown names do not matter if that of a broker is known to fail.
 fn failed_lookups<'a>(state: &'a State, out: &Recorder) -> Vec<Observation<'a>> {
     let mut failures = state.endpoints.lookups.failures();
+    failures.retain(|(host, lookups)| may_be_sought_name(*host, &lookups.name, state));
     if out.episodes().any(|episode| *episode.symptom == UNKNOWN_HOST) {
         failures.retain(|(_, lookups)| lookups.kind == DnsKind::Query);
     }
@@ -297,26 +298,29 @@ fn rejection(client: IpAddr, server: &UnidentifiedTls, failed: &FailedHandshakes
 
 /// Whether a failure is assumed to be Kafka's only because of its port. That nothing listens on the port of Prometheus is
 /// too common for that.
-fn suggests_kafka(server: SocketAddr, is_refused: bool, state: &State) -> bool {
-    has_assumed_port(server, state) && !(is_refused && server.port() == PROMETHEUS)
+fn suggests_kafka(ends @ (_, server): ClientAndServer, is_refused: bool, state: &State) -> bool {
+    has_assumed_port(ends, state) && !(is_refused && server.port() == PROMETHEUS)
 }
 
-/// Like [`suggests_kafka`], for a server that has a name in the state.
-pub(super) fn is_assumed(server: Endpoint, is_refused: bool, state: &State) -> bool {
-    let host = String::from_utf8_lossy(&state.names.bytes(server.host)).parse();
-    host.is_ok_and(|host| suggests_kafka(SocketAddr::new(host, server.port), is_refused, state))
+/// Like [`suggests_kafka`], for hosts that have a name in the state.
+pub(super) fn is_assumed(client_host: Name, server: Endpoint, is_refused: bool, state: &State) -> bool {
+    let addresses = [client_host, server.host].map(|host| String::from_utf8_lossy(&state.names.bytes(host)).parse());
+    let [Ok(client), Ok(host)] = addresses else {
+        return false;
+    };
+    suggests_kafka((client, SocketAddr::new(host, server.port)), is_refused, state)
 }
 
 /// Says that a failure counts only because of its port. A broker's port, or TLS records with the lengths of Kafka's
 /// messages, need no such note.
 fn explain_assumed_port(state: &State, out: &mut Recorder) {
     let failing = out.episodes().filter_map(|episode| {
-        let Component::Endpoint { server, .. } = episode.component else {
+        let Component::Endpoint { client_host, server } = episode.component else {
             return None;
         };
         let is_broker = state.capture.ports.brokers.contains(&server.port)
             || state.clients.encrypted.servers.get(&server).is_some();
-        let is_by_port = !is_broker && is_assumed(server, false, state);
+        let is_by_port = !is_broker && is_assumed(client_host, server, false, state);
         if is_by_port && episode.is_open() && is_serious(episode) {
             Some((episode.first, episode.component, server))
         } else {
@@ -327,7 +331,7 @@ fn explain_assumed_port(state: &State, out: &mut Recorder) {
         return;
     };
     let text = say!(
-        "No Kafka message could be read, so ports 9090 to 9098 are assumed to be Kafka's, as for {server}",
+        "No Kafka message of these hosts could be read, so ports 9090 to 9098 are assumed to be Kafka's, as for {server}",
         server
     );
     let remedy = "If another program has this port, its failures say nothing about Kafka";

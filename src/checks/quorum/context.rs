@@ -68,9 +68,9 @@ pub(super) fn has_had_leader(episode: &Episode, state: &State) -> bool {
 pub(super) fn self_addressed_node(context: &Context) -> Option<i32> {
     let node = raft_node_id(&context.state.names.bytes(context.client.id?))?;
     let is_controller = QuorumContext::of(context)?.quorum?.is_controller(node);
-    let servers = &context.state.endpoints.servers;
-    let is_alone =
-        servers.only_follower_on(context.client.host) == Some(node) && servers.has_followers_on_several_hosts();
+    let host = context.client.host;
+    let is_alone = context.state.endpoints.servers.only_follower_on(host) == Some(node)
+        && context.state.host_facts(host).follower_hosts > 1;
     if context.is_local && is_controller && is_alone {
         Some(node)
     } else {

@@ -143,8 +143,10 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
 fn why_nobody_asks_for_votes(context: &Context) -> Option<(&'static str, &'static str)> {
     // Controllers on different machines are clients of each other.
     let is_up = |server: Endpoint| context.state.endpoints.servers.get(server).is_up;
+    let own_hosts = context.state.host_set(context.server.host);
     let is_of_peers = |client: Endpoint, server: Endpoint| {
         client.host != server.host
+            && context.state.host_set(server.host) == own_hosts
             && is_up(server)
             && is_up(Endpoint {
                 port: server.port,

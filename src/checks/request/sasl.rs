@@ -142,7 +142,7 @@ fn needs_log(context: &Context) -> bool {
 fn is_quorum_silent(context: &Context) -> bool {
     context
         .state
-        .cluster
+        .host_facts(context.server.host)
         .last_quorum_response_at
         .is_some_and(|heard_at| context.now - heard_at >= LATE_RESPONSE)
 }
@@ -155,6 +155,7 @@ fn login_refused(context: &Context) -> Finding {
 
     let user = context.session.user;
     let key = (context.server, user, said);
+    let cluster = context.state.host_facts(context.server.host).only_cluster();
     let place = context.error_range();
     if let Some(late) = context.session.token_expired_for {
         return expired_token(&SASL_FAILED, late, place, context);
@@ -169,7 +170,7 @@ fn login_refused(context: &Context) -> Finding {
             .cluster
             .quorums
             .clusters()
-            .all(|(_, quorum)| quorum.leader().is_none())
+            .all(|(id, quorum)| quorum.leader().is_none() || context.state.is_other_cluster(id, cluster))
     {
         let who = user.map_or(say!("The controller"), |user| say!("SASL user {user}", user));
         let cause = say!(

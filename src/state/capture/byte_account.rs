@@ -150,8 +150,13 @@ impl State {
         let has_messages = connection.usage.first_request_at.is_some() || connection.transport.has_server_data;
         if has_messages {
             account.connections += 1;
-            account.two_way += u64::from(!gaps.is_one_sided());
             account.without_tcp += u64::from(gaps.lacks_tcp);
+            let hosts = connection.endpoints.map(|endpoint| endpoint.host);
+            if gaps.lacks_direction() {
+                account.one_way_hosts.extend(hosts);
+            } else if !gaps.is_one_sided() {
+                account.two_way_hosts.extend(hosts);
+            }
         }
 
         let client = connection.likely_client();

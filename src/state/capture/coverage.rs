@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::util::name::Endpoint;
+use foldhash::HashSet;
+
+use crate::util::name::{Endpoint, Name};
 use crate::util::time::Timestamp;
 
 /// The extent of a capture, and counters for everything that could not be analyzed.
@@ -115,10 +117,12 @@ pub struct ByteAccount {
     pub unread: BTreeMap<UnreadReason, UnreadBytes>,
     /// The number of connections that carry messages.
     pub(crate) connections: u64,
-    /// The number of those that were captured in both directions.
-    pub(crate) two_way: u64,
     /// The number of those without TCP headers.
     pub(crate) without_tcp: u64,
+    /// The hosts of those that were captured in both directions.
+    pub(crate) two_way_hosts: HashSet<Name>,
+    /// The hosts of those that lack a direction.
+    pub(crate) one_way_hosts: HashSet<Name>,
 }
 
 impl ByteAccount {
@@ -131,11 +135,6 @@ impl ByteAccount {
         });
         unread.bytes += bytes;
         unread.count += count;
-    }
-
-    /// Whether the whole capture has only one direction. Such a capture does not show refused connections either.
-    pub(crate) fn is_one_way(&self) -> bool {
-        self.unread.contains_key(&UnreadReason::OneDirection) && self.two_way == 0
     }
 
     /// Whether the capture lacks packets, parts of them, or one direction of a connection.

@@ -167,6 +167,12 @@ pub(crate) fn first_label(name: &[u8]) -> &[u8] {
     name.split(|byte| *byte == b'.').next().unwrap_or(name)
 }
 
+/// Whether a host name suggests a broker.
+pub(crate) fn is_like_broker(name: &[u8]) -> bool {
+    let label = String::from_utf8_lossy(first_label(name));
+    label.contains("kafka") || label.contains("broker")
+}
+
 /// Identifies a host name, whichever search domain follows it.
 pub(crate) fn lookup_key(name: &[u8]) -> u64 {
     FixedState::default().hash_one(first_label(name))

@@ -35,7 +35,7 @@ pub(super) const MAX_CONNECTIONS: usize = 8;
 pub(crate) struct Client {
     /// The most recent connections, newest first.
     pub(crate) connections: SmallVec<[ConnectionId; MAX_CONNECTIONS]>,
-    /// The role that a request has last proven.
+    /// The role that its requests have proven. A node stays one.
     pub(super) role: Option<ClientRole>,
     /// The topic in the last Metadata request that named exactly one.
     pub(crate) topic: Option<Name>,
@@ -323,8 +323,6 @@ pub(crate) struct Clients {
     /// The users that have authenticated with SASL, each with whether that was within one host. That a node accepts its own
     /// password says nothing about other nodes.
     pub(crate) users: BoundedMap<(Name, bool), (), MAX_CLIENTS>,
-    /// Whether any client has got beyond bootstrapping, and so has found a broker.
-    pub(crate) has_any_bootstrapped: bool,
 }
 
 impl Clients {
@@ -395,7 +393,12 @@ impl State {
 
     /// The role of a client. Its client id only decides until a request on any of its connections proves one.
     pub(crate) fn role_of(&self, key: ClientKey) -> ClientRole {
-        let proven = self.clients.get(key).and_then(|client| client.role);
+        let client = self.clients.get(key);
+        if client.is_none() && self.clients.all.evictions() == 0 {
+            // The client has no connection of its own: a broker has forwarded its request.
+            return ClientRole::Application;
+        }
+        let proven = client.and_then(|client| client.role);
         proven.unwrap_or_else(|| ClientRole::of_client_id(key.id, &self.names))
     }
 

@@ -6,14 +6,14 @@ use foldhash::HashSet;
 
 use super::{BootstrapAttempts, RejectedForward, TransactionalProducer};
 use crate::facts::message::{Facts, RequestInfo};
-use crate::facts::metadata::{self, BrokerList, TopicIdFields};
+use crate::facts::metadata::{self, BrokerAddress, BrokerList, TopicIdFields};
 use crate::facts::replicas::IsrUpdate;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_REQUEST, OFFSET_FETCH_REQUEST};
 use crate::state::State;
 use crate::state::partition::replicas::IsrSource;
 use crate::state::partition::topic::{PERSISTENT_ERRORS, TopicSize, UNKNOWN_TOPIC};
-use crate::util::name::{Name, NameKind};
+use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::time::TimeDelta;
 
 /// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
@@ -61,10 +61,7 @@ pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
 /// Applies a Metadata response: the addresses of the brokers, the cluster id, the ISRs, and the errors of topics.
 pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
     for broker in metadata::brokers(&facts.message) {
-        state
-            .endpoints
-            .advertised
-            .record(broker.id, broker.host, broker.port, &state.names);
+        record_advertised(&broker, facts, state);
     }
     // One rack outweighs any number of responses without one, and those outweigh `None`.
     let view = state.cluster_view_mut(facts.connection);
@@ -76,6 +73,15 @@ pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
         record_isrs(facts, state);
     }
     update_failing_topics(facts, state);
+}
+
+/// Records the address of a broker in a response.
+fn record_advertised(broker: &BrokerAddress, facts: &Facts, state: &mut State) {
+    let advertised = &mut state.endpoints.advertised;
+    if let Some(host) = advertised.record(broker.id, broker.host, broker.port, &state.names) {
+        state.relate_hosts([Endpoint::host_only(host), facts.server]);
+        state.host_facts_mut(host).has_advertised = true;
+    }
 }
 
 /// Counts a response that tells a client where the brokers are.
@@ -110,6 +116,7 @@ fn record_cluster(facts: &Facts, state: &mut State) {
         return;
     };
     client.record_cluster_id(cluster, facts.pdu_ref());
+    state.host_facts_mut(facts.server.host).record_cluster(cluster);
 }
 
 /// Records the number of partitions of each topic in a Metadata response.
@@ -194,10 +201,7 @@ pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
         return;
     };
     if let Some(coordinator) = metadata::coordinator(&facts.message) {
-        state
-            .endpoints
-            .advertised
-            .record(coordinator.id, coordinator.host, coordinator.port, &state.names);
+        record_advertised(&coordinator, facts, state);
     }
     count_bootstrap_attempt(facts, state);
 

@@ -40,6 +40,11 @@ impl State {
         self.is_placeholder(one) || self.is_placeholder(other)
     }
 
+    /// Whether `cluster` certainly differs from `own`, which is `None` if it is unknown.
+    pub(crate) fn is_other_cluster(&self, cluster: Name, own: Option<Name>) -> bool {
+        own.is_some_and(|own| own != cluster && !self.may_be_same_cluster(cluster, own))
+    }
+
     /// Whether the nodes in the capture use more than one cluster id.
     pub(crate) fn has_several_clusters(&self) -> bool {
         let of_brokers = self.cluster.processes.first_clusters.iter().copied();
@@ -73,16 +78,21 @@ impl State {
         }
     }
 
-    /// The cluster of a message without a cluster id: that of an earlier message on the connection, or else the cluster
-    /// of all registrations so far. Returns `None` if there were no registrations, or some in several clusters.
+    /// The cluster of a message without a cluster id: that of an earlier message on the connection, or else the only one
+    /// of its hosts, or of all registrations so far. Returns `None` if there were no registrations, or if that is ambiguous.
     pub(crate) fn cluster_of(&self, connection: ConnectionId) -> Option<Name> {
         if let Some(cluster) = self.connection(connection).session.cluster {
             return Some(cluster);
         }
-        if self.cluster.registrations.len() != 1 {
-            return None;
+        let registered = self.cluster.last_registered?;
+        let of_hosts = self
+            .host_facts(self.connection(connection).endpoints[0].host)
+            .only_cluster();
+        if self.cluster.registrations.len() == 1 {
+            of_hosts.or(Some(registered))
+        } else {
+            of_hosts
         }
-        self.cluster.last_registered
     }
 
     /// The cluster whose metadata log is fetched on a connection. If no cluster id is known, all connections count as

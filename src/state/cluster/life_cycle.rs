@@ -61,6 +61,8 @@ pub(crate) struct LifeCycleSteps {
 /// The life cycle of one broker.
 #[derive(Debug)]
 pub(crate) struct LifeCycle {
+    /// The cluster in which the broker was first seen. The name may be a placeholder.
+    pub(crate) cluster: Name,
     /// The status. A broker that is catching up counts as fenced.
     pub(crate) status: BrokerStatus,
     /// The first PDU that shows the status.
@@ -84,8 +86,9 @@ pub(crate) struct LifeCycle {
 
 impl LifeCycle {
     /// Starts the life cycle of a broker that is first seen in this PDU.
-    pub(in crate::state) fn new(at: PduRef) -> LifeCycle {
+    pub(in crate::state) fn new(cluster: Name, at: PduRef) -> LifeCycle {
         LifeCycle {
+            cluster,
             status: BrokerStatus::Unknown,
             since: at,
             confirmed: at,

@@ -31,7 +31,7 @@ use crate::state::{State, Transition};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{PduId, PduRef};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::util::time::TimeDelta;
 
 /// The maximum number of log directories that are stored per cluster.
 const MAX_DIRECTORIES: usize = 100_000;
@@ -70,8 +70,6 @@ pub struct ClusterState {
     pub(crate) quorum_nodes: QuorumNodes,
     /// The quorum of each cluster.
     pub quorums: Quorums,
-    /// The time at which a controller last responded to a quorum request.
-    pub(crate) last_quorum_response_at: Option<Timestamp>,
     /// For each cluster, the log directories that its brokers have registered, and the last broker with a rack.
     pub(crate) registrations: BoundedMap<Name, Cluster, MAX_CLUSTERS>,
     /// For each cluster, the controllers that respond to registrations and heartbeats.
@@ -207,10 +205,16 @@ impl State {
         None
     }
 
-    /// The life cycles of the brokers with this id. There is one for each cluster.
-    pub(crate) fn life_cycles_of(&self, id: i32) -> impl Iterator<Item = &LifeCycle> {
-        let all = self.cluster.life_cycles.iter();
-        all.filter(move |((_, broker), _)| *broker == id).map(|(_, life)| life)
+    /// The life cycles of the brokers with this id that may be in `cluster`, which is `None` if it is unknown.
+    pub(crate) fn life_cycles_of(&self, cluster: Option<Name>, id: i32) -> impl Iterator<Item = &LifeCycle> {
+        let with_id = self
+            .cluster
+            .life_cycles
+            .iter()
+            .filter(move |((_, broker), _)| *broker == id);
+        with_id
+            .map(|(_, life)| life)
+            .filter(move |life| !self.is_other_cluster(life.cluster, cluster))
     }
 
     /// The message that shows the end of a broker's controlled shutdown, unless another process has registered since.
@@ -232,7 +236,20 @@ impl State {
         update: impl FnOnce(&mut LifeCycle) -> Option<LifeCycleSteps>,
     ) {
         let key = (self.distinct_cluster(cluster), id);
-        let steps = update(self.cluster.life_cycles.get_or_insert_with(key, || LifeCycle::new(at)));
+        if self.cluster.processes.first_clusters.first() == Some(&cluster) && key != (None, id) {
+            // The life cycle may have begun while this was the only cluster.
+            let life_cycles = &mut self.cluster.life_cycles;
+            if life_cycles.get(&key).is_none() {
+                if let Some(life) = life_cycles.remove(&(None, id)) {
+                    life_cycles.insert(key, life);
+                }
+            }
+        }
+        let steps = update(
+            self.cluster
+                .life_cycles
+                .get_or_insert_with(key, || LifeCycle::new(cluster, at)),
+        );
         if let Some(restart) = steps.and_then(|steps| steps.restart) {
             let downtime = restart.ended - restart.began;
             let change = Change::Broker(id, BrokerChange::Restarted { downtime });

@@ -698,12 +698,16 @@ impl Quorums {
     }
 
     /// Whether a voter may still be starting: one has not been seen yet, or the voters are unknown. Also true if there
-    /// are too many clusters to search.
-    pub(crate) fn awaits_voter(&self) -> bool {
+    /// are too many clusters to search. If the `own` cluster has a known quorum, the others do not count.
+    pub(crate) fn awaits_voter(&self, own: Option<Name>) -> bool {
         if self.quorums.len() > MAX_SEARCHED_CLUSTERS {
             return true;
         }
-        self.clusters().any(|(cluster, quorum)| {
+        let own = own.filter(|own| self.get(*own).is_some());
+        let mut quorums = self
+            .clusters()
+            .filter(|(cluster, _)| own.is_none_or(|own| own == *cluster));
+        quorums.any(|(cluster, quorum)| {
             quorum.voters.is_empty() || quorum.voters.iter().any(|voter| self.node(cluster, *voter).is_none())
         })
     }

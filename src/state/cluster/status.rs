@@ -115,11 +115,8 @@ impl State {
             .quorum_of(cluster)
             .and_then(|cluster| self.cluster.quorums.get(cluster));
         let has_no_leader = quorum.is_some_and(|quorum| quorum.leaderless().is_some());
-        let is_cut_off = self
-            .endpoints
-            .servers
-            .cut_off_at
-            .is_some_and(|cut_off_at| cut_off_at > response_at);
+        let cut_off_at = broker.client.and_then(|client| self.host_facts(client.host).cut_off_at);
+        let is_cut_off = cut_off_at > Some(response_at);
         if has_no_leader || is_cut_off {
             Some(response)
         } else {
@@ -127,14 +124,19 @@ impl State {
         }
     }
 
-    /// Whether a broker with this id has announced its shutdown or was unregistered, and has not come back.
-    pub(crate) fn has_announced_shutdown(&self, id: i32) -> bool {
-        let mut in_logs = self.cluster.logs.values().filter_map(|log| log.brokers.get(&id));
-        let is_restarting = self.life_cycles_of(id).any(|life| life.shutdown_at.is_some());
+    /// Whether a broker with this id has announced its shutdown or was unregistered, and has not come back. If its `cluster` is
+    /// unknown, a broker of any cluster counts.
+    pub(crate) fn has_announced_shutdown(&self, cluster: Option<Name>, id: i32) -> bool {
+        let is_own = |other| !self.is_other_cluster(other, cluster);
+        let logs = self.cluster.logs.iter().filter(|(other, _)| is_own(*other));
+        let mut in_logs = logs.filter_map(|(_, log)| log.brokers.get(&id));
+        let is_restarting = self.life_cycles_of(cluster, id).any(|life| life.shutdown_at.is_some());
         if is_restarting || in_logs.any(|logged| logged.status().is_stopping()) {
             return true;
         }
-        self.cluster.processes.newest().filter(|(_, process)| process.broker == id).any(
+        let processes = self.cluster.processes.newest();
+        let mut own = processes.filter(|(_, process)| process.broker == id && process.cluster.is_none_or(is_own));
+        own.any(
             |(process, _)| matches!(self.process_status(process), ProcessStatus::Known(status) if status.is_stopping()),
         )
     }
@@ -287,6 +289,7 @@ mod tests {
         heartbeat::{Heartbeat, HeartbeatHistory},
     };
     use super::*;
+    use crate::facts::client::ClientKey;
     use crate::util::name::{Endpoint, NameKind};
     use crate::util::time::TimeDelta;
 
@@ -352,7 +355,9 @@ mod tests {
         let cluster = state.names.intern(NameKind::Cluster, b"a");
         add_running_broker(&mut state, cluster);
         let final_status = |state: &mut State| final_status(state, Some(cluster));
-        state.endpoints.servers.cut_off_at = Some(at(21));
+        let host = state.names.intern(NameKind::Host, b"10.0.0.1");
+        state.cluster.brokers.entry((cluster, 1)).client = Some(ClientKey { host, id: None });
+        state.host_facts_mut(host).cut_off_at = Some(at(21));
         state.now = at(22);
         assert_eq!(
             final_status(&mut state),
@@ -361,7 +366,7 @@ mod tests {
         );
         state.now = at(60);
         assert_eq!(final_status(&mut state), ProcessStatus::NoController(PduId(21)));
-        state.endpoints.servers.cut_off_at = Some(at(10));
+        state.host_facts_mut(host).cut_off_at = Some(at(10));
         assert!(
             matches!(final_status(&mut state), ProcessStatus::SessionEnded(..)),
             "that was before its last heartbeat"

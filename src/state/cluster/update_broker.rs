@@ -29,7 +29,12 @@ const DUPLICATE_BROKER_REGISTRATION: i64 = code("DUPLICATE_BROKER_REGISTRATION")
 pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
     let broker_id = match registration {
         Some(registration) => {
-            state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
+            let session = &mut state.connection_mut(facts.connection).session;
+            if session.cluster.replace(registration.cluster) != Some(registration.cluster) {
+                state
+                    .host_facts_mut(facts.server.host)
+                    .record_cluster(registration.cluster);
+            }
             let broker = state.cluster.brokers.entry((registration.cluster, registration.broker));
             record_attempt(facts, registration, broker);
             Some(registration.broker)

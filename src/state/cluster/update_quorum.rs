@@ -93,7 +93,7 @@ impl QuorumUpdater<'_> {
         ) {
             return;
         }
-        self.state.cluster.last_quorum_response_at = Some(facts.now);
+        self.state.host_facts_mut(facts.server.host).last_quorum_response_at = Some(facts.now);
 
         if let Some(cluster) = request.cluster {
             if CLUSTER_ID_ACCEPTED.contains(&self.message.error) {
@@ -273,14 +273,17 @@ impl QuorumUpdater<'_> {
         }
 
         let session = &mut self.state.connection_mut(facts.connection).session;
-        if self.message.cluster.is_some() {
-            session.cluster.get_or_insert(self.cluster);
-        }
         if let QuorumContent::FetchRequest {
             replica: Some(replica), ..
         } = content
         {
             session.replica = Some(replica);
+        }
+        if self.message.cluster.is_some() && session.cluster.is_none() {
+            session.cluster = Some(self.cluster);
+            self.state
+                .host_facts_mut(facts.server.host)
+                .record_cluster(self.cluster);
         }
     }
 

@@ -23,8 +23,6 @@ pub struct AdvertisedListeners {
     ports: Cache<u16, (), { 1 << 16 }>,
     /// For the hash of each advertised host name, the first address with it.
     by_host_name: BoundedMap<u64, Endpoint, MAX_ADDRESSES>,
-    /// Whether a connection to any advertised address has failed.
-    pub(crate) has_failed_connection: bool,
 }
 
 /// The broker that advertises the address of a server.
@@ -39,11 +37,6 @@ pub(crate) struct AdvertisedBroker {
 }
 
 impl AdvertisedListeners {
-    /// Whether no address is known.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.brokers.is_empty()
-    }
-
     /// Each address, with the id of the broker that advertises it.
     pub(crate) fn all(&self) -> impl Iterator<Item = (Endpoint, i32)> {
         self.brokers.iter().map(|(address, broker)| (address, *broker))
@@ -66,20 +59,21 @@ impl AdvertisedListeners {
     }
 
     /// Records the address of a broker. If several brokers advertise the same address, the first one is kept.
-    pub(crate) fn record(&mut self, broker: i32, host_text: &[u8], port: u16, names: &NameTable) {
+    /// Returns its host, or `None` if the name table is full.
+    pub(crate) fn record(&mut self, broker: i32, host_text: &[u8], port: u16, names: &NameTable) -> Option<Name> {
         let ip_address = std::str::from_utf8(host_text).ok().and_then(|text| text.parse().ok());
         let host = match ip_address {
             Some(address) => names.host(address),
             None => names.intern(NameKind::Host, host_text),
         };
         if !host.is_known() {
-            return;
+            return None;
         }
 
         let endpoint = Endpoint { host, port };
         // `get_mut` also marks the address as recently used, which protects it from eviction.
         if self.brokers.get_mut(&endpoint).is_some() {
-            return;
+            return Some(host);
         }
         self.brokers.insert(endpoint, broker);
         self.ports.insert(port, ());
@@ -92,6 +86,7 @@ impl AdvertisedListeners {
                 *only_name = None;
             }
         }
+        Some(host)
     }
 
     /// Finds the broker that advertises, or may advertise, the address of `server`. Returns `None` if no broker can.

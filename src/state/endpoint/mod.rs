@@ -2,6 +2,7 @@
 
 pub(crate) mod advertised;
 pub(crate) mod clusters;
+pub(crate) mod hosts;
 pub(crate) mod lookups;
 pub(crate) mod server;
 pub(crate) mod survey;
@@ -12,25 +13,29 @@ use std::net::SocketAddr;
 use crate::net::ports::{is_common_broker_port, resembles_default_port};
 use crate::net::tls_session::TlsSession;
 use crate::state::State;
-use crate::state::endpoint::advertised::AdvertisedListeners;
+use crate::state::endpoint::advertised::{AdvertisedBroker, AdvertisedListeners};
 use crate::state::endpoint::clusters::ClusterViews;
+use crate::state::endpoint::hosts::RelatedHosts;
 use crate::state::endpoint::lookups::Lookups;
 use crate::state::endpoint::server::Servers;
 use crate::state::endpoint::survey::Survey;
-use crate::util::name::{Endpoint, NameKind};
+use crate::util::name::{Endpoint, Name, NameKind, is_loopback};
 
 /// The facts about addresses, across all connections to them.
 #[derive(Debug, Default)]
 pub struct EndpointState {
     /// The addresses at which Kafka listens, or at which clients look for it.
-    pub servers: Servers,
+    pub(crate) servers: Servers,
     /// The addresses that brokers advertise to clients.
     pub advertised: AdvertisedListeners,
     /// The clusters to which the servers belong.
     pub(crate) clusters: ClusterViews,
+    /// The sets of related hosts, and what each has achieved.
+    pub(crate) hosts: RelatedHosts,
     /// The connections on which no Kafka message was read.
     pub(crate) survey: Survey,
-    /// The DNS lookups that fail. Once a Kafka request is read, only those of advertised names are followed.
+    /// The DNS lookups that fail. Only those of advertised names are followed, and those that [may be
+    /// sought](unidentified::may_be_sought_name).
     pub(crate) lookups: Lookups,
 }
 
@@ -90,6 +95,15 @@ impl State {
             return None;
         }
         self.endpoints.servers.only_follower_on(address.host)
+    }
+
+    /// The broker that advertises the address which a host tries. Returns `None` unless that host may have been given
+    /// it: an advertised host name matches any address with its port.
+    pub(crate) fn advertised_to(&self, client_host: Name, server: Endpoint) -> Option<AdvertisedBroker> {
+        let found = self.endpoints.advertised.find(server, &self.names)?;
+        let may_know =
+            self.path_facts(client_host, server).has_advertised || is_loopback(&self.names.bytes(client_host));
+        if may_know { Some(found) } else { None }
     }
 
     /// Whether the traffic shows that an address is a broker's, whatever its port suggests.

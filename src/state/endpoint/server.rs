@@ -1,8 +1,9 @@
 //! The state of the addresses at which Kafka listens, or at which clients look for it.
 
 use crate::net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
+use crate::state::State;
 use crate::state::cluster::quorum_node::QuorumNodeId;
-use crate::thresholds::{BRIEF, MAX_ACTIVE_CONTROLLER_SILENCE};
+use crate::thresholds::BRIEF;
 use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
 use crate::util::pdu::{FrameRef, PduId};
@@ -105,7 +106,7 @@ pub(crate) fn is_ipv6(address: Endpoint, names: &NameTable) -> bool {
 
 /// The state of all servers.
 #[derive(Debug, Default)]
-pub struct Servers {
+pub(crate) struct Servers {
     /// The servers, by address.
     pub(crate) all: BoundedMap<Endpoint, Server, MAX_SERVERS>,
     /// For each host, the first port that has sent a controller response.
@@ -114,15 +115,6 @@ pub struct Servers {
     followers: BoundedMap<Name, Option<i32>, MAX_SERVERS>,
     /// For each port, the latest connection attempts over IPv4.
     over_ipv4: Cache<DualStackPort, Ipv4Attempts, { 1 << 16 }>,
-    /// The time of the first controller response.
-    pub(crate) controllers_since: Option<Timestamp>,
-    /// The last two servers that sent a controller response, newest first, each with the time. Two are enough to know
-    /// when any server other than a given one has last responded.
-    recent_controllers: [Option<(Endpoint, Timestamp)>; 2],
-    /// Whether any server has responded to a Kafka request.
-    pub(crate) is_any_served: bool,
-    /// The last time that a connection to a controller failed while no other controller responded.
-    pub(crate) cut_off_at: Option<Timestamp>,
 }
 
 impl Servers {
@@ -136,47 +128,9 @@ impl Servers {
         self.all.get(&server).copied().unwrap_or_default()
     }
 
-    /// Records the first response to a request on a connection.
-    pub fn record_first_response(&mut self, address: Endpoint, is_plaintext: bool) {
-        let server = self.all.entry(address);
-        server.is_kafka = true;
-        server.is_plaintext |= is_plaintext;
-        server.is_up = true;
-        self.is_any_served = true;
-    }
-
-    /// Records a response to an API that only controllers support.
-    pub fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
-        let server = self.all.entry(address);
-        server.failing_since = None;
-        if !server.is_controller {
-            server.is_controller = true;
-            self.controller_ports.get_or_insert_with(address.host, || address.port);
-        }
-
-        self.controllers_since.get_or_insert(now);
-        if self.recent_controllers[0].is_some_and(|(newest, _)| newest != address) {
-            self.recent_controllers[1] = self.recent_controllers[0];
-        }
-        self.recent_controllers[0] = Some((address, now));
-    }
-
-    /// Records that `host` has sent a Fetch request with this replica id.
-    pub(crate) fn record_follower(&mut self, host: Name, id: i32) {
-        let known = self.followers.get_or_insert_with(host, || Some(id));
-        if *known != Some(id) {
-            *known = None;
-        }
-    }
-
     /// The id with which `host` fetches as a follower. Returns `None` unless it has used exactly one.
     pub(crate) fn only_follower_on(&self, host: Name) -> Option<i32> {
         *self.followers.get(&host)?
-    }
-
-    /// Whether followers fetch from more than one host, so that the cluster does not run on a single machine.
-    pub(crate) fn has_followers_on_several_hosts(&self) -> bool {
-        self.followers.len() > 1
     }
 
     /// Records that a server has accepted a TCP connection.
@@ -206,7 +160,6 @@ impl Servers {
         // A client only goes on to the next address when it gives up, so a SYN without a response shows nothing.
         let has_tried_ipv4 = ipv4.accepted_at.max(ipv4.failed_at) >= Some(down_since);
         server.is_only_address_tried = is_refused && !has_tried_ipv4 && at.time - down_since >= BRIEF;
-        self.record_failure(address, at.time);
     }
 
     fn ipv4_attempts(&self, address: Endpoint, names: &NameTable) -> Ipv4Attempts {
@@ -225,33 +178,6 @@ impl Servers {
         is_ipv6(address, names)
             && self.ipv4_attempts(address, names).accepted_at >= Some(since)
             && !self.get(address).is_only_address_tried
-    }
-
-    /// Records that a connection to a server has failed. This only matters for controllers.
-    pub(crate) fn record_failure(&mut self, address: Endpoint, now: Timestamp) {
-        let Some(server) = self.all.get_mut(&address) else {
-            return;
-        };
-        if !server.is_controller {
-            return;
-        }
-        let failing_since = *server.failing_since.get_or_insert(now);
-        if !self.has_other_controller_responded(address, failing_since, now) {
-            self.cut_off_at = Some(now);
-        }
-    }
-
-    /// Whether a server other than `address` has sent a controller response after `since`, and recently.
-    pub(crate) fn has_other_controller_responded(&self, address: Endpoint, since: Timestamp, now: Timestamp) -> bool {
-        self.recent_controllers
-            .iter()
-            .flatten()
-            .any(|&(other, time)| other != address && time > since && now - time < MAX_ACTIVE_CONTROLLER_SILENCE)
-    }
-
-    /// Whether any server has sent a controller response.
-    pub(crate) const fn has_controllers(&self) -> bool {
-        self.controllers_since.is_some()
     }
 
     /// The evidence that a server may be a controller, or `None` if there is none.
@@ -274,5 +200,56 @@ impl Servers {
             return Some(ServerKind::UsualPort);
         }
         None
+    }
+}
+
+impl State {
+    /// Records the first response to a request on a connection.
+    pub fn record_first_response(&mut self, address: Endpoint, is_plaintext: bool) {
+        let server = self.endpoints.servers.all.entry(address);
+        server.is_kafka = true;
+        server.is_plaintext |= is_plaintext;
+        server.is_up = true;
+        self.host_facts_mut(address.host).has_responses = true;
+    }
+
+    /// Records a response to an API that only controllers support.
+    pub fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
+        let servers = &mut self.endpoints.servers;
+        let server = servers.all.entry(address);
+        server.failing_since = None;
+        if !server.is_controller {
+            server.is_controller = true;
+            servers
+                .controller_ports
+                .get_or_insert_with(address.host, || address.port);
+        }
+        self.host_facts_mut(address.host)
+            .record_controller_response(address, now);
+    }
+
+    /// Records that `host` has sent a Fetch request with this replica id.
+    pub(crate) fn record_follower(&mut self, host: Name, id: i32) {
+        if let Some(known) = self.endpoints.servers.followers.get_mut(&host) {
+            known.take_if(|known| *known != id);
+        } else {
+            self.endpoints.servers.followers.insert(host, Some(id));
+            self.host_facts_mut(host).follower_hosts += 1;
+        }
+    }
+
+    /// Records that a connection to a server has failed. This only matters for controllers.
+    pub(crate) fn record_failed_connection(&mut self, address: Endpoint, now: Timestamp) {
+        let Some(server) = self.endpoints.servers.all.get_mut(&address) else {
+            return;
+        };
+        if !server.is_controller {
+            return;
+        }
+        let failing_since = *server.failing_since.get_or_insert(now);
+        let hosts = self.host_facts_mut(address.host);
+        if !hosts.has_other_controller_responded(address, failing_since, now) {
+            hosts.cut_off_at = Some(now);
+        }
     }
 }

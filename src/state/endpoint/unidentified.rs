@@ -1,24 +1,26 @@
 //! Which servers of the [survey](super::survey) may be Kafka's, given the rest of the capture.
 
 use std::cmp::Reverse;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use foldhash::HashSet;
 
 use crate::net::ports::{ASSUMED_PORTS, is_well_known_port};
 use crate::state::State;
+use crate::state::client::encrypted::is_like_broker;
 use crate::state::connection::parties::ClientRole;
-use crate::state::endpoint::survey::TlsServer;
+use crate::state::endpoint::hosts::HostSet;
+use crate::state::endpoint::survey::{ClientAndServer, TlsServer};
 use crate::util::name::{Endpoint, Name, NameKind};
 
 /// The reason why the TLS of a server may carry Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TlsHint {
-    /// No Kafka request was read, and the port is one of the [`ASSUMED_PORTS`].
+    /// No Kafka request of these hosts was read, and the port is one of the [`ASSUMED_PORTS`].
     AssumedPort,
     /// A broker runs on the same host.
     BrokerHost,
-    /// No Kafka request was read, so any server may be the one.
+    /// No Kafka request of these hosts was read, so any server may be the one.
     NoKafka,
 }
 
@@ -51,18 +53,31 @@ impl UnidentifiedTls<'_> {
     }
 }
 
-/// Whether a server is assumed to be Kafka's only because of its port, in a capture without a readable request.
-pub(crate) fn has_assumed_port(server: SocketAddr, state: &State) -> bool {
-    !state.capture.coverage.has_requests
-        && ASSUMED_PORTS.contains(&server.port())
+/// Whether neither end of a connection has a part in readable Kafka traffic, and the server speaks no other protocol.
+fn is_unidentified((client, server): ClientAndServer, state: &State) -> bool {
+    !state.may_have_requests(client)
+        && !state.may_have_requests(server.ip())
         && !state.endpoints.survey.is_foreign(server)
 }
 
-/// Whether a server may be the one that the user looks for, in a capture without a readable request. Kafka may be
-/// behind port 443, too, but hardly if encrypted Kafka was found elsewhere.
-pub(crate) fn may_be_sought(server: SocketAddr, state: &State) -> bool {
+/// Whether a server is assumed to be Kafka's only because of its port.
+pub(crate) fn has_assumed_port(ends @ (_, server): ClientAndServer, state: &State) -> bool {
+    ASSUMED_PORTS.contains(&server.port()) && is_unidentified(ends, state)
+}
+
+/// Whether a server may be the one that the user looks for. If other hosts have readable requests, its port must suggest
+/// that. Kafka may be behind port 443, too, but hardly if encrypted Kafka was found elsewhere.
+pub(crate) fn may_be_sought(ends @ (_, server): ClientAndServer, state: &State) -> bool {
+    if state.capture.coverage.has_requests {
+        return has_assumed_port(ends, state);
+    }
     let is_beside_kafka = is_well_known_port(server.port()) && !state.clients.encrypted.servers.is_empty();
-    !state.capture.coverage.has_requests && !is_beside_kafka && !state.endpoints.survey.is_foreign(server)
+    !is_beside_kafka && is_unidentified(ends, state)
+}
+
+/// Whether a host may look for Kafka under a name. If other hosts have readable requests, the name must suggest that.
+pub(crate) fn may_be_sought_name(host: IpAddr, name: &[u8], state: &State) -> bool {
+    !state.capture.coverage.has_requests || (is_like_broker(name) && !state.may_have_requests(host))
 }
 
 /// The servers whose TLS may carry Kafka, starting with the one that has the most connections.
@@ -72,14 +87,14 @@ pub(crate) fn tls_servers(state: &State) -> Vec<UnidentifiedTls<'_>> {
         return servers;
     }
     let broker_hosts = broker_hosts(state);
-    let has_clients = has_readable_clients(state);
+    let with_clients = hosts_with_readable_clients(state);
     for (address, tls) in state.endpoints.survey.tls.iter() {
         let Some(hint) = hint_for(address, tls, &broker_hosts, state) else {
             continue;
         };
         let is_unread = match hint {
             TlsHint::AssumedPort => tls.with_data > 0,
-            TlsHint::BrokerHost => !has_clients,
+            TlsHint::BrokerHost => !with_clients.contains(&state.host_set(state.names.host(address.ip()))),
             TlsHint::NoKafka => false,
         };
         servers.push(UnidentifiedTls {
@@ -100,18 +115,18 @@ fn hint_for(address: SocketAddr, tls: &TlsServer, broker_hosts: &HashSet<Name>, 
     let is_known = host.is_some_and(|host| state.endpoints.servers.get(Endpoint { host, port }).is_kafka);
     if is_known || tls.connections() == 0 || state.endpoints.survey.is_foreign(address) {
         None
-    } else if has_assumed_port(address, state) {
+    } else if has_assumed_port((tls.client, address), state) {
         Some(TlsHint::AssumedPort)
     } else if !is_well_known_port(port) && host.is_some_and(|host| broker_hosts.contains(&host)) {
         Some(TlsHint::BrokerHost)
-    } else if may_be_sought(address, state) && (tls.handshakes > 0 || !is_well_known_port(port)) {
+    } else if may_be_sought((tls.client, address), state) && (tls.handshakes > 0 || !is_well_known_port(port)) {
         Some(TlsHint::NoKafka)
     } else {
         None
     }
 }
 
-/// The hosts that serve clients, are advertised, or send the requests of a broker.
+/// The hosts that serve clients, are advertised, or send the requests of a node.
 fn broker_hosts(state: &State) -> HashSet<Name> {
     let mut hosts = HashSet::default();
     let serving = state
@@ -138,9 +153,10 @@ fn broker_hosts(state: &State) -> HashSet<Name> {
     hosts
 }
 
-/// Whether readable messages show a client at work that is neither a broker nor a controller.
-fn has_readable_clients(state: &State) -> bool {
+/// The hosts among which readable messages show an application at work.
+fn hosts_with_readable_clients(state: &State) -> HashSet<HostSet> {
     let all = state.clients.all.iter();
-    let mut clients = all.filter(|(key, _)| state.role_of(*key) == ClientRole::Application);
-    clients.any(|(_, client)| client.is_served || state.activity_of(client).next().is_some())
+    let clients = all.filter(|(key, _)| state.role_of(*key) == ClientRole::Application);
+    let at_work = clients.filter(|(_, client)| client.is_served || state.activity_of(client).next().is_some());
+    at_work.map(|(key, _)| state.host_set(key.host)).collect()
 }

@@ -67,18 +67,12 @@ impl OneClient {
 
     /// Records that the controller at `server` responded to a heartbeat in plaintext.
     pub fn record_response(&mut self, server: &str) {
-        let server = self.analysis.state.names.endpoint(socket_addresses(server)[0]);
         let now = self.now().time;
-        self.analysis
-            .state
-            .endpoints
-            .servers
-            .record_first_response(server, true);
-        self.analysis
-            .state
-            .endpoints
-            .servers
-            .record_controller_response(server, now);
+        let state = &mut self.analysis.state;
+        let [server, client] = socket_addresses(server).map(|address| state.names.endpoint(address));
+        state.relate_hosts([client, server]);
+        state.record_first_response(server, true);
+        state.record_controller_response(server, now);
     }
 
     /// Makes `times` connections to `server` with the same outcome, one every `interval` tenths of a second.

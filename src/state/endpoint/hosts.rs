@@ -1,0 +1,193 @@
+//! The sets of related hosts, and what each has achieved.
+//!
+//! Two hosts are related if one sends a Kafka request to the other or advertises it, or if both are related to a third. So
+//! the nodes and clients of a cluster share their facts, and traffic between other hosts does not change them.
+
+use std::net::IpAddr;
+
+use foldhash::HashMap;
+
+use crate::state::State;
+use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
+use crate::util::name::{Endpoint, Name, is_loopback};
+use crate::util::time::Timestamp;
+
+/// Identifies a set of related hosts by one of them, until the next message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum HostSet {
+    /// All names and addresses of localhost.
+    Loopback,
+    Other(Name),
+}
+
+/// The facts about a set of related hosts.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct HostFacts {
+    /// Whether a request has had a readable header.
+    pub(crate) has_requests: bool,
+    /// Whether a server has responded to a request.
+    pub(crate) has_responses: bool,
+    /// Whether a response has listed the address of a broker.
+    pub(crate) has_advertised: bool,
+    /// Whether a connection to such an address has failed.
+    pub(crate) has_failed_connection: bool,
+    /// Whether a client has got beyond bootstrapping, and so has found a broker.
+    pub(crate) has_bootstrapped: bool,
+    /// The number of hosts that fetch as followers.
+    pub(crate) follower_hosts: u32,
+    /// The time of the first response to an API that only controllers support.
+    pub(crate) controllers_since: Option<Timestamp>,
+    /// The last two servers that sent such a response, newest first, each with the time. Two are enough to know when any
+    /// server other than a given one has last responded.
+    recent_controllers: [Option<(Endpoint, Timestamp)>; 2],
+    /// The last time that a connection to a controller failed while no other controller responded.
+    pub(crate) cut_off_at: Option<Timestamp>,
+    /// The time at which a controller last responded to a quorum request.
+    pub(crate) last_quorum_response_at: Option<Timestamp>,
+    /// The lowest and the highest cluster id in Metadata responses, registrations and quorum requests.
+    clusters: Option<[Name; 2]>,
+    /// The number of hosts other than the one that identifies the set.
+    others: u32,
+}
+
+impl HostFacts {
+    /// The cluster id that the hosts use. Returns `None` if they use none, or several.
+    pub(crate) fn only_cluster(&self) -> Option<Name> {
+        let [lowest, highest] = self.clusters?;
+        if lowest == highest { Some(lowest) } else { None }
+    }
+
+    /// Records the cluster id in a message.
+    pub(crate) fn record_cluster(&mut self, id: Name) {
+        let [lowest, highest] = self.clusters.unwrap_or([id; 2]);
+        self.clusters = Some([lowest.min(id), highest.max(id)]);
+    }
+
+    /// Whether any server has responded as a controller.
+    pub(crate) const fn has_controllers(&self) -> bool {
+        self.controllers_since.is_some()
+    }
+
+    /// Whether a server other than `address` has responded as a controller after `since`, and recently.
+    pub(crate) fn has_other_controller_responded(&self, address: Endpoint, since: Timestamp, now: Timestamp) -> bool {
+        self.recent_controllers
+            .iter()
+            .flatten()
+            .any(|&(other, time)| other != address && time > since && now - time < MAX_ACTIVE_CONTROLLER_SILENCE)
+    }
+
+    /// Records a response to an API that only controllers support.
+    pub(super) fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
+        self.controllers_since.get_or_insert(now);
+        if self.recent_controllers[0].is_some_and(|(newest, _)| newest != address) {
+            self.recent_controllers[1] = self.recent_controllers[0];
+        }
+        self.recent_controllers[0] = Some((address, now));
+    }
+
+    /// The facts about two different sets together.
+    fn union(mut self, other: HostFacts) -> HostFacts {
+        for id in other.clusters.into_iter().flatten() {
+            self.record_cluster(id);
+        }
+        let mut controllers = [self.recent_controllers, other.recent_controllers];
+        let controllers = controllers.as_flattened_mut();
+        controllers.sort_by_key(|controller| controller.map(|(_, time)| time));
+        HostFacts {
+            has_requests: self.has_requests || other.has_requests,
+            has_responses: self.has_responses || other.has_responses,
+            has_advertised: self.has_advertised || other.has_advertised,
+            has_failed_connection: self.has_failed_connection || other.has_failed_connection,
+            has_bootstrapped: self.has_bootstrapped || other.has_bootstrapped,
+            follower_hosts: self.follower_hosts + other.follower_hosts,
+            controllers_since: self.controllers_since.into_iter().chain(other.controllers_since).min(),
+            recent_controllers: [controllers[3], controllers[2]],
+            cut_off_at: self.cut_off_at.max(other.cut_off_at),
+            last_quorum_response_at: self.last_quorum_response_at.max(other.last_quorum_response_at),
+            clusters: self.clusters,
+            others: self.others + other.others + 1,
+        }
+    }
+}
+
+/// The sets of related hosts, as a union-find structure. The name table bounds their number, so none is evicted.
+#[derive(Debug, Default)]
+pub(crate) struct RelatedHosts {
+    /// For each former set, the larger one that it has joined.
+    parents: HashMap<HostSet, HostSet>,
+    facts: HashMap<HostSet, HostFacts>,
+}
+
+impl RelatedHosts {
+    fn root(&self, mut set: HostSet) -> HostSet {
+        while let Some(parent) = self.parents.get(&set) {
+            set = *parent;
+        }
+        set
+    }
+
+    fn get(&self, set: HostSet) -> HostFacts {
+        self.facts.get(&set).copied().unwrap_or_default()
+    }
+
+    /// The facts about localhost and the hosts that are related to it.
+    pub(crate) fn of_localhost(&self) -> HostFacts {
+        self.get(self.root(HostSet::Loopback))
+    }
+}
+
+impl State {
+    /// The set of the hosts that are related to `host`.
+    pub(crate) fn host_set(&self, host: Name) -> HostSet {
+        let own = if is_loopback(&self.names.bytes(host)) {
+            HostSet::Loopback
+        } else {
+            HostSet::Other(host)
+        };
+        self.endpoints.hosts.root(own)
+    }
+
+    /// The facts about a host and those that are related to it.
+    pub(crate) fn host_facts(&self, host: Name) -> HostFacts {
+        self.endpoints.hosts.get(self.host_set(host))
+    }
+
+    /// The [facts about a host](State::host_facts), for updating.
+    pub(crate) fn host_facts_mut(&mut self, host: Name) -> &mut HostFacts {
+        let set = self.host_set(host);
+        self.endpoints.hosts.facts.entry(set).or_default()
+    }
+
+    /// The facts about the hosts at both ends of a connection. If that fails, they need not be related.
+    pub(crate) fn path_facts(&self, client_host: Name, server: Endpoint) -> HostFacts {
+        let of_client = self.host_facts(client_host);
+        if self.host_set(client_host) == self.host_set(server.host) {
+            return of_client;
+        }
+        of_client.union(self.host_facts(server.host))
+    }
+
+    /// Records that the hosts of two addresses are related.
+    pub fn relate_hosts(&mut self, pair: [Endpoint; 2]) {
+        let mut sets = pair.map(|address| self.host_set(address.host));
+        if sets[0] == sets[1] {
+            return;
+        }
+        let hosts = &mut self.endpoints.hosts;
+        sets.sort_by_key(|set| hosts.get(*set).others);
+        let [smaller, larger] = sets;
+        let facts = hosts.get(smaller).union(hosts.get(larger));
+        hosts.facts.remove(&smaller);
+        hosts.facts.insert(larger, facts);
+        hosts.parents.insert(smaller, larger);
+    }
+
+    /// Whether a host may have a part in the readable Kafka traffic. Localhost may be any of the other hosts.
+    pub(crate) fn may_have_requests(&self, address: IpAddr) -> bool {
+        if address.is_loopback() {
+            return self.capture.coverage.has_requests;
+        }
+        let host = self.names.known_host(address);
+        host.is_some_and(|host| self.host_facts(host).has_requests) || self.endpoints.hosts.of_localhost().has_requests
+    }
+}
