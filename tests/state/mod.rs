@@ -1,4 +1,6 @@
-//! Tests of the state: its limits, and its clusters.
+//! Tests of the state: its limits, and whom its facts belong to.
 
 mod clusters;
 mod eviction;
+mod roles;
+mod unrelated;
