@@ -136,7 +136,7 @@ fn retransmissions_are_not_taken_for_duplicates() {
     let once = case("slow-packet-loss");
     let texts = |report: Report| Vec::from_iter(report.problems.iter().map(|entry| entry.headline().text.clone()));
     let expected = texts(report_of(&once));
-    assert!(expected[0].contains("are retransmitted"), "{expected:?}");
+    assert!(expected[0].contains("are retransmissions"), "{expected:?}");
     assert_eq!(texts(report_of(&twice(&once))), expected);
 }
 

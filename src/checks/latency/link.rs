@@ -84,10 +84,11 @@ fn encrypted_loss(state: &State, out: &mut Recorder) {
 
 fn describe_loss(client: ClientKey, server: Endpoint, loss: &PacketLoss) -> Sentence {
     let repeats = Argument::Measure(loss.traffic.retransmits.into());
-    let segments = Argument::Measure(loss.traffic.segments.into());
+    // One segment can be retransmitted many times, so the total includes the retransmissions.
+    let segments = Argument::Measure(i64::from(loss.traffic.segments) + i64::from(loss.traffic.retransmits));
     let share = Argument::Measure(loss.percent());
     say!(
-        "Packets between {client} and {server} get lost: {repeats} of {segments} are retransmitted, which takes {share} % of the time",
+        "Packets between {client} and {server} get lost: {repeats} of {segments} are retransmissions, which take {share} % of the time",
         client,
         server,
         repeats,
