@@ -205,6 +205,7 @@ fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection:
     connection.usage.last_response = Some(ReceivedResponse {
         frame: pdu.frame,
         size: pdu.length,
+        is_too_late: pdu.is_too_late(connection),
     });
     connection.usage.count_response(id, api.map(|(key, _)| key));
     let Some((key, version)) = api else { return };

@@ -445,6 +445,7 @@ impl<'a> MessageContext<'a> {
             server: connection.endpoints[self.client_side.other() as usize],
             is_local: connection.is_local,
             is_complete: self.tape.stop().is_none(),
+            is_too_late: pdu.is_too_late(connection),
             request: self.summary.request,
             request_info,
             is_forwarded: self.forwarded.is_some(),
@@ -597,7 +598,8 @@ impl<'a> MessageContext<'a> {
         let response = PduRef::new(self.new_pdu.id, self.pdu.frame);
         let request = exchange.fact.info.produce();
 
-        update_progress::on_produce_response(self.partitions, response, client, server, request, state);
+        let is_too_late = self.pdu.is_too_late(connection);
+        update_progress::on_produce_response(self.partitions, response, is_too_late, client, server, request, state);
         if request.is_some_and(|request| request.is_acks_all) {
             update_latency::find_slowest_follower(self.partitions, self.pdu.connection, exchange.sent_at, state);
         }

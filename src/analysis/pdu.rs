@@ -37,6 +37,17 @@ pub struct Pdu<'a> {
     pub wanted_records: fn() -> RecordsWanted,
 }
 
+impl Pdu<'_> {
+    /// Whether the PDU comes after its receiver has closed the `connection`. The result is the same in each pass.
+    ///
+    /// Such a request is never processed. Such a response does not reach the client, and may have been under way for
+    /// long: it shows what the server has done, but not its current state.
+    pub(crate) fn is_too_late(&self, connection: &Connection) -> bool {
+        let closed_in = connection.closing_frame_of(self.sender.other());
+        closed_in.is_some_and(|frame| frame < self.frame.frame)
+    }
+}
+
 /// The pass over the capture in which a PDU is dissected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pass {

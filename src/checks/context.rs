@@ -115,11 +115,6 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Whether the message is a response that comes after its client has closed the connection. That is no success.
-    pub(crate) fn is_too_late(&self) -> bool {
-        self.direction == Direction::Response && self.state.connection(self.connection).is_closed_by_client()
-    }
-
     /// A name in the message.
     pub(crate) fn name(&self, kind: NameKind, bytes: &[u8]) -> Name {
         self.state.names.intern(kind, bytes)

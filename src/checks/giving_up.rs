@@ -203,7 +203,7 @@ impl AddressKind {
 /// waiting for them, and then connects to the advertised address.
 fn is_closed_when_done(connection: &Connection) -> bool {
     let last_response = connection.usage.last_response;
-    let has_late_response = last_response.is_some_and(|response| connection.is_closed_before(response.frame.frame));
+    let has_late_response = last_response.is_some_and(|response| response.is_too_late);
     connection.is_closed_by_client() && connection.exchanges.is_empty() && !has_late_response
 }
 

@@ -73,6 +73,7 @@ pub fn expert_rules() -> impl Iterator<Item = &'static Rule> {
 /// Checks a message, before it changes the state.
 pub(crate) fn on_message(context: &Context, engine: &mut Engine) {
     let out = &mut Recorder::new(engine, context.state, context.occasion());
+    out.ignores_successes = context.is_too_late;
     // Responses end the episodes of connections, whose expert items are never skipped.
     endpoint::on_message(context, out);
     if out.skips_messages {

@@ -29,6 +29,8 @@ pub(crate) struct Recorder<'a> {
     occasion: Occasion,
     /// The rules of the expert items so far.
     shown: SmallVec<[&'static Rule; 4]>,
+    /// Whether successes and recoveries do not count, because the receiver of the message does not read it.
+    pub(crate) ignores_successes: bool,
 }
 
 impl Deref for Recorder<'_> {
@@ -47,6 +49,7 @@ impl<'a> Recorder<'a> {
             state,
             occasion,
             shown: SmallVec::new(),
+            ignores_successes: false,
         }
     }
 
@@ -68,7 +71,7 @@ impl<'a> Recorder<'a> {
 
     /// Records that a component works.
     pub(crate) fn success(&mut self, component: Component) {
-        if !self.skips_report {
+        if !self.skips_report && !self.ignores_successes {
             Rc::make_mut(&mut self.engine.working).entry(component);
         }
     }
@@ -196,6 +199,9 @@ impl<'a> Recorder<'a> {
     /// [`any_of`] some symptoms.
     #[inline]
     pub(crate) fn recovery(&mut self, component: Component, detail: Detail, is_over: impl Fn(&Failure) -> bool) {
+        if self.ignores_successes {
+            return;
+        }
         self.follow_name(component, detail);
         let is_over = |episode: &&Rc<Episode>| episode.persistence != Persistence::Damage && is_over(episode);
         while let Some(episode) = self.open.of_detail(component, detail).iter().find(is_over).cloned() {

@@ -141,6 +141,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) is_local: bool,
     /// Whether the message was decoded completely. If not, a missing field means nothing.
     pub(crate) is_complete: bool,
+    /// Whether the message comes after its receiver has closed the connection, so that nobody reads it.
+    pub(crate) is_too_late: bool,
     /// For a response: its request, if that was captured.
     pub(crate) request: Option<PduId>,
     /// For a response: the data that was kept of its request.

@@ -146,6 +146,16 @@ impl MessageTraffic {
         }
         traffic
     }
+
+    /// Leaves only the errors of the topics, for a response that its client does not read.
+    pub(crate) fn discard_records(&mut self) {
+        for topic in &mut self.topics {
+            topic.records = 0;
+            topic.bytes = 0;
+            topic.batch_checksums.clear();
+        }
+        self.topics.retain(|topic| !topic.failed_partitions.is_empty());
+    }
 }
 
 /// The distinct errors of a response, in the order of the message.

@@ -255,9 +255,9 @@ fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Opt
         traffic.throttle = TimeDelta::ZERO;
     }
     let has_failed = traffic.topics.iter().any(|topic| !topic.failed_partitions.is_empty());
-    // A producer that has closed its connection does not learn the result.
-    let is_too_late = state.connection(pdu.connection).is_closed_before(pdu.frame.frame);
-    if let (Some(request), true) = (summary.request, has_failed && !is_too_late) {
+    if summary.direction == Direction::Response && pdu.is_too_late(state.connection(pdu.connection)) {
+        traffic.discard_records();
+    } else if let (Some(request), true) = (summary.request, has_failed) {
         state.partitions.appends.count_rejected(request, &mut traffic.topics);
     }
     Some(traffic)

@@ -136,6 +136,8 @@ fn apply_other(facts: &Facts, state: &mut State) {
         id if id == INIT_PRODUCER_ID_RESPONSE.id => update_client::on_init_producer_id_response(facts, state),
         id if id == FIND_COORDINATOR_RESPONSE.id => update_client::on_find_coordinator_response(facts, state),
         id if id == END_TXN_REQUEST.id => state.clients.all.entry(facts.client).transaction_end = facts.id,
+        // These offsets may be out of date.
+        id if facts.is_too_late && [OFFSET_FETCH_RESPONSE.id, LIST_OFFSETS_RESPONSE.id].contains(&id) => {}
         id if id == OFFSET_FETCH_RESPONSE.id => update_progress::on_offset_fetch_response(facts, state),
         id if id == LIST_OFFSETS_RESPONSE.id => update_progress::on_list_offsets_response(facts, state),
         id if id == DESCRIBE_GROUPS_RESPONSE.id => {

@@ -28,9 +28,11 @@ pub(super) static RULES: &[&[&Rule]] = &[
 /// Checks a message, if it is a Produce or Fetch response.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     if context.kind.id == FETCH_RESPONSE.id && context.quorum_message.is_none() {
-        position::on_response(context, out);
+        if !context.is_too_late {
+            position::on_response(context, out);
+        }
         truncation::on_fetch_response(context, out);
-    } else if context.kind.id == PRODUCE_RESPONSE.id && !out.skips_report && !context.is_too_late() {
+    } else if context.kind.id == PRODUCE_RESPONSE.id && !out.skips_report {
         producer::on_response(context, out);
     }
 }

@@ -53,7 +53,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
         return;
     };
     // The close has been judged already, and the client does not get this response.
-    if context.is_too_late() {
+    if context.is_too_late {
         return;
     }
     let endpoint = context.endpoint();

@@ -76,9 +76,7 @@ const FAILS_FOR_UNKNOWN_TOPICS: [i16; 6] = [
 
 /// Records the errors and the successes in a response. `timeout` is the reason why its group does not know the member.
 pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &mut Recorder) {
-    if !context.is_too_late() {
-        on_successes(context, out);
-    }
+    on_successes(context, out);
     if context.errors.with_code(&[NOT_LEADER]).next().is_some() {
         misdirected::on_redirects(context, out);
     }

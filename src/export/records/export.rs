@@ -59,13 +59,14 @@ impl RecordExport {
     /// Processes the PDU that was dissected last. If it has records, returns them for [`add`](RecordExport::add), so
     /// that the host can apply its own filter.
     pub(crate) fn read_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<Transfer> {
-        self.release_closed(state);
         let id = summary.id?;
         let body = summary.body.zip(summary.evidence(pdu.captured, tape));
         if let Some(request) = summary.request {
-            let response = body.filter(|(kind, _)| kind.id == PRODUCE_RESPONSE.id);
+            let is_received = !pdu.is_too_late(state.connection(pdu.connection));
+            let response = body.filter(|(kind, _)| is_received && kind.id == PRODUCE_RESPONSE.id);
             self.on_response(request, response.map(|(_, view)| view), state);
         }
+        self.release_closed(state);
         if state.connections.copies.status(id) == CopyStatus::Copy {
             return None;
         }
@@ -149,7 +150,8 @@ impl RecordExport {
                 break;
             };
             self.next_to_check = PduId(request.0.wrapping_add(1));
-            if is_abandoned(transfer, state) {
+            // In a second pass, connections are in their final state.
+            if !transfer.has_response && state.connection(transfer.connection).is_closed() {
                 self.on_response(request, None, state);
             }
         }
@@ -186,7 +188,7 @@ impl RecordExport {
             return;
         };
         self.waiting_bytes -= transfer.memory_usage();
-        if let (Some(response), false) = (response, is_abandoned(&transfer, state)) {
+        if let Some(response) = response {
             acknowledge(&mut transfer, &response);
         }
         self.release(transfer, state);
@@ -201,16 +203,6 @@ impl RecordExport {
         while let Some(transfer) = self.originals.next_released(&state.connections.copies) {
             self.queue.push(transfer);
         }
-    }
-}
-
-/// Whether the client of a waiting request cannot get a response any more. In a second pass, connections are in their
-/// final state, so the order of the frames has to tell.
-fn is_abandoned(request: &Transfer, state: &State) -> bool {
-    let connection = state.connection(request.connection);
-    match request.response_frame {
-        Some(frame) => connection.is_closed_before(frame),
-        None => connection.is_closed(),
     }
 }
 

@@ -58,8 +58,8 @@ pub(crate) struct Transfer {
     pub(super) broker: Option<i32>,
     /// Whether this is a Produce request that has not asked for `acks=0`.
     pub(super) expects_response: bool,
-    /// The frame of the response to a Produce request, if an earlier pass has seen it.
-    pub(super) response_frame: Option<u32>,
+    /// Whether an earlier pass has seen the response to a Produce request.
+    pub(super) has_response: bool,
     /// The partitions that have batches and pass the filter.
     pub(super) partitions: Vec<PartitionBatches>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
@@ -107,12 +107,16 @@ pub(super) enum Delivery {
     Acquired(Vec<Range<i64>>),
 }
 
-/// The direction of the records in a message; `None` unless its type can have records from or for a client.
+/// The direction of the records in a message; `None` unless its type can have records from a client, or records
+/// that a client reads.
 pub(super) fn record_direction(summary: &Summary, pdu: &Pdu, state: &State) -> Option<RecordDirection> {
     let (key, _) = summary.api?;
     let is_response = summary.request.is_some();
     if key == PRODUCE_REQUEST.key && !is_response {
         return Some(RecordDirection::Produce);
+    }
+    if pdu.is_too_late(state.connection(pdu.connection)) {
+        return None;
     }
     if key == SHARE_FETCH_RESPONSE.key && is_response {
         return Some(RecordDirection::Fetch);
@@ -154,7 +158,7 @@ impl RecordMessage<'_> {
             transactional_id: self.transactional_id(),
             broker: advertised.and_then(|advertised| advertised.broker),
             expects_response: self.direction == RecordDirection::Produce && expects_response(&self.body),
-            response_frame: self.summary.counterpart.map(|response| response.frame),
+            has_response: self.summary.counterpart.is_some(),
             partitions: Vec::new(),
             skipped_ids: Vec::new(),
             budget: WorkBudget::of_message(self.pdu.captured.len()),

@@ -312,9 +312,10 @@ impl Connection {
         self.transport.closing.is_some()
     }
 
-    /// Whether a side has closed the connection before a frame.
-    pub(crate) fn is_closed_before(&self, frame: u32) -> bool {
-        self.transport.closing.is_some_and(|closing| closing.frame < frame)
+    /// The frame in which a side has closed the connection. Returns `None` unless it was the first to do so.
+    pub(crate) fn closing_frame_of(&self, side: Side) -> Option<u32> {
+        let closing = self.transport.closing?;
+        if closing.by == side { Some(closing.frame) } else { None }
     }
 
     /// Whether the client has closed the connection, and has done so first.

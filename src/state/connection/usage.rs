@@ -86,6 +86,8 @@ pub(crate) struct ReceivedResponse {
     pub(crate) frame: FrameRef,
     /// The size with the size prefix, in bytes.
     pub(crate) size: u32,
+    /// Whether the client had already closed the connection.
+    pub(crate) is_too_late: bool,
 }
 
 /// Whether an API is neither ApiVersions nor part of SASL authentication. A server responds to those for anybody.

@@ -35,6 +35,8 @@ pub(crate) struct OpenBatch {
     pub(crate) rejection: Option<(i64, PduRef)>,
     /// Whether the broker has acknowledged the records, but so late that the producer may have given up.
     is_acknowledged: bool,
+    /// Whether the broker had already closed the connection, so that it has not read the records.
+    is_too_late: bool,
 }
 
 /// The numbers of records that a producer has sent to one partition.
@@ -42,7 +44,7 @@ pub(crate) struct OpenBatch {
 pub(crate) struct ProducerAccount {
     /// The records in all requests. Each attempt counts.
     pub(crate) sent: u64,
-    /// The records in successful responses that came before their connection was closed. `None` if responses
+    /// The records in successful responses that came before the producer closed its connection. `None` if responses
     /// could not be matched with their records.
     pub(crate) acknowledged: Option<u64>,
     /// The records in responses with an error. `None` like `acknowledged`.
@@ -108,6 +110,7 @@ impl ProducerAccount {
             timestamps: sent.first_batch().as_ref().and_then(timestamp_range),
             rejection: None,
             is_acknowledged: false,
+            is_too_late: request.is_too_late,
         };
         let earlier = self.take_repeated(&batch, connections);
         if self.open.len() == MAX_OPEN_BATCHES {
@@ -115,10 +118,17 @@ impl ProducerAccount {
             self.sent_again = None;
         }
         self.open.reserve_exact(1);
-        self.open.push_back(batch);
+        self.open.push_back(match &earlier {
+            // The earlier attempt is still the one that a further retry may duplicate.
+            Some(earlier) if request.is_too_late => earlier.clone(),
+            _ => batch,
+        });
 
         let earlier = earlier?;
         self.sent_again = self.sent_again.map(|count| count + u64::from(earlier.records));
+        if earlier.is_too_late || request.is_too_late {
+            return None;
+        }
         let has_producer_id = sent.first_batch().and_then(|header| header.producer_id()).is_some();
         let connection = connections.get(earlier.connection);
         let has_arrived =
@@ -165,8 +175,8 @@ impl ProducerAccount {
         Some(repeated)
     }
 
-    /// Counts the result for a request. `is_closed` says whether its connection was closed before the response.
-    pub(in crate::state) fn add_result(&mut self, request: PduId, error: i64, response: PduRef, is_closed: bool) {
+    /// Counts the result for a request. A response that comes too late still proves that the records were appended.
+    pub(in crate::state) fn add_result(&mut self, request: PduId, error: i64, response: &Facts) {
         let Some(index) = self.open.iter().position(|batch| batch.request.pdu == request) else {
             self.acknowledged = None;
             self.failed = None;
@@ -174,19 +184,19 @@ impl ProducerAccount {
         };
         let records = u64::from(self.open[index].records);
         // A producer that has closed its connection does not learn the result.
-        let told = if is_closed { 0 } else { records };
+        let told = if response.is_too_late { 0 } else { records };
         if error == 0 {
             self.acknowledged = self.acknowledged.map(|count| count + told);
             self.last_acknowledged = Some(request);
             self.open[index].is_acknowledged = true;
-            if !is_closed && response.time - self.open[index].request.time < LATE_RESPONSE {
+            if !response.is_too_late && response.now - self.open[index].request.time < LATE_RESPONSE {
                 self.open.remove(index);
             }
             self.open
-                .retain(|batch| batch.rejection.is_some() || response.time - batch.request.time < WINDOW);
+                .retain(|batch| batch.rejection.is_some() || response.now - batch.request.time < WINDOW);
         } else {
             self.failed = self.failed.map(|count| count + told);
-            self.open[index].rejection = Some((error, response));
+            self.open[index].rejection = Some((error, response.pdu_ref()));
         }
     }
 }

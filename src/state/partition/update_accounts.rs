@@ -23,6 +23,7 @@ pub(crate) fn apply(facts: &Facts, state: &mut State) {
             }
             None => return,
             Some(request) if facts.kind.id == PRODUCE_RESPONSE.id => on_result(partition, facts, request, state),
+            Some(_) if facts.is_too_late => return,
             Some(_) if facts.kind.id == FETCH_RESPONSE.id => on_fetched(partition, facts, state),
             Some(_) => on_acquired(partition, facts, state),
         }
@@ -48,9 +49,8 @@ fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state
     let Some(target) = produced_target(partition, response, state) else {
         return;
     };
-    let is_closed = state.connection(response.connection).is_closed();
     if let Some(account) = state.partitions.producer_accounts.get_mut(&(response.client, target)) {
-        account.add_result(request, partition.error.into(), response.pdu_ref(), is_closed);
+        account.add_result(request, partition.error.into(), response);
     }
 }
 

@@ -41,6 +41,16 @@ impl State {
 
 /// Applies a Fetch response to a consumer.
 pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
+    let tracker = &mut state.connection_mut(facts.connection).latency;
+    tracker.outcome.fetch = if facts.is_complete {
+        Some(FetchStats::of(partitions))
+    } else {
+        None
+    };
+    if facts.is_too_late {
+        return;
+    }
+
     let response = facts.pdu_ref();
     let pause = pause_before_fetch(facts, state);
     let client = state.clients.all.entry(facts.client);
@@ -61,13 +71,6 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         longest_pause,
     });
     let client_group = client.group().map(|group| state.group_on(facts.connection, group));
-
-    let tracker = &mut state.connection_mut(facts.connection).latency;
-    tracker.outcome.fetch = if facts.is_complete {
-        Some(FetchStats::of(partitions))
-    } else {
-        None
-    };
 
     if has_redirect {
         on_fetch_redirects(facts, state);
@@ -360,6 +363,9 @@ pub(in crate::state) fn on_list_offsets_response(facts: &Facts, state: &mut Stat
 
 /// Applies an OffsetCommit or TxnOffsetCommit response.
 pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: &mut State) {
+    if facts.is_too_late && is_overtaken(pending, state) {
+        return;
+    }
     let commit = &pending.commit;
     let response = facts.pdu_ref();
     let failed: HashSet<TopicPartition> = facts.errors.errors.iter().filter_map(ResponseError::target).collect();
@@ -432,6 +438,16 @@ fn commit_sender(response: &Facts, pending: &PendingCommit) -> Option<(ClientKey
     Some((response.client, response.server))
 }
 
+/// Whether a higher offset is already known for a partition of a commit.
+fn is_overtaken(pending: &PendingCommit, state: &State) -> bool {
+    let Some(group) = state.groups.all.get(&pending.commit.group) else {
+        return false;
+    };
+    let committed = |target| Some(group.partitions.all().get(target)?.committed?.offset);
+    let mut offsets = pending.commit.offsets.iter();
+    offsets.any(|(target, offset)| committed(target) > Some(*offset))
+}
+
 /// Records the `offsets` that a tool has committed for a group as changes of the cluster, unless it keeps advancing them.
 fn record_offset_resets(
     response: &Facts,
@@ -500,6 +516,7 @@ fn infer_topic_names(client: ClientKey, advanced: &[(TopicPartition, i64)], stat
 pub(crate) fn on_produce_response(
     partitions: &[PartitionEntry],
     response: PduRef,
+    is_too_late: bool,
     client: ClientKey,
     server: Endpoint,
     request: Option<&ProduceInfo>,
@@ -522,7 +539,6 @@ pub(crate) fn on_produce_response(
             response,
             leader: server,
         };
-        state.partitions.log_ends.record_appended(target, log_end);
         let first_append = || ProducedPartition {
             first_offset: offset,
             first_response: response,
@@ -534,6 +550,21 @@ pub(crate) fn on_produce_response(
         let key = (client, target);
         let produced = state.partitions.produced.get_or_insert_with(key, first_append);
 
+        if let Some(transactional_id) = transactional_id {
+            let last_end = state.clients.get(client).map(|client| client.transaction_end);
+            let start = TransactionStart {
+                transactional_id,
+                first_offset: offset,
+                response: response.pdu,
+            };
+            produced.record_transactional_append(start, last_end.unwrap_or_default());
+        }
+        // The records were appended, but the log may have grown since.
+        if is_too_late {
+            continue;
+        }
+
+        state.partitions.log_ends.record_appended(target, log_end);
         if produced.is_truncated_by(append)
             && produced.last.time > state.endpoints.cluster_view(server).topic_deleted_at
         {
@@ -553,16 +584,6 @@ pub(crate) fn on_produce_response(
         }
         produced.last = append;
         produced.log_start_offset = partition.log_start_after_append();
-
-        if let Some(transactional_id) = transactional_id {
-            let last_end = state.clients.get(client).map(|client| client.transaction_end);
-            let start = TransactionStart {
-                transactional_id,
-                first_offset: offset,
-                response: response.pdu,
-            };
-            produced.record_transactional_append(start, last_end.unwrap_or_default());
-        }
 
         record_cluster_of_append(client, target.topic, server, state);
     }
