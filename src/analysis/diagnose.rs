@@ -520,12 +520,7 @@ impl<'a> MessageContext<'a> {
                     .partitions
                     .lags
                     .fetch_offset(self.new_pdu.id, partition.range.at, partition.offset)?;
-            let mut fetched = partition.to_fetched(fetch_offset, config.is_read_committed, &state.names)?;
-            let target = state.partitions.inferred_topics.resolve(fetched.target);
-            if target != fetched.target {
-                fetched.unnamed_target = Some(std::mem::replace(&mut fetched.target, target));
-            }
-            Some(fetched)
+            partition.to_fetched(fetch_offset, config.is_read_committed, &state.names)
         });
         Some(partitions.collect())
     }

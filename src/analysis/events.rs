@@ -79,6 +79,7 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         Some(TcpEvent::DataRetransmitted) => connection.transport.retransmitted_at = Some(frame.frame_ref.time),
         Some(TcpEvent::Closed) => {
             connection.close(frame.sender, frame.frame_ref.frame);
+            connection.transport.is_reset = frame.has(seen::RST);
             let has_gaps = connection.undecrypted_without_gaps().is_none();
             let reader = &mut connection.tls.reader;
             if let Some((client_side, tls_event)) = reader.on_close(frame.sender, frame.frame_ref.time, has_gaps) {

@@ -15,7 +15,6 @@ use crate::net::ports::is_common_broker_port;
 use crate::net::recognize::Side;
 use crate::net::tcp::{TcpEvent, TcpFrame};
 use crate::net::tls::TlsEvent;
-use crate::schema::Direction;
 use crate::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
 use crate::state::State;
 use crate::state::client::Client;

@@ -90,8 +90,10 @@ pub(crate) fn on_message(context: &Context, engine: &mut Engine) {
 /// Checks the transitions of a message, after it has changed the state.
 pub(crate) fn on_transitions(context: &Context, engine: &mut Engine) {
     for transition in &context.state.transitions {
-        if let Transition::ReaderRenamed((reader, target)) = *transition {
-            engine.forget_success(Component::Reader(reader, target));
+        match *transition {
+            Transition::ReaderRenamed((reader, target)) => engine.forget_success(Component::Reader(reader, target)),
+            Transition::TopicsNamed => engine.name_topics(&context.state.names),
+            _ => {}
         }
     }
 
@@ -140,6 +142,6 @@ fn check_end(state: &State, out: &mut Recorder) {
     delivery::at_end(state, out);
     latency::at_end(state, out);
     out.retract_mixed();
-    protocol::at_end(state, out);
+    protocol::at_end(out);
     planned::at_end(state, out);
 }

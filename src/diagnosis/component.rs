@@ -4,7 +4,7 @@ use super::sentence::{Argument, Sentence, api_name, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
-use crate::util::name::{Endpoint, Name};
+use crate::util::name::{Endpoint, Name, NameTable};
 
 pub(crate) use crate::state::partition::reader_account::ReaderId;
 
@@ -141,6 +141,18 @@ impl Component {
             | Component::Reader(_, target) => Some(target),
             _ => None,
         }
+    }
+
+    /// The component under the name that its topic id has got, or else unchanged.
+    pub(super) fn named(mut self, names: &NameTable) -> Component {
+        if let Component::Partition(target)
+        | Component::GroupPartition(_, target)
+        | Component::Producer(_, target)
+        | Component::Reader(_, target) = &mut self
+        {
+            *target = target.named(names);
+        }
+        self
     }
 
     /// The name in the report: `broker 3`, or `billing in orders-0`.

@@ -13,6 +13,7 @@ use super::store::EpisodeStore;
 use crate::net::clock::CaptureClock;
 use crate::thresholds::BRIEF;
 use crate::util::bounded::Cache;
+use crate::util::name::NameTable;
 use crate::util::pdu::{FindingId, PduId};
 use crate::util::time::TimeDelta;
 
@@ -123,6 +124,14 @@ impl Engine {
     /// The components that were seen working.
     pub(crate) fn working(&self) -> impl Iterator<Item = Component> {
         self.working.iter().map(|(component, ())| component)
+    }
+
+    /// Moves all that was recorded about topic ids to the names that they have got.
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
+        self.open.name_topics(names);
+        self.past.name_topics(names);
+        self.log.name_topics(names);
+        Rc::make_mut(&mut self.working).merge_keys(|component| component.named(names), |(), ()| {});
     }
 
     /// Forgets that a component works, because it goes on under another name.

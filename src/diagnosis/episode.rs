@@ -7,7 +7,7 @@ use std::ops::Deref;
 use smallvec::SmallVec;
 
 use super::component::{Component, ComponentKind, Involved};
-use super::finding::{Location, add_client, hash_of};
+use super::finding::{FindingKey, Location, add_client, hash_of};
 use super::frames::FrameSet;
 use super::repeat::Repeat;
 use super::rule::Rule;
@@ -19,7 +19,7 @@ use crate::state::State;
 use crate::state::capture::gaps::Senders;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, PATIENCE, REPEATED, SAME_EVENT, STALE, WINDOW};
-use crate::util::name::{Endpoint, Name};
+use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::pdu::{FindingId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
 
@@ -71,7 +71,7 @@ pub(crate) struct Failure {
     /// The part of the component that fails.
     pub(crate) detail: Detail,
     /// Tells apart the episodes that the same success ends.
-    pub(super) variant: u64,
+    pub(super) variant: FindingKey,
     /// The cluster of a node, or the SASL user of a client, if it is known. A success of another one ends nothing.
     pub(crate) scope: Option<Name>,
     /// The observation with its latest numbers, and where to look. Without them, only findings describe the episode.
@@ -121,7 +121,7 @@ impl Failure {
         Failure {
             symptom,
             detail: Detail::Whole,
-            variant: 0,
+            variant: FindingKey::default(),
             scope: None,
             words: None,
             involved: Involved::default(),
@@ -186,13 +186,13 @@ impl Failure {
 
     /// Gives each `key` its own episode.
     pub(crate) fn separate_for(mut self, key: impl Hash) -> Failure {
-        self.variant = hash_of(key);
+        self.variant.hash = hash_of(key);
         self
     }
 
     /// Whether the failure is [separate for](Failure::separate_for) this key.
     pub(crate) fn is_for(&self, key: impl Hash) -> bool {
-        self.variant == hash_of(key)
+        self.variant.hash == hash_of(key)
     }
 
     /// Sets the client that shows the failure.
@@ -446,6 +446,36 @@ impl Episode {
             outcome: failure.outcome.or(self.outcome),
             ..failure.after(&self.failure)
         };
+    }
+
+    /// Replaces the topic ids that have got a name.
+    pub(super) fn name_topics(&mut self, names: &NameTable) {
+        self.component = self.component.named(names);
+        let failure = &mut self.failure;
+        failure.variant = failure.variant.named(names);
+        failure.involved.target = failure.involved.target.map(|target| target.named(names));
+        if let Detail::Target(target) = &mut failure.detail {
+            *target = target.named(names);
+        }
+        if let Some((text, _)) = &mut failure.words {
+            text.name_topics(names);
+        }
+    }
+
+    /// Adds an episode with `earlier` last evidence, which has turned out to have the same key.
+    pub(super) fn merge(&mut self, earlier: &Episode) {
+        self.failure.first = std::cmp::min_by_key(self.first, earlier.first, |first| first.at.frame);
+        self.failure.attempts = self.attempts.saturating_add(earlier.attempts);
+        self.has_mixed_errors |= earlier.has_mixed_errors || earlier.involved.error != self.involved.error;
+        self.frames.extend(&earlier.frames);
+        for cause in &earlier.causes {
+            self.add_cause(*cause);
+        }
+        if let (Some(past), Some(other)) = (&mut self.past, &earlier.past) {
+            past.count = past.count.saturating_add(other.count);
+            past.longest = past.longest.max(other.longest);
+            past.is_recurring |= other.is_recurring;
+        }
     }
 
     /// Adds a finding that explains the episode.

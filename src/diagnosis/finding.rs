@@ -144,6 +144,28 @@ pub(crate) fn hash_of(key: impl Hash) -> u64 {
     FixedState::default().hash_one(key)
 }
 
+/// Tells a finding or an episode from similar ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct FindingKey {
+    pub(super) hash: u64,
+    /// The topic or partition. It is no part of the hash, because a topic id can get its name.
+    pub(super) target: Option<TopicPartition>,
+}
+
+impl FindingKey {
+    /// The key with a further distinction.
+    pub(super) fn and(self, more: impl Hash) -> FindingKey {
+        let hash = hash_of((self.hash, more));
+        FindingKey { hash, ..self }
+    }
+
+    /// The key with the name that its topic id has got, or else unchanged.
+    pub(super) fn named(self, names: &NameTable) -> FindingKey {
+        let target = self.target.map(|target| target.named(names));
+        FindingKey { target, ..self }
+    }
+}
+
 /// The message or event at which something is recorded.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Occasion {
@@ -182,6 +204,8 @@ pub(crate) struct LoggedFinding {
     pub(crate) id: FindingId,
     /// The finding at its first occurrence.
     pub(super) finding: Finding,
+    /// A hash of the text, its topic or partition, and the remedy. It stays the same when a topic id gets its name.
+    pub(crate) text_hash: u64,
     /// The occasion of its first expert item.
     pub(crate) occasion: Occasion,
     /// The clients on one host whose connections fail in this way, as far as they have client ids.
@@ -219,12 +243,22 @@ impl LoggedFinding {
         let at = occasion.location.at;
         LoggedFinding {
             id,
+            text_hash: hash_of((&finding.text, finding.text.target(), &finding.remedy)),
             finding,
             occasion,
             clients,
             occurrences: Occurrences::once(at),
             frames: FrameSet::of(at),
         }
+    }
+
+    /// Replaces the topic ids that have got a name.
+    pub(super) fn name_topics(&mut self, names: &NameTable) {
+        self.finding.text.name_topics(names);
+        self.finding.remedy.name_topics(names);
+        self.finding.target = self.finding.target.map(|target| target.named(names));
+        self.occasion.component = self.occasion.component.named(names);
+        self.occasion.involved.target = self.occasion.involved.target.map(|target| target.named(names));
     }
 
     /// Adds an occurrence.

@@ -6,11 +6,12 @@ use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
 
-use super::finding::{Finding, Location, LoggedFinding, Occasion};
+use super::finding::{Finding, FindingKey, Location, LoggedFinding, Occasion};
 use super::rule::Rule;
 use crate::bytes::expert::{ExpertGroup, Severity};
 use crate::bytes::tape::ByteRange;
 use crate::util::cursor::SearchCursor;
+use crate::util::name::NameTable;
 use crate::util::pdu::{FindingId, PduId};
 
 /// The maximum number of findings.
@@ -91,7 +92,7 @@ impl ExpertItem {
 #[derive(Debug, Default)]
 pub struct ExpertLog {
     pub(super) findings: HashMap<FindingId, Rc<LoggedFinding>>,
-    by_key: HashMap<u64, FindingId>,
+    by_key: HashMap<FindingKey, FindingId>,
     next_id: u32,
     /// The number of findings that had to make room.
     pub(super) evictions: u64,
@@ -195,18 +196,29 @@ impl ExpertLog {
     }
 
     /// Adds a new finding.
-    pub(super) fn insert(&mut self, key: u64, finding: LoggedFinding) {
+    pub(super) fn insert(&mut self, key: FindingKey, finding: LoggedFinding) {
         self.by_key.insert(key, finding.id);
         self.findings.insert(finding.id, Rc::new(finding));
     }
 
+    /// Replaces the topic ids that have got a name.
+    pub(super) fn name_topics(&mut self, names: &NameTable) {
+        for finding in self.findings.values_mut() {
+            Rc::make_mut(finding).name_topics(names);
+        }
+        for (key, id) in std::mem::take(&mut self.by_key) {
+            let first = self.by_key.entry(key.named(names)).or_insert(id);
+            *first = id.min(*first);
+        }
+    }
+
     /// Whether a finding has this key.
-    pub(super) fn has_key(&self, key: u64) -> bool {
+    pub(super) fn has_key(&self, key: FindingKey) -> bool {
         self.by_key.contains_key(&key)
     }
 
     /// Counts another occurrence of the finding with this key. Returns `None` if there is no such finding.
-    pub(super) fn repeat(&mut self, key: u64, occasion: &Occasion) -> Option<FindingId> {
+    pub(super) fn repeat(&mut self, key: FindingKey, occasion: &Occasion) -> Option<FindingId> {
         let id = *self.by_key.get(&key)?;
         Rc::make_mut(self.findings.get_mut(&id)?).repeat(occasion);
         Some(id)

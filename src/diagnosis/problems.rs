@@ -88,7 +88,11 @@ impl Diagnosed {
     /// The keys by which the problem is recognized while a capture grows. As more is seen, a component may get another
     /// symptom with the same cause. Each violation of the protocol is a problem of its own.
     pub(crate) fn keys(&self) -> [ProblemKey; 2] {
-        let variant = if self.is_violation() { self.episode.variant } else { 0 };
+        let variant = if self.is_violation() {
+            self.episode.variant.hash
+        } else {
+            0
+        };
         [
             (self.component, self.episode.symptom.name, variant),
             (self.component.as_counted(), self.headline.rule.name, variant),
@@ -354,30 +358,14 @@ impl<'a> JudgedCapture<'a> {
         }))
     }
 
-    /// The component as it is known now: a node can turn out to be a broker, and a topic id can get a name.
+    /// The component as it is known now: a node can turn out to be a broker.
     fn latest_component(&self, episode: &Episode) -> Component {
         let cluster = episode.involved.cluster_id(self.state);
         match episode.component {
             Component::Node(id) if episode.involved.cluster.is_some() && self.state.may_be_broker(cluster, id) => {
                 Component::broker(cluster, id, self.state)
             }
-            component => self.with_latest_name(component),
-        }
-    }
-
-    /// The component under the name that its topic has by now.
-    fn with_latest_name(&self, component: Component) -> Component {
-        let named = |target| {
-            self.state
-                .partitions
-                .inferred_topics
-                .latest_name(target, &self.state.names)
-        };
-        match component {
-            Component::Partition(target) => Component::Partition(named(target)),
-            Component::Producer(client, target) => Component::Producer(client, named(target)),
-            Component::Reader(reader, target) => Component::Reader(reader, named(target)),
-            _ => component,
+            component => component,
         }
     }
 
@@ -395,9 +383,7 @@ impl<'a> JudgedCapture<'a> {
             if !is_counted(component) {
                 continue;
             }
-            let worst = statuses
-                .entry(self.with_latest_name(component).as_counted())
-                .or_insert(status);
+            let worst = statuses.entry(component.as_counted()).or_insert(status);
             *worst = status.min(*worst);
         }
         let mut counts = ComponentCounts::new();

@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 use super::component::Component;
 use super::engine::Engine;
 use super::episode::{Detail, Episode, Failure, Persistence};
-use super::finding::{Finding, LoggedFinding, Occasion, add_client, hash_of};
+use super::finding::{Finding, FindingKey, LoggedFinding, Occasion, add_client, hash_of};
 use super::log::ExpertItem;
 use super::rule::{Rule, RuleRole};
 use crate::state::State;
@@ -79,7 +79,6 @@ impl<'a> Recorder<'a> {
     /// Records that a component does not work. Returns its episode, to which the caller adds the cause.
     pub(crate) fn failure(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_, 'a> {
         self.engine.make_room();
-        self.follow_name(component, failure.detail);
         if self.is_at_end {
             self.occasion = Occasion {
                 location: failure.last,
@@ -147,7 +146,7 @@ impl<'a> Recorder<'a> {
     /// Like [`report`](Recorder::report), for a symptom that a success of this `detail` ends.
     pub(crate) fn report_for(&mut self, detail: Detail, finding: Finding) -> FindingId {
         let occasion = self.occasion_of(&finding);
-        let key = hash_of((self.key_of(&finding), occasion.involved.cluster));
+        let key = self.key_of(&finding).and(occasion.involved.cluster);
         let is_lint = finding.rule.role == RuleRole::Lint;
         // Only a report needs an episode that cannot end.
         if is_lint || (self.skips_report && !finding.rule.can_end) {
@@ -157,11 +156,16 @@ impl<'a> Recorder<'a> {
                 occasion.component.as_node()
             };
             self.engine.make_room();
-            return self.log(hash_of((key, owner, detail)), finding, None);
+            // The key has the target already.
+            let part = if matches!(detail, Detail::Target(_)) {
+                Detail::Whole
+            } else {
+                detail
+            };
+            return self.log(key.and((owner, part)), finding, None);
         }
-        let failure = Failure::new(finding.rule, occasion.location)
-            .of(detail)
-            .separate_for(key);
+        let mut failure = Failure::new(finding.rule, occasion.location).of(detail);
+        failure.variant = key;
         self.open_for(failure, &occasion, finding)
     }
 
@@ -202,21 +206,9 @@ impl<'a> Recorder<'a> {
         if self.ignores_successes {
             return;
         }
-        self.follow_name(component, detail);
         let is_over = |episode: &&Rc<Episode>| episode.persistence != Persistence::Damage && is_over(episode);
         while let Some(episode) = self.open.of_detail(component, detail).iter().find(is_over).cloned() {
             self.recover(episode);
-        }
-    }
-
-    /// Moves the episodes of a topic id to its name, if `detail` has a name that was learned during the capture.
-    #[inline]
-    fn follow_name(&mut self, component: Component, detail: Detail) {
-        let Detail::Target(target) = detail else { return };
-        let former = target.as_first_known(&self.state.names);
-        if former != target {
-            self.engine.open.rename(component, Detail::Target(former), detail);
-            self.engine.past.rename(component, Detail::Target(former), detail);
         }
     }
 
@@ -340,20 +332,21 @@ impl<'a> Recorder<'a> {
     }
 
     /// Tells a finding from the others of its episode or sender.
-    fn key_of(&self, finding: &Finding) -> u64 {
+    fn key_of(&self, finding: &Finding) -> FindingKey {
         let key = match finding.once_per {
             Some(key) => key,
             None if self.occasion.event.is_some() => 0,
             None if finding.rule.violation.is_some() => hash_of(&finding.text),
             None => hash_of((&finding.text, &finding.remedy)),
         };
-        // A finding stays the same when its topic id gets a name.
-        let target = finding.target.map(|target| target.as_first_known(&self.state.names));
-        hash_of((finding.rule.name, target, key))
+        FindingKey {
+            hash: hash_of((finding.rule.name, key)),
+            target: finding.target,
+        }
     }
 
     /// Counts a finding in the log, and shows it if it is due.
-    fn log(&mut self, key: u64, finding: Finding, episode: Option<&Episode>) -> FindingId {
+    fn log(&mut self, key: FindingKey, finding: Finding, episode: Option<&Episode>) -> FindingId {
         let occasion = self.occasion_of(&finding);
 
         let known = self.engine.log.repeat(key, &occasion);
@@ -458,8 +451,8 @@ impl OpenEpisode<'_, '_> {
         self.out.engine.log.has_key(self.key_of(cause))
     }
 
-    fn key_of(&self, cause: &Finding) -> u64 {
-        hash_of((self.out.key_of(cause), self.number))
+    fn key_of(&self, cause: &Finding) -> FindingKey {
+        self.out.key_of(cause).and(self.number)
     }
 
     /// Names causes that are already recorded, because they explain other symptoms, too.

@@ -373,6 +373,18 @@ impl Sentence {
         self
     }
 
+    /// Replaces the topic ids that have got a name.
+    pub(super) fn name_topics(&mut self, names: &NameTable) {
+        for value in &mut self.values {
+            match value {
+                Argument::Name(name) => *name = names.resolve_placeholder(*name),
+                Argument::Target(target) => *target = target.named(names),
+                Argument::Part(part) => Rc::make_mut(part).name_topics(names),
+                _ => {}
+            }
+        }
+    }
+
     /// The topic or partition that it names, if the same cause may hit others.
     pub(crate) fn target(&self) -> Option<TopicPartition> {
         if let Argument::Target(target) = self.find(&|value| matches!(value, Argument::Target(_)))? {

@@ -6,6 +6,7 @@ use foldhash::HashMap;
 
 use super::component::Component;
 use super::episode::{Detail, Episode, Failure};
+use crate::util::name::NameTable;
 
 /// The episodes of each component, sorted by detail and variant. A copy shares them until they change.
 #[derive(Clone, Debug, Default)]
@@ -85,11 +86,16 @@ impl EpisodeStore {
         }
     }
 
-    /// Gives the episodes of one detail of a component another detail.
-    pub(super) fn rename(&mut self, component: Component, from: Detail, to: Detail) {
-        while let Some(mut episode) = self.of_detail(component, from).first().cloned() {
-            self.take(component, &episode);
-            Rc::make_mut(&mut episode).failure.detail = to;
+    /// Replaces the topic ids that have got a name.
+    pub(super) fn name_topics(&mut self, names: &NameTable) {
+        let mut episodes: Vec<_> = std::mem::take(self).by_component.into_values().flatten().collect();
+        episodes.sort_unstable_by_key(|episode| (episode.last.at.frame, episode.number));
+        for mut episode in episodes {
+            let named = Rc::make_mut(&mut episode);
+            named.name_topics(names);
+            if let Some(earlier) = self.get(named.component, named) {
+                named.merge(earlier);
+            }
             self.insert(episode);
         }
     }

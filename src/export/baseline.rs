@@ -11,7 +11,6 @@ use crate::bytes::budget::WorkBudget;
 use crate::bytes::tape::{StructView, Tape};
 use crate::decode::compression::Codec;
 use crate::decode::records::{BatchError, RecordCursor, batch_headers};
-use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchConfig;
 use crate::facts::group::GroupRequest;
 use crate::facts::partitions::{PartitionEntry, read_partitions};
@@ -550,11 +549,7 @@ fn describe_feature(name: &str, min: i16, max: i16) -> String {
 
 /// The name of a topic; `None` if the capture has only its id.
 fn name_of_topic(topic: Name, state: &State) -> Option<Name> {
-    let latest = state
-        .partitions
-        .inferred_topics
-        .latest_name(TopicPartition::topic(topic), &state.names);
-    Some(latest.topic).filter(|name| name.kind() != NameKind::Id)
+    Some(state.names.resolve_placeholder(topic)).filter(|name| name.kind() != NameKind::Id)
 }
 
 fn client_name(id: Option<Name>, state: &State) -> String {

@@ -142,6 +142,22 @@ impl ChangeSubject {
         }
     }
 
+    /// The subject under the name that its topic id has got, or else unchanged.
+    pub(crate) fn named(mut self, names: &NameTable) -> ChangeSubject {
+        use ChangeSubject::*;
+        match &mut self {
+            Topic(topic) | PartitionCount(topic) => *topic = names.resolve_placeholder(*topic),
+            CommittedOffset(_, target)
+            | LogStart(target)
+            | Reassignment(target)
+            | Replicas(target)
+            | Leader(target)
+            | Isr(target) => *target = target.named(names),
+            _ => {}
+        }
+        self
+    }
+
     /// The group to which the subject belongs, if there is one.
     pub(crate) fn group(self) -> Option<Name> {
         match self {

@@ -11,7 +11,6 @@ use crate::schema::subject::{FieldSubject, subject_of};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, MessageSpec};
 use crate::util::name::{Name, NameKind, NameTable, truncate_name};
-use crate::util::text::kafka_uuid;
 
 /// An error code that fails nothing: the topic was created, but its creator is not authorized to see its configs.
 const TOPIC_CONFIG_ERROR_CODE: FieldId = CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode");
@@ -29,18 +28,10 @@ pub struct TopicPartition {
 }
 
 impl TopicPartition {
-    /// The partition under the topic id by which it was known before a message named it. Returns `None` if it never was.
-    pub(crate) fn before_it_was_named(self, names: &NameTable) -> Option<TopicPartition> {
-        let topic = names.topic_alias(self.topic)?;
-        Some(TopicPartition { topic, ..self })
-    }
-
-    /// The partition under its topic id if that came before the name, and otherwise unchanged.
-    pub(crate) fn as_first_known(self, names: &NameTable) -> TopicPartition {
-        match self.topic.kind() {
-            NameKind::Id => self,
-            _ => self.before_it_was_named(names).unwrap_or(self),
-        }
+    /// The partition under the name of its topic, if that is a placeholder which has got one. Otherwise it is unchanged.
+    pub(crate) fn named(self, names: &NameTable) -> TopicPartition {
+        let topic = names.resolve_placeholder(self.topic);
+        TopicPartition { topic, ..self }
     }
 
     /// A topic as a whole.
@@ -151,7 +142,6 @@ impl<'a> ResponseErrors<'a> {
 
         let mut successful = Vec::new();
         let mut current_topic = None;
-        let mut current_topic_id = None;
         for event in response.events() {
             let Some(leaf) = LeafValue::read(message, event, response.pdu()) else {
                 continue;
@@ -159,7 +149,6 @@ impl<'a> ResponseErrors<'a> {
             let partition = match subject_of(leaf.field) {
                 Some(FieldSubject::Topic) => {
                     current_topic = leaf.topic_name(names);
-                    current_topic_id = leaf.topic_id(names);
                     None
                 }
                 Some(FieldSubject::Partition) => leaf.partition_index(),
@@ -176,10 +165,6 @@ impl<'a> ResponseErrors<'a> {
                 continue;
             }
             successful.push(target);
-            // The topic may have failed earlier under its id, before its name was known.
-            if let Some(id) = current_topic_id {
-                successful.push(TopicPartition { topic: id, partition });
-            }
         }
         successful
     }
@@ -345,14 +330,5 @@ impl<'a> LeafValue<'a> {
             },
             _ => None,
         }
-    }
-
-    /// The name that stands in for a topic while only its id is known. Returns `None` unless the value is a nonzero id.
-    fn topic_id(&self, names: &NameTable) -> Option<Name> {
-        let id: [u8; 16] = self.bytes.try_into().ok()?;
-        if self.value != FieldValue::Uuid || id == NO_TOPIC_ID {
-            return None;
-        }
-        Some(names.intern(NameKind::Id, kafka_uuid(id).as_bytes()))
     }
 }

@@ -74,7 +74,6 @@ impl<'a> PartitionEntry<'a> {
 
         Some(FetchedPartition {
             target: self.target(names)?,
-            unnamed_target: None,
             key: self.key(),
             fetch_offset,
             next_offset,
@@ -235,8 +234,6 @@ pub(crate) fn read_replica_id(request: &StructView) -> Option<i32> {
 pub(crate) struct FetchedPartition<'a> {
     /// The topic and the partition index.
     pub(crate) target: TopicPartition,
-    /// The partition under its topic id, if the name in `target` is inferred.
-    pub(crate) unnamed_target: Option<TopicPartition>,
     /// The key of the partition on its connection.
     pub(crate) key: PartitionKey,
     /// The offset that the consumer has fetched from.

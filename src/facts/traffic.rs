@@ -13,7 +13,7 @@ use super::metadata::{TopicLayout, resolve_topic, topic_layouts};
 use super::offsets::fetched_groups;
 use super::partitions::{PartitionEntry, PartitionKey, read_partitions};
 use super::produce::ProducerSettings;
-use crate::bytes::tape::StructView;
+use crate::bytes::tape::{FoundValue, StructView};
 use crate::decode::records::batch_checksums;
 use crate::schema::MessageSpec;
 use crate::schema::messages::{
@@ -139,7 +139,7 @@ impl MessageTraffic {
         };
         partitions.retain(|partition| dropped.binary_search(&partition.view.range().at).is_err());
         for of_topic in partitions.chunk_by(|one, next| one.topic.at == next.topic.at) {
-            traffic.named_topics.extend(resolve_topic(&of_topic[0].topic, names));
+            traffic.named_topics.extend(counted_topic(&of_topic[0].topic, names));
             traffic
                 .topics
                 .extend(TopicTraffic::read(of_topic, usage, &fetch_offset_of, names));
@@ -185,12 +185,20 @@ fn count_errors(response: &ResponseErrors, names: &NameTable) -> Vec<CountedErro
     distinct.values().copied().collect()
 }
 
+/// The name under which the tables count a topic. It is no inferred one, because a later message may correct that.
+fn counted_topic(id_or_name: &FoundValue, names: &NameTable) -> Option<Name> {
+    match id_or_name.uuid() {
+        Some(id) => Some(names.stated_topic_name_or_id(id)),
+        None => resolve_topic(id_or_name, names),
+    }
+}
+
 /// The topics that a Fetch request lists.
 fn requested_topics(request: &StructView, names: &NameTable) -> SmallVec<[Name; 2]> {
     let partitions = read_partitions(FETCH_REQUEST.id, request);
     let by_topic = partitions.chunk_by(|one, next| one.topic.at == next.topic.at);
     by_topic
-        .filter_map(|of_topic| resolve_topic(&of_topic[0].topic, names))
+        .filter_map(|of_topic| counted_topic(&of_topic[0].topic, names))
         .collect()
 }
 
@@ -203,7 +211,7 @@ impl TopicTraffic {
         names: &NameTable,
     ) -> Option<TopicTraffic> {
         let id_or_name = partitions.first()?.topic;
-        let topic = resolve_topic(&id_or_name, names);
+        let topic = counted_topic(&id_or_name, names);
         let is_unresolved = topic.is_some_and(|name| name.kind() == NameKind::Id);
         let mut traffic = TopicTraffic {
             topic,

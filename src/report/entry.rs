@@ -222,8 +222,8 @@ impl EntryRoom {
 /// Writes the entries of one report.
 pub(crate) struct EntryBuilder<'a> {
     state: &'a State,
-    /// The topic names that are inferred, each with the placeholder of its id.
-    inferred_ids: HashMap<Name, Name>,
+    /// The topic names that are inferred, each with its id.
+    inferred_ids: HashMap<Name, [u8; 16]>,
     /// The client ids that several hosts use.
     shared_ids: HashSet<Name>,
 }
@@ -233,7 +233,7 @@ impl<'a> EntryBuilder<'a> {
     pub(crate) fn new(state: &'a State) -> EntryBuilder<'a> {
         EntryBuilder {
             state,
-            inferred_ids: state.partitions.inferred_topics.ids_by_name(),
+            inferred_ids: state.names.inferred_topics(),
             shared_ids: state.clients.shared_ids(),
         }
     }
@@ -345,13 +345,12 @@ impl<'a> EntryBuilder<'a> {
     fn remedy(&self, problem: &LoggedFinding) -> RedactableText {
         let names = &self.state.names;
         let mut remedy = build_text(|out| problem.remedy.write(names, out));
-        let topic = problem.text.target();
-        let topic = topic.map(|target| names.resolve_placeholder(target.topic));
+        let topic = problem.text.target().map(|target| target.topic);
         let note = match topic.map(|topic| (topic, self.inferred_ids.get(&topic))) {
-            Some((topic, Some(&id))) if names.topic_alias(id).is_none() => say!(
+            Some((topic, Some(&id))) => say!(
                 "The name {topic} of topic id {id} is inferred from the committed offsets",
                 topic,
-                id
+                id = Argument::Uuid(id)
             ),
             Some((id, None)) if id.kind() == NameKind::Id => {
                 say!("{id} is a topic id: kafka-topics.sh --describe shows its name", id)
@@ -473,8 +472,7 @@ fn write_other_targets(problems: &[&LoggedFinding], names: &NameTable, out: &mut
     let mut known = HashSet::default();
     let mut targets = Vec::new();
     for target in problems.iter().filter_map(|explained| explained.text.target()) {
-        let topic = names.resolve_placeholder(target.topic);
-        if known.insert((names.namespaces().original(topic), target.partition)) {
+        if known.insert((names.namespaces().original(target.topic), target.partition)) {
             targets.push(target);
         }
     }

@@ -1,9 +1,6 @@
 //! The chronological list of events, with one sentence each. A repeated event is listed once, with its count and its
 //! last frame.
 
-use std::hash::BuildHasher;
-
-use foldhash::quality::FixedState;
 use foldhash::{HashMap, HashSet};
 use smallvec::{SmallVec, smallvec};
 
@@ -16,7 +13,7 @@ use super::scope::{LabelKind, LabelSet, Labels, Scope};
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
 use crate::diagnosis::component::{Component, ComponentKind};
-use crate::diagnosis::finding::LoggedFinding;
+use crate::diagnosis::finding::{LoggedFinding, hash_of};
 use crate::diagnosis::log::{ExpertItem, ExpertLog};
 use crate::diagnosis::rule::Evidence;
 use crate::diagnosis::sentence::{Sentence, say};
@@ -159,9 +156,8 @@ impl EventKey {
     fn for_finding(finding: &LoggedFinding) -> EventKey {
         let who = finding.occasion.affected();
         let is_unnamed_client = who.client().is_some() && !finding.text.names_party();
-        let text = (&finding.text, finding.text.target(), &finding.remedy);
         EventKey::Finding {
-            text_hash: FixedState::default().hash_one(text),
+            text_hash: finding.text_hash,
             party: if is_unnamed_client { None } else { Some(who.as_node()) },
         }
     }
@@ -419,7 +415,7 @@ impl EventLog {
             return key;
         }
         EventKey::Finding {
-            text_hash: FixedState::default().hash_one((key, user)),
+            text_hash: hash_of((key, user)),
             party: None,
         }
     }

@@ -122,7 +122,7 @@ impl EvidenceLog {
         }
         let mut relevant: Vec<&MessageDigest> = Vec::new();
         relevant.extend(problem.recovery().and_then(|recovery| self.get(recovery.pdu?)));
-        relevant.extend(self.last_records(occasion));
+        relevant.extend(self.last_records(occasion, state));
 
         let mut connection_event = None;
         if let Some(label) = occasion.event {
@@ -177,12 +177,12 @@ impl EvidenceLog {
     }
 
     /// The last message in which the affected client has produced or consumed records of the affected topic.
-    fn last_records(&self, occasion: &Occasion) -> Option<&MessageDigest> {
+    fn last_records(&self, occasion: &Occasion, state: &State) -> Option<&MessageDigest> {
         let client = occasion.affected().client()?;
         let topic = occasion.involved.target?.topic;
-        self.backwards_from(occasion.location.at).find(|digest| {
-            digest.class.client == client && digest.records.is_some_and(|(records_topic, _)| records_topic == topic)
-        })
+        let is_of_topic = |(counted, _)| state.names.resolve_placeholder(counted) == topic;
+        self.backwards_from(occasion.location.at)
+            .find(|digest| digest.class.client == client && digest.records.is_some_and(is_of_topic))
     }
 
     /// The message that led to a connection event: the last one on that connection, or else the Metadata response that

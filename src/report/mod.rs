@@ -23,6 +23,7 @@ pub(crate) mod tables;
 pub mod taps;
 pub mod text;
 pub mod timeline;
+mod unnamed_topics;
 pub(crate) mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -223,6 +224,10 @@ impl Report {
             report.add_not_read(entry);
         }
 
+        if let Some(entry) = not_read::describe_unnamed_topics(&scope.unnamed_topics, &state.names) {
+            report.add_not_read(entry);
+        }
+
         // The events are rendered last, so that they can reuse the memory of the diagnosis.
         let involved = LabelSet::of_entries(diagnosis.sections().into_iter().flatten(), state);
         drop(diagnosis);
@@ -393,6 +398,8 @@ pub enum NotReadReason {
     Clock,
     /// Frames have an unknown link type, or messages have an unknown API or version.
     Undecoded,
+    /// Topics were selected by name, and clients use topic ids whose names are unknown.
+    UnnamedTopics,
     /// State was evicted, because the capture has more of something than can be tracked. Or it was discarded, because it
     /// mixes two clusters.
     Limit,

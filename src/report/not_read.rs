@@ -1,13 +1,14 @@
 //! Describes what could not be read: encrypted connections, gaps in the capture, unknown APIs, and evicted state.
 
 use super::entry::{MAX_ENTRIES, build_text};
-use super::{NotRead, NotReadReason};
+use super::{NotRead, NotReadReason, unnamed_topics};
 use crate::analysis::Analysis;
 use crate::diagnosis::sentence::{Sentence, say};
 use crate::schema;
 use crate::state::State;
 use crate::state::capture::coverage::{ByteAccount, Frontend, UnreadBytes, UnreadExample, UnreadReason};
 use crate::state::endpoint::unidentified::{TlsHint, tls_servers};
+use crate::util::name::{Name, NameTable};
 
 /// Confluent Server and others number their own APIs from here on.
 const FIRST_VENDOR_API_KEY: i16 = 10_000;
@@ -90,6 +91,19 @@ pub(crate) fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -
         "exceeded the limits of decompression or decoding, so some records or fields were not read",
         "Read the records on the broker, with kafka-dump-log.sh. For the limits, see docs/performance.md",
     )
+}
+
+/// The entry for the topic ids that a selection of topics by name has skipped; `None` if there are none.
+pub(crate) fn describe_unnamed_topics(placeholders: &[Name], names: &NameTable) -> Option<NotRead> {
+    if placeholders.is_empty() {
+        return None;
+    }
+    Some(NotRead {
+        reason: NotReadReason::UnnamedTopics,
+        text: unnamed_topics::describe(placeholders, names),
+        remedy: unnamed_topics::REMEDY.to_owned(),
+        count: placeholders.len() as u64,
+    })
 }
 
 struct NotReadList<'a> {

@@ -113,13 +113,11 @@ impl<'a> RowEntries<'a> {
 
 /// The rows that a problem belongs to.
 fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
-    let latest_name = |target| state.partitions.inferred_topics.latest_name(target, &state.names);
     let target = problem
         .component
         .target()
         .or(problem.headline.occasion.involved.target)
-        .or(problem.headline.text.target())
-        .map(latest_name);
+        .or(problem.headline.text.target());
     let topic = target.map(|target| target.topic);
 
     let mut owners = SmallVec::new();
@@ -134,13 +132,13 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
     }
     match problem.component {
         Component::Endpoint { server, .. } => owners.push(RowOwner::Server(server)),
-        Component::Partition(target) => owners.push(RowOwner::Topic(latest_name(target).topic)),
+        Component::Partition(target) => owners.push(RowOwner::Topic(target.topic)),
         Component::Group(group) | Component::Reader(ReaderId::ShareGroup(group), _) => {
             owners.push(RowOwner::Group(group));
         }
         Component::GroupPartition(group, target) => {
             owners.push(RowOwner::Group(group));
-            owners.push(RowOwner::GroupPartition(group, latest_name(target)));
+            owners.push(RowOwner::GroupPartition(group, target));
         }
         _ => {}
     }

@@ -6,13 +6,13 @@ use std::io;
 use foldhash::HashSet;
 use smallvec::{SmallVec, smallvec};
 
+use super::unnamed_topics;
 use crate::diagnosis::component::{Component, ComponentKind, ReaderId};
 use crate::diagnosis::finding::LoggedFinding;
 use crate::diagnosis::fold::EntryGroup;
 use crate::diagnosis::problems::Diagnosed;
 use crate::diagnosis::sentence::Argument;
 use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
 use crate::state::State;
 use crate::state::group::rebalance::MemberLabel;
 use crate::util::name::{Name, NameKind, RedactableText, TextSink};
@@ -92,7 +92,7 @@ impl Labels {
 
     /// Adds a topic, which may be the placeholder of an id.
     pub(crate) fn with_topic(mut self, topic: Name, state: &State) -> Labels {
-        self.topic = Some(latest_name(topic, state));
+        self.topic = Some(state.names.resolve_placeholder(topic));
         self
     }
 
@@ -145,11 +145,6 @@ fn is_of_cluster(component: Component) -> bool {
     component.node_id().is_some() || component.kind() == ComponentKind::Quorum
 }
 
-fn latest_name(topic: Name, state: &State) -> Name {
-    let target = TopicPartition::topic(topic);
-    state.partitions.inferred_topics.latest_name(target, &state.names).topic
-}
-
 /// A set of clients, groups and topics.
 #[derive(Debug, Default)]
 pub(crate) struct LabelSet {
@@ -197,8 +192,7 @@ impl LabelSet {
     /// Whether the set has a topic whose id the capture does not show.
     fn lacks_topic_ids(&self, state: &State) -> bool {
         let mut with_id: HashSet<Name> = state.names.topics_with_id().collect();
-        let placeholders = state.names.topic_placeholders();
-        with_id.extend(placeholders.into_iter().map(|id| latest_name(id, state)));
+        with_id.extend(state.names.topic_placeholders());
         !self.topics.is_subset(&with_id)
     }
 
@@ -304,6 +298,8 @@ pub(crate) struct Scope {
     parts: Vec<(LabelKind, LabelSet)>,
     /// Whether a topic that is only known by its id may be one of those in the scope.
     lacks_topic_ids: bool,
+    /// The topic ids without a name that clients use and that are not selected, if a topic is selected by its name.
+    pub(super) unnamed_topics: Vec<Name>,
     /// The names in words: `client a or b, topic orders`.
     description: RedactableText,
 }
@@ -323,13 +319,17 @@ impl Scope {
         for (kind, wanted) in lists {
             if !wanted.is_empty() {
                 let named = scope.look_up(kind, wanted, state)?;
+                if named.topics.iter().any(|topic| topic.kind() == NameKind::Topic) {
+                    scope.unnamed_topics = unnamed_topics_in_use(state);
+                    scope.unnamed_topics.retain(|id| !named.topics.contains(id));
+                }
                 scope.parts.push((kind, with_uses(kind, named, state)));
             }
         }
         scope.lacks_topic_ids = scope.parts.iter().any(|(_, set)| set.lacks_topic_ids(state));
         if scope.parts.len() > 1 && !scope.has_any_user(state) {
             let message = format!("Nothing in the capture matches all of {}", scope.description.text);
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
+            return Err(no_match(message, &scope.unnamed_topics, state));
         }
         Ok(scope)
     }
@@ -459,6 +459,18 @@ fn topic_uses(state: &State) -> Vec<Labels> {
     uses
 }
 
+/// The placeholders of the topic ids without a name that clients or groups use, in the order of the capture. Even a topic
+/// whose id is known may have had one of them before it was created anew.
+fn unnamed_topics_in_use(state: &State) -> Vec<Name> {
+    let uses = topic_uses(state).into_iter().chain(group_uses(state));
+    let of_clients = uses.filter(|labels| labels.client.is_some() || labels.group.is_some());
+    let mut ids: Vec<Name> = of_clients.filter_map(|labels| labels.topic).collect();
+    ids.retain(|topic| topic.kind() == NameKind::Id);
+    ids.sort_unstable();
+    ids.dedup();
+    ids
+}
+
 /// The present and past members of each group, and its topics.
 fn group_uses(state: &State) -> Vec<Labels> {
     let mut uses = Vec::new();
@@ -514,6 +526,18 @@ fn unknown_name(kind: LabelKind, wanted: &str, spellings: &[Spelling], state: &S
         format!("The capture has no {noun} {wanted}. {advice}").as_bytes(),
         &mut message,
     );
+    match kind {
+        LabelKind::Topic => no_match(message, &unnamed_topics_in_use(state), state),
+        _ => no_match(message, &[], state),
+    }
+}
+
+/// The error for names that select nothing, although they may stand for one of the `unnamed` topic ids.
+fn no_match(mut message: String, unnamed: &[Name], state: &State) -> io::Error {
+    if !unnamed.is_empty() {
+        let caveat = unnamed_topics::describe(unnamed, &state.names);
+        message += &format!(". {caveat}. {}", unnamed_topics::REMEDY);
+    }
     io::Error::new(io::ErrorKind::InvalidInput, message)
 }
 

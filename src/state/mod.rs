@@ -18,6 +18,7 @@ pub(crate) mod latency;
 pub mod occurrences;
 pub(crate) mod partition;
 pub mod timeline;
+mod topic_names;
 pub(crate) mod update;
 
 use crate::facts::admin::ChangeSubject;
@@ -104,8 +105,10 @@ pub(crate) enum Transition {
     Partition(PartitionChange),
     /// The account of a reader has changed.
     Reader(ReaderKey, ReaderChange),
-    /// An account has moved from this key to a better name of its reader or partition.
+    /// An account has moved from this key to the share group of its consumer.
     ReaderRenamed(ReaderKey),
+    /// Topic ids have got their names, and their state has moved there.
+    TopicsNamed,
     /// A producer has sent records that may now be in the log twice.
     Duplicates(Duplicates),
     /// A change of the cluster has undone the previous one.

@@ -3,6 +3,7 @@
 use super::State;
 use super::partition::replicas::IsrSource;
 use super::partition::topic::DELETED_TOPIC_ERRORS;
+use super::topic_names::merge_named_topics;
 use crate::facts::admin;
 use crate::facts::errors::ResponseError;
 use crate::facts::group::{classic_descriptions, consumer_descriptions};
@@ -65,6 +66,7 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     }
 
     update_log::on_message(facts, state);
+    merge_named_topics(facts.id, state);
     info
 }
 
@@ -150,6 +152,8 @@ fn apply_other(facts: &Facts, state: &mut State) {
     }
     update_client::record_topic_ids(facts, state);
     if let (RequestInfo::Admin(requested), true) = (facts.request_info, facts.is_complete) {
+        // The metadata log deletes a topic by its id, which this response may have named.
+        merge_named_topics(facts.id, state);
         for change in admin::confirmed(facts.kind, &facts.message, requested, &state.names) {
             state.record_cluster_change(change, Some(Author::of(facts)), facts.pdu_ref());
         }

@@ -117,6 +117,24 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
         self.entries = self.entries.drain().map(|(key, value)| (new_key(key), value)).collect();
     }
 
+    /// Moves each entry to `new_key(key)`, if that differs. If the new key has an entry, `merge` adds the moved one to it.
+    pub(crate) fn merge_keys(&mut self, new_key: impl Fn(K) -> K, merge: impl Fn(&mut V, V)) {
+        let keys = self.entries.keys().copied();
+        let outdated: Vec<K> = keys.filter(|key| new_key(*key) != *key).collect();
+        for key in outdated {
+            let Some(moved) = self.remove(&key) else { continue };
+            match self.get_mut(&new_key(key)) {
+                Some(existing) => merge(existing, moved),
+                None => _ = self.insert(new_key(key), moved),
+            }
+        }
+    }
+
+    /// Iterates over the values for modification. The entries keep their places in the order.
+    pub(crate) fn peek_all_mut(&mut self) -> impl Iterator<Item = &mut V> {
+        self.entries.values_mut()
+    }
+
     /// The number of entries.
     pub(crate) fn len(&self) -> usize {
         self.entries.len()

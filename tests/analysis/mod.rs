@@ -4,5 +4,6 @@ mod client_ids;
 mod conversation;
 mod copies;
 mod extreme_values;
+mod late_messages;
 mod partial_decoding;
 mod snapshot;

@@ -480,6 +480,27 @@ fn a_topic_that_is_only_known_by_its_id_is_not_skipped_silently() {
 }
 
 #[test]
+fn a_report_on_a_topic_has_the_same_warning_about_ids_as_its_records() {
+    let capture = |id| {
+        let mut session = Session::new();
+        session.fetch_topic(id, 0, batch_of(0, "a"));
+        session.name_topic("orders");
+        session.capture.finish()
+    };
+    let table =
+        |topic, capture: &[u8]| run_with_input(&["--check", "--topic", topic, "--table", "consumers", "-"], capture);
+    let unnamed = capture(Uuid::from_u128(77));
+    let warning = &Export::of(Reader::new().stream("", &unnamed[..]).topic("orders")).not_read[0];
+    let incomplete = table("orders", &unnamed);
+    assert_eq!(incomplete.status, 3);
+    for text in [incomplete.stdout, incomplete.stderr, table("payments", &unnamed).stderr] {
+        assert!(text.contains(warning), "{text}");
+    }
+    assert_eq!(table("AAAAAAAAAAAAAAAAAAAATQ", &unnamed).status, 0);
+    assert_eq!(table("orders", &capture(TOPIC_ID)).status, 0);
+}
+
+#[test]
 fn secrets_stay_hidden_and_do_not_look_like_tombstones() {
     let config = br#"{"properties":{"connection.password":"hunter2"}}"#;
     let mut session = Session::new();

@@ -169,7 +169,7 @@ fn partitions_that_nobody_fetches_are_listed_and_are_missing_from_the_lag_of_the
     let unassigned = row(&report, "offsets", "partition", "tasks-2");
     assert_eq!(cells(unassigned, &["owner", "committed", "lag"]), " |  | ");
     let group = row(&report, "groups", "group", "runners");
-    assert_eq!(cells(group, &["lag", "lag_partitions", "partitions"]), "0 | 2 | 4");
+    assert_eq!(cells(group, &["lag", "lag_partitions", "partitions"]), " | 2 | 4");
 }
 
 #[test]

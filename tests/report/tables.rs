@@ -302,6 +302,17 @@ fn a_group_does_not_get_the_position_of_a_later_group_with_its_client_id() {
 }
 
 #[test]
+fn a_group_only_has_a_lag_of_zero_if_all_its_partitions_do() {
+    for (partitions, committed, lag) in [(1, 5, "0"), (2, 5, ""), (2, 3, "2")] {
+        let mut scenario = Scenario::new();
+        Consumer::join(&mut scenario, partitions)
+            .fetch(5, Vec::new(), 5)
+            .commit(committed);
+        assert_eq!(cells(&rows(&scenario, "groups", |_| true), &["Lag"]), [lag]);
+    }
+}
+
+#[test]
 fn a_topic_id_gives_way_to_the_name_in_a_later_response() {
     const KAFKA_STORAGE_ERROR: i16 = 56;
     let id = Uuid::from_u128(77);

@@ -127,7 +127,7 @@ fn a_refused_address_is_shown_with_the_response_that_advertised_it() {
 
 /// The groups whose lag in the table is not the last one in the chart: the capture, the group, the lag in the chart, and
 /// the lag in the table.
-const DIFFERENT_LAGS: [(&str, &str, i64, Option<i64>); 11] = [
+const DIFFERENT_LAGS: [(&str, &str, i64, Option<i64>); 13] = [
     // Only the table includes the records behind an open transaction.
     ("healthy-first-use.pcap", "first", 0, Some(6)),
     ("report-open-transaction.pcap", "billing", 0, Some(66)),
@@ -139,8 +139,11 @@ const DIFFERENT_LAGS: [(&str, &str, i64, Option<i64>); 11] = [
     ("codecs-kafka-4.4.pcap", "readers-of-codec-snappy-1048576", 0, None),
     ("codecs-kafka-4.4.pcap", "readers-of-codec-lz4-1048576", 0, None),
     ("healthy-clients.pcap", "g-go", 0, None),
+    ("healthy-clients.pcap", "g-rdk", 0, None),
     ("report-poison-pill.pcap", "pill", 64, None),
     ("stuck-and-throttled.pcap", "pill", 64, None),
+    // Nor does it show 0 for only some of the partitions.
+    ("symptom-added-partitions.pcap", "runners", 0, None),
 ];
 
 #[test]

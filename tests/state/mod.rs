@@ -3,4 +3,5 @@
 mod clusters;
 mod eviction;
 mod roles;
+mod topic_names;
 mod unrelated;

@@ -22,12 +22,12 @@ mod report;
 mod tshark;
 
 use std::collections::BTreeSet;
-use std::io::{self, BufWriter, ErrorKind, Write};
+use std::io::{self, BufWriter, ErrorKind, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Parser;
-use kraft::{Report, RuleName, Style};
+use kraft::{NotReadReason, Report, RuleName, Style};
 
 use crate::arguments::{Action, CaptureArguments, CheckLevel, CommandLine, ReportArguments};
 use crate::files::is_pipe;
@@ -133,6 +133,12 @@ fn print_report(report: &Report, arguments: &ReportArguments) -> io::Result<()> 
         report.write_html_with_files(&files, &mut out)?;
     } else if !options.table.is_empty() {
         report.write_tables(&options.table, Style::of_stdout(), &mut out)?;
+        // A script that picks rows would take a missing one for an answer.
+        for entry in &report.not_read {
+            if entry.reason == NotReadReason::UnnamedTopics && !io::stdout().is_terminal() {
+                print_message(entry);
+            }
+        }
     } else if options.quiet {
         report.write_verdict(Style::of_stdout(), &mut out)?;
     } else {

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use kraft::{IncrementalReader, Narrowing, Reader};
+use kraft::{IncrementalReader, Narrowing, NotReadReason, Reader};
 
 use crate::arguments::{AnalysisOptions, ReportArguments};
 use crate::files::{is_pipe, reader_of};
@@ -67,7 +67,11 @@ fn decrypt(
         }
     }
     chosen.report = narrowed?;
-    chosen.report.not_read.clear();
+    // Only this reason depends on the names.
+    chosen
+        .report
+        .not_read
+        .retain(|entry| entry.reason == NotReadReason::UnnamedTopics);
     for entry in not_read {
         chosen.report.add_not_read(entry);
     }

@@ -84,7 +84,7 @@ pub(super) fn on_transition(transition: &Transition, state: &State, out: &mut Re
                 out.success(broker);
             }
         }
-        Transition::Partition(change) => replicas::on_change(change, state, out),
+        Transition::Partition(change) => replicas::on_change(change, out),
         Transition::Reverted(subject) => reverts::on_revert(*subject, state, out),
         _ => {}
     }

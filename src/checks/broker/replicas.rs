@@ -24,7 +24,7 @@ rules! {
 }
 
 /// Checks a change of the leader or the ISR of a partition.
-pub(super) fn on_change(change: &PartitionChange, state: &State, out: &mut Recorder) {
+pub(super) fn on_change(change: &PartitionChange, out: &mut Recorder) {
     let at = out.occasion().location;
     let target = change.target;
     let partition = Component::Partition(target);
@@ -48,14 +48,7 @@ pub(super) fn on_change(change: &PartitionChange, state: &State, out: &mut Recor
         }
         Some(_) => {
             out.success(partition);
-            // The partition may have gone offline before a message named its topic.
-            for topic in state.names.topic_alias(target.topic).into_iter().chain([target.topic]) {
-                out.recovery(
-                    Component::Partition(TopicPartition { topic, ..target }),
-                    incarnation,
-                    |_| true,
-                );
-            }
+            out.recovery(partition, incarnation, |_| true);
         }
         None => {}
     }
@@ -145,7 +138,7 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (i32, Failure)> {
             .topic
             .unwrap_or_else(|| state.names.topic_name_or_id(topic_id));
         let target = TopicPartition {
-            topic: state.names.resolve_placeholder(topic),
+            topic,
             partition: Some(index),
         };
         for &replica in &partition.out_of_sync {

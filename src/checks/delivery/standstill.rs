@@ -17,8 +17,9 @@ use crate::facts::errors::TopicPartition;
 use crate::state::State;
 use crate::state::connection::Connection;
 use crate::state::group::{ConsumerGroup, GroupProgress, GroupState};
+use crate::state::partition::ConsumedPartition;
 use crate::thresholds::{LONG_STANDSTILL, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, STALE};
-use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::name::{Endpoint, Name};
 use crate::util::time::TimeDelta;
 
 rules! {
@@ -165,12 +166,7 @@ impl<'a> StandstillFinder<'a> {
             let mut owners = HashMap::default();
             for member in self.group.live_members(self.state.now) {
                 for assigned in member.partitions.iter().flat_map(|partitions| partitions.iter()) {
-                    let target = self
-                        .state
-                        .partitions
-                        .inferred_topics
-                        .latest_name(*assigned, &self.state.names);
-                    owners.insert(target, member.client);
+                    owners.insert(*assigned, member.client);
                 }
             }
             owners
@@ -206,12 +202,8 @@ impl<'a> StandstillFinder<'a> {
         let Some(owner) = self.owner(target, progress) else {
             return Some(Fetching::Unknown);
         };
-        let targets = [target, target.as_first_known(&state.names)];
-        for consumed in targets
-            .iter()
-            .filter_map(|it| state.partitions.consumed.get(&(owner, *it)))
-        {
-            let Some(last) = consumed.last else { continue };
+        let consumed = state.partitions.consumed.get(&(owner, target));
+        if let Some(consumed @ ConsumedPartition { last: Some(last), .. }) = consumed {
             let fetched_at = state
                 .connection(last.connection)
                 .last_fetch_of(last.key, last.response.time);
@@ -224,8 +216,7 @@ impl<'a> StandstillFinder<'a> {
             }
         }
 
-        let mut unnamed = state.partitions.inferred_topics.unnamed_ids_of(owner).iter();
-        let may_use_id = unnamed.any(|id| state.names.resolve_placeholder(*id).kind() == NameKind::Id);
+        let may_use_id = !state.partitions.inferred_topics.unnamed_ids_of(owner).is_empty();
         let is_at_leader = |connection: &Connection| connection.server() == Some(leader) && !connection.is_closed();
         let is_visible = state.connections_of(owner).any(is_at_leader)
             && state.connections_of(owner).all(Connection::is_complete)

@@ -298,18 +298,15 @@ fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Opti
         .all
         .get(&name)
         .filter(|group| group.rebalance.is_none() && !group.has_moved())?;
-    let named = state.partitions.inferred_topics.latest_name(target, &state.names);
     let owns_it = |member: &GroupMember| {
         let has_new_assignment = member
             .assigned
             .is_some_and(|(_, response)| response.pdu > last.response.pdu);
         // A member goes on fetching a partition for a moment after it was told to give it up.
-        let is_target =
-            |assigned: &TopicPartition| state.partitions.inferred_topics.latest_name(*assigned, &state.names) == named;
         let is_assigned = member
             .partitions
             .as_ref()
-            .is_none_or(|assigned| assigned.iter().any(is_target));
+            .is_none_or(|assigned| assigned.contains(&target));
         member.client == client && member.first_request < last.response.pdu && !has_new_assignment && is_assigned
     };
     let newest = group.members.all().values().rev().take(MAX_SEARCHED);

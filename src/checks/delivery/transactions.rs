@@ -7,10 +7,12 @@ use crate::diagnosis::episode::{Failure, Persistence};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{measured, say};
+use crate::facts::errors::TopicPartition;
 use crate::state::State;
 use crate::state::occurrences::RepeatedOffset;
 use crate::state::partition::ConsumedPartition;
 use crate::thresholds::{PATIENCE, STALE};
+use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
 
 rules! {
@@ -28,6 +30,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     }
 
     for ((client, target), consumed) in state.partitions.consumed.iter() {
+        let component = Component::Reader(ReaderId::Consumer(client), target);
+        if let Some(&(open, end)) = consumed.past_blockage.as_deref() {
+            out.episode(component, ended_transaction(target, open, end));
+        }
         let Some((open, length)) = long_transaction(consumed, state) else {
             continue;
         };
@@ -50,12 +56,27 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let failure = Failure::repeated(&TRANSACTION_OPEN, open.occurrences)
             .saying(text, remedy)
             .lasting(Persistence::Final);
-        let component = Component::Reader(ReaderId::Consumer(client), target);
         out.failure(
             component,
             failure.uncertain(is_writing || !is_blocked || length < PATIENCE),
         );
     }
+}
+
+/// A transaction that has blocked a consumer until the response `end`. The capture does not show whether that is usual.
+fn ended_transaction(target: TopicPartition, open: RepeatedOffset, end: PduRef) -> Failure {
+    let text = say!(
+        "An open transaction held {target} at offset {offset} for at least {seconds} s: consumers with read_committed had to wait for its end",
+        target,
+        offset = measured(open.offset),
+        seconds = measured(open.occurrences.duration().as_secs_f64() as i64)
+    );
+    let remedy = "If that is too long, see why its producer did not commit or abort it earlier";
+    Failure::new(&TRANSACTION_OPEN, end)
+        .since(open.occurrences.first)
+        .separate_for(open.offset)
+        .saying(text, remedy)
+        .uncertain(true)
 }
 
 /// The open transaction in a partition and its age, if that is far more than usual. Some applications commit once a minute.

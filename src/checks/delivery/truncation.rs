@@ -37,7 +37,7 @@ pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
         let Some(election) = state
             .partitions
             .replicas
-            .unclean_election_before(target, response.frame, &state.names)
+            .unclean_election_before(target, response.frame)
         else {
             continue;
         };
@@ -62,11 +62,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         if truncation.has_two_logs || client.is_some_and(|client| client.other_cluster.is_some()) {
             continue;
         }
-        let election =
-            state
-                .partitions
-                .replicas
-                .unclean_election_before(target, truncation.response.frame, &state.names);
+        let election = state
+            .partitions
+            .replicas
+            .unclean_election_before(target, truncation.response.frame);
         let is_one_log = truncation
             .servers
             .is_none_or(|servers| are_in_one_cluster(servers, state));

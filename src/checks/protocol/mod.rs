@@ -29,7 +29,6 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::{PeerReaction, Rule};
 use crate::facts::errors::TopicPartition;
 use crate::schema::Direction;
-use crate::state::State;
 use crate::thresholds::RESPONSE_TIMEOUT;
 use crate::util::pdu::{FindingId, PduRef};
 
@@ -83,14 +82,13 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 }
 
 /// Ends the violations that have passed, and lets invalid responses explain the readers that make no progress.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Recorder) {
     metadata::at_end(out);
-    let named = |target| state.partitions.inferred_topics.latest_name(target, &state.names);
     let mut invalid: HashMap<TopicPartition, Rc<Episode>> = HashMap::default();
     for episode in out.episodes().filter(|episode| episode.is_open()) {
         let reaction = episode.symptom.violation;
         if let (Some(PeerReaction::Stalls), Some(target)) = (reaction, episode.involved.target) {
-            let latest = invalid.entry(named(target)).or_insert_with(|| Rc::clone(episode));
+            let latest = invalid.entry(target).or_insert_with(|| Rc::clone(episode));
             if latest.last.pdu < episode.last.pdu {
                 *latest = Rc::clone(episode);
             }
@@ -105,7 +103,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         &CONSUMER_RESTART_LOOP,
     ];
     out.revise(&stalls, |stall, _| {
-        let Some(violation) = stall.component.target().and_then(|target| invalid.get(&named(target))) else {
+        let Some(violation) = stall.component.target().and_then(|target| invalid.get(&target)) else {
             return true;
         };
         // A violation never ends, but a reader that has gone on after it is stuck for another reason.

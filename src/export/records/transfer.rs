@@ -192,7 +192,7 @@ impl RecordMessage<'_> {
             return;
         };
         let id = first.topic.uuid();
-        let resolved = state.partitions.inferred_topics.resolve(target).topic;
+        let resolved = target.topic;
         let is_id = resolved.kind() == NameKind::Id && id != Some(METADATA_TOPIC_ID);
         let name: Rc<[u8]> = match (first.topic.text(), id) {
             (Some(text), _) => text.into(),

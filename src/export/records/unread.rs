@@ -4,15 +4,11 @@ use std::collections::BTreeSet;
 
 use super::transfer::{RecordFilter, Transfer};
 use crate::decode::records::BatchError;
-use crate::facts::errors::TopicPartition;
-use crate::report::not_read::{CountedItems, describe_oversized_messages};
+use crate::report::not_read::{CountedItems, describe_oversized_messages, describe_unnamed_topics};
 use crate::report::{NotRead, NotReadReason};
 use crate::state::State;
 use crate::state::capture::coverage::count_with_example;
 use crate::util::name::Name;
-
-/// The maximum number of topic ids that are listed.
-const MAX_IDS_LISTED: usize = 10;
 
 /// Everything that an export lacks, apart from the defects of the capture. Each count has the frame of the first one.
 #[derive(Debug, Default)]
@@ -67,37 +63,11 @@ impl UnreadRecords {
     /// Describes the skipped topic ids, except for those that have turned out to belong to other topics.
     fn describe_skipped_ids(&self, filter: &RecordFilter, state: &State) -> Option<NotRead> {
         let names = &state.names;
-        let mut ids = Vec::new();
-        for &placeholder in &self.skipped_ids {
-            let id = String::from_utf8_lossy(&names.bytes(placeholder)).into_owned();
-            let target = TopicPartition {
-                topic: placeholder,
-                partition: None,
-            };
-            let name = state.partitions.inferred_topics.latest_name(target, names).topic;
-            if name == placeholder {
-                ids.push(id);
-            } else if filter.has_topic(&names.bytes(name)) {
-                ids.push(format!(
-                    "{id} (later named {})",
-                    String::from_utf8_lossy(&names.bytes(name))
-                ));
-            }
-        }
-        let count = ids.len();
-        if count == 0 {
-            return None;
-        }
-        if count > MAX_IDS_LISTED {
-            ids.truncate(MAX_IDS_LISTED);
-            ids.push(format!("and {} more", count - MAX_IDS_LISTED));
-        }
-        let ids = ids.join(", ");
-        Some(NotRead {
-            reason: NotReadReason::Undecoded,
-            text: format!("Records were skipped while their topic was known only by its id: {ids}").into(),
-            remedy: "To get them, select the id like a topic. kafka-topics.sh --describe shows the ids".to_owned(),
-            count: count as u64,
-        })
+        let may_be_wanted = |id: &Name| {
+            let name = names.resolve_placeholder(*id);
+            name == *id || filter.has_topic(&names.bytes(name))
+        };
+        let ids: Vec<Name> = self.skipped_ids.iter().copied().filter(may_be_wanted).collect();
+        describe_unnamed_topics(&ids, names)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::counters::{ClientTimes, TopicCounters, TopicsByClient, latest_name, sum_of};
+use super::counters::{ClientTimes, TopicCounters, TopicsByClient, sum_of};
 use super::replication::ReaderPosition;
 use super::table::Table;
 use crate::analysis::Analysis;
@@ -224,7 +224,7 @@ impl ConsumerTable {
             if self.uncounted.get(&client).is_some() {
                 continue;
             }
-            let name_of = |topic: &Name| latest_name(TopicPartition::topic(*topic), analysis).topic;
+            let name_of = |topic: &Name| analysis.state.names.resolve_placeholder(*topic);
             let topics: BTreeSet<Name> = connection.topics.iter().map(name_of).collect();
             for topic in topics {
                 by_topic.entry((client, topic)).or_default().merge(&connection.fetches);
@@ -273,7 +273,6 @@ fn accounts_by_topic<'a>(context: &TableContext<'a>) -> BTreeMap<(ReaderId, Name
             continue;
         }
         if context.selection.contains(account.last_response.pdu) && !matches!(reader, ReaderId::Replica(_)) {
-            let target = latest_name(target, context.analysis);
             by_topic
                 .entry((reader, target.topic))
                 .or_default()

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use crate::analysis::Analysis;
 use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
 use crate::facts::traffic::TopicTraffic;
 use crate::report::rows::CountedRows;
 use crate::report::selection::TappedPdu;
@@ -159,7 +158,7 @@ impl TopicsByClient {
     pub(super) fn by_latest_name(&self, analysis: &Analysis) -> BTreeMap<(ClientKey, Name), TopicCounters> {
         let mut merged = BTreeMap::<_, TopicCounters>::new();
         for ((client, topic), counters) in self.0.iter() {
-            let topic = latest_name(TopicPartition::topic(topic), analysis).topic;
+            let topic = analysis.state.names.resolve_placeholder(topic);
             merged.entry((client, topic)).or_default().add(*counters);
         }
         merged
@@ -169,12 +168,6 @@ impl TopicsByClient {
     pub(super) fn omitted(&self) -> u64 {
         self.0.omitted()
     }
-}
-
-/// A partition under the best name that its topic has by now.
-pub(super) fn latest_name(target: TopicPartition, analysis: &Analysis) -> TopicPartition {
-    let state = &analysis.state;
-    state.partitions.inferred_topics.latest_name(target, &state.names)
 }
 
 /// Whether a log end that a reader last asked for at `fetched_at` still tells its lag. A reader that has stopped fetching

@@ -2,7 +2,9 @@
 
 use std::fmt::Write;
 
-use super::counters::{Period, latest_name};
+use hashlink::LinkedHashMap;
+
+use super::counters::Period;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::sentence::Argument;
@@ -62,7 +64,7 @@ impl ErrorRowKey {
 }
 
 /// The responses with one error.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 struct ErrorRow {
     key: ErrorRowKey,
     /// The `node.id` of the client, if it is a broker or a controller that sends its own request.
@@ -130,6 +132,14 @@ impl ErrorRow {
         self.period = Period::at(now).including(Some(self.period));
     }
 
+    /// Adds a row that began later, under another name of the topic.
+    fn merge(&mut self, later: &ErrorRow) {
+        self.partition = self.partition.filter(|partition| Some(*partition) == later.partition);
+        self.message = later.message.or(self.message);
+        self.responses += later.responses;
+        self.period = later.period.including(Some(self.period));
+    }
+
     /// Writes a display filter for the client's responses with this error, from any server and about any resource.
     fn filter(&self, context: &TableContext) -> Cell {
         // The fields of an Envelope response name the broker and the Envelope.
@@ -152,7 +162,7 @@ impl ErrorRow {
                 topic,
                 partition: self.partition,
             };
-            Argument::Target(latest_name(target, analysis)).write(&analysis.state.names, out);
+            Argument::Target(target).write(&analysis.state.names, out);
         }
     }
 }
@@ -197,6 +207,15 @@ impl Table for ErrorTable {
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        vec![self.errors.section(context)]
+        let names = &context.analysis.state.names;
+        let mut rows = LinkedHashMap::<ErrorRowKey, ErrorRow>::new();
+        for (mut key, row) in self.errors.iter() {
+            key.resource = key.resource.map(|resource| names.resolve_placeholder(resource));
+            match rows.get_mut(&key) {
+                Some(earlier) => earlier.merge(row),
+                None => _ = rows.insert(key, ErrorRow { key, ..*row }),
+            }
+        }
+        vec![context.section::<ErrorRow>(rows.values(), self.errors.omitted())]
     }
 }

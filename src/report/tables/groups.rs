@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::sync::LazyLock;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 
 use super::counters::sum_of;
 use super::offsets::partitions_of;
@@ -21,14 +21,15 @@ use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::state::State;
 use crate::state::group::{ConsumerGroup, GroupDescription, GroupState};
-use crate::util::name::Name;
+use crate::util::name::{Name, NameKind};
 
 #[derive(Debug)]
 pub(crate) struct GroupRow {
     group: Name,
     /// The number of rebalances that have led to a new generation. `None` if some may have been evicted.
     rebalances: Option<i64>,
-    /// The number of partitions that the group is known to consume; `None` if none is known.
+    /// The number of partitions that the group is known to consume; `None` if none is known, or if some may be listed
+    /// both by topic id and by name.
     partitions: Option<i64>,
     /// The lag of each partition in which it is known, largest first.
     lags: Vec<PartitionLag>,
@@ -66,11 +67,12 @@ impl Row for GroupRow {
         }),
         data("Clients", PLAIN_LIST, GroupRow::clients),
         total("Rebalances", |row, _| row.rebalances),
-        total("Lag", |row, _| {
-            sum_of(row.lags.iter().map(|lag| lag.records.try_into().ok()))
-        }),
+        total("Lag", |row, _| row.lag()),
         total("Lag partitions", |row, _| {
-            row.partitions.and(row.lags.len().try_into().ok())
+            if row.partitions.is_none() && row.lags.is_empty() {
+                return None;
+            }
+            row.lags.len().try_into().ok()
         }),
         total("Partitions", |row, _| row.partitions),
         data("Lag by partition", ColumnType::List(format_lags), GroupRow::lags),
@@ -90,7 +92,8 @@ impl Row for GroupRow {
 }
 
 impl GroupRow {
-    fn new(name: Name, rebalances: Option<i64>, analysis: &Analysis) -> GroupRow {
+    /// Creates the row of a group. `with_id` has the topics whose ids are known.
+    fn new(name: Name, rebalances: Option<i64>, with_id: &HashSet<Name>, analysis: &Analysis) -> GroupRow {
         let group = analysis.state.groups.all.get(&name);
         let partitions = group.map_or(Vec::new(), |group| partitions_of(name, group, analysis));
         let mut lags = Vec::new();
@@ -99,12 +102,26 @@ impl GroupRow {
             lags.extend(row.lag().map(|records| PartitionLag { target, records }));
         }
         lags.sort_by_key(|lag| (Reverse(lag.records), lag.target));
+        let has_id_without_name = partitions.iter().any(|row| row.target.topic.kind() == NameKind::Id);
+        let lacks_id = |topic: Name| topic.kind() == NameKind::Topic && !with_id.contains(&topic);
+        let may_count_twice = has_id_without_name && partitions.iter().any(|row| lacks_id(row.target.topic));
         GroupRow {
             group: name,
             rebalances,
-            partitions: partitions.len().try_into().ok().filter(|count| *count > 0),
+            partitions: partitions
+                .len()
+                .try_into()
+                .ok()
+                .filter(|count| *count > 0 && !may_count_twice),
             lags,
         }
+    }
+
+    /// The sum of the known lags. It is only 0 if all are known, because that would say that the group has caught up.
+    fn lag(&self) -> Option<i64> {
+        let sum = sum_of(self.lags.iter().map(|lag| lag.records.try_into().ok()))?;
+        let is_complete = self.partitions == self.lags.len().try_into().ok();
+        if sum > 0 || is_complete { Some(sum) } else { None }
     }
 
     /// The state and the number of members: from their own requests, or else from a description of the group.
@@ -209,12 +226,13 @@ impl Table for GroupTable {
             *counts.entry(rebalance.group).or_default() += 1;
         }
 
+        let with_id = context.analysis.state.names.topics_with_id().collect();
         let rows = self.groups.iter().map(|(group, ())| {
             let count = match rebalances.evicted() {
                 0 => Some(counts.get(&group).copied().unwrap_or(0)),
                 _ => None,
             };
-            GroupRow::new(group, count, context.analysis)
+            GroupRow::new(group, count, &with_id, context.analysis)
         });
         vec![context.section::<GroupRow>(rows, self.groups.omitted())]
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::counters::{is_recent, latest_name};
+use super::counters::is_recent;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::sentence::Argument;
@@ -152,8 +152,7 @@ impl OffsetRow {
 pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analysis) -> Vec<OffsetRow> {
     let members = group.members.by_client();
     let mut rows = BTreeMap::new();
-    for (stored, progress) in group.partitions.all().iter() {
-        let target = latest_name(stored, analysis);
+    for (target, progress) in group.partitions.all().iter() {
         let row = rows.entry(target).or_insert(OffsetRow::new(name, target));
         row.add_fetch(progress, analysis);
         if analysis.state.is_commit_current(group, progress, &members) {
@@ -164,8 +163,7 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
     let mut subscribed: BTreeSet<Name> = rows.keys().map(|target| target.topic).collect();
     for member in group.live_members(analysis.state.now) {
         subscribed.extend(member.subscription.iter().flat_map(|topics| topics.iter().copied()));
-        for &assigned in member.partitions.iter().flat_map(|partitions| partitions.iter()) {
-            let target = latest_name(assigned, analysis);
+        for &target in member.partitions.iter().flat_map(|partitions| partitions.iter()) {
             rows.entry(target).or_insert(OffsetRow::new(name, target)).owner = Some(member.client);
         }
     }

@@ -3,7 +3,7 @@
 use foldhash::HashMap;
 
 use super::clients::write_acks;
-use super::counters::{ClientTimes, Durations, TopicCounters, TopicsByClient, latest_name, sum_of};
+use super::counters::{ClientTimes, Durations, TopicCounters, TopicsByClient, sum_of};
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::sentence::Argument;
@@ -189,7 +189,7 @@ impl ProducerTable {
     fn by_latest_name(&self, analysis: &Analysis) -> HashMap<(ClientKey, Name), Producer> {
         let mut merged = HashMap::<_, Producer>::default();
         for ((client, topic), producer) in self.producers.iter() {
-            let topic = latest_name(TopicPartition::topic(topic), analysis).topic;
+            let topic = analysis.state.names.resolve_placeholder(topic);
             merged.entry((client, topic)).or_default().merge(producer);
         }
         merged
@@ -207,13 +207,12 @@ impl ProducerTable {
         let accounts = if accounted == sent.records { accounts } else { &[] };
 
         let mut partitions = Vec::new();
-        for same_partition in accounts.chunk_by(|(one, _), (other, _)| one == other) {
-            let of_partition: Vec<_> = same_partition.iter().map(|(_, account)| *account).collect();
+        for &(target, account) in accounts {
             partitions.push(ProducedPartitionRow {
                 client,
-                target: same_partition[0].0,
-                sent: of_partition.iter().map(|account| account.sent).sum(),
-                outcomes: Outcomes::of(&of_partition),
+                target,
+                sent: account.sent,
+                outcomes: Outcomes::of(&[account]),
             });
         }
         let of_topic: Vec<_> = accounts.iter().map(|(_, account)| *account).collect();
@@ -253,7 +252,6 @@ impl Table for ProducerTable {
         let analysis = context.analysis;
         let mut accounts = HashMap::<_, Vec<_>>::default();
         for ((client, target), account) in analysis.state.partitions.producer_accounts.iter() {
-            let target = latest_name(target, analysis);
             accounts
                 .entry((client, target.topic))
                 .or_default()

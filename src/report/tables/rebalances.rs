@@ -201,11 +201,7 @@ pub(super) fn partitions_cell(partitions: Option<&[TopicPartition]>, context: &T
     let state = &context.analysis.state;
     let mut topics = Vec::new();
     for of_topic in partitions.chunk_by(|one, other| one.topic == other.topic) {
-        let topic = state
-            .partitions
-            .inferred_topics
-            .latest_name(of_topic[0], &state.names)
-            .topic;
+        let topic = state.names.resolve_placeholder(of_topic[0].topic);
         topics.push((topic, of_topic));
     }
     topics.sort_by_cached_key(|(topic, _)| state.names.bytes(*topic));

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::counters::{is_recent, latest_name};
+use super::counters::is_recent;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::component::ReaderId;
@@ -153,7 +153,7 @@ impl Table for ReplicationTable {
             let candidate = FollowerRow {
                 follower,
                 partitions: 0,
-                target: latest_name(target, analysis),
+                target,
                 position,
             };
             let row = rows.entry((follower, position.server)).or_insert(candidate);

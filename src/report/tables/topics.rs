@@ -4,11 +4,10 @@ use std::fmt::Write;
 
 use foldhash::HashSet;
 
-use super::counters::{Durations, latest_name};
+use super::counters::Durations;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
 use crate::facts::metadata::TopicLayout;
 use crate::facts::traffic::{TopicTraffic, TopicUse};
 use crate::report::cell::{Cell, ColumnType, PLAIN_LIST};
@@ -284,7 +283,7 @@ impl TopicTable {
     fn merge_named_ids(&mut self, analysis: &Analysis) {
         let mut renames = Vec::new();
         for (placeholder, row) in self.topics.iter() {
-            let name = latest_name(TopicPartition::topic(placeholder), analysis).topic;
+            let name = analysis.state.names.resolve_placeholder(placeholder);
             if name != placeholder {
                 // No message has an inferred name together with the id, so the filter needs the id.
                 let inferred_id = row
@@ -312,7 +311,7 @@ impl TopicTable {
             let is_selected = consumed
                 .last
                 .is_some_and(|last| context.selection.contains(last.response.pdu));
-            let row = self.topics.get_mut(&latest_name(target, context.analysis).topic);
+            let row = self.topics.get_mut(&target.topic);
             if let (true, Some(row)) = (is_selected, row) {
                 row.consumed.add_client(client, &mut self.listed_clients);
             }

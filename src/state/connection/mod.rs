@@ -312,10 +312,14 @@ impl Connection {
         self.transport.closing.is_some()
     }
 
-    /// The frame in which a side has closed the connection. Returns `None` unless it was the first to do so.
+    /// The frame after which a side reads nothing: its own FIN, or a reset by either side. Only the first close is known.
     pub(crate) fn closing_frame_of(&self, side: Side) -> Option<u32> {
         let closing = self.transport.closing?;
-        if closing.by == side { Some(closing.frame) } else { None }
+        if closing.by == side || self.transport.is_reset {
+            Some(closing.frame)
+        } else {
+            None
+        }
     }
 
     /// Whether the client has closed the connection, and has done so first.

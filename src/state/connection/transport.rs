@@ -25,6 +25,8 @@ pub(crate) struct TransportState {
     pub(crate) retransmitted_at: Option<Timestamp>,
     /// The first FIN or RST; `None` while the connection is open.
     pub(super) closing: Option<Closing>,
+    /// Whether that packet is an RST.
+    pub(crate) is_reset: bool,
     /// Whether any data from the server was captured.
     pub(crate) has_server_data: bool,
 }

@@ -27,7 +27,7 @@ use crate::thresholds::{
     ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG_WAIT, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, REPEATED, STALE,
 };
 use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
+use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
 use crate::util::series::{Mergeable, StateSummary, TimeSeries};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -76,6 +76,23 @@ impl Groups {
         has_room
     }
 
+    /// Moves the progress and the assignments of topic ids to the names that they have got.
+    pub(in crate::state) fn name_topics(&mut self, names: &NameTable) {
+        for group in self.all.peek_all_mut() {
+            group.partitions.name_topics(names);
+            for member in group.members.by_id.peek_all_mut() {
+                let Some(assigned) = &mut member.partitions else {
+                    continue;
+                };
+                if assigned.iter().any(|target| target.named(names) != *target) {
+                    let mut named: Vec<_> = assigned.iter().map(|target| target.named(names)).collect();
+                    named.sort_unstable();
+                    *assigned = named.into();
+                }
+            }
+        }
+    }
+
     /// The number of groups, members and partitions that were evicted, or found no room.
     pub(super) fn evicted(&self) -> u64 {
         let mut count = self.all.evictions() + self.rejected + self.rebalances.evicted_groups();
@@ -118,7 +135,7 @@ pub(crate) struct GroupMember {
     /// The number of assigned partitions, and the response with the assignment. `None` in a share group.
     pub(crate) assigned: Option<(u32, PduRef)>,
     /// The partitions of the member's latest assignment, sorted; `None` if that was not captured. A topic may be the
-    /// placeholder of an id, whose name `InferredTopics::latest_name` finds.
+    /// placeholder of an id.
     pub(crate) partitions: Option<Rc<[TopicPartition]>>,
     /// The topics that the member subscribes to; `None` if they were not captured.
     pub(crate) subscription: Option<Rc<[Name]>>,
@@ -528,6 +545,30 @@ impl GroupProgress {
         self.restarts = None;
     }
 
+    /// Adds the progress under another name of the partition. Fetches, commits and monitoring may each use either name.
+    fn merge(&mut self, mut other: GroupProgress) {
+        let offset_seen_in = |progress: &GroupProgress| progress.committed.map(|committed| committed.response.pdu);
+        let fetched_at = |progress: &GroupProgress| progress.fetch_trend.map(|trend| trend.last.time);
+        // The group's own commits tell more than the offsets that monitoring shows. Of those, the later one is added.
+        let is_other_later = offset_seen_in(&other) > offset_seen_in(self);
+        let takes_other = match (self.advance_count, other.advance_count) {
+            (0, 0) if self.committed.is_some() && other.committed.is_some() => !is_other_later,
+            (0, 1..) => true,
+            (1.., 0) => false,
+            _ => is_other_later,
+        };
+        if takes_other {
+            std::mem::swap(self, &mut other);
+        }
+        if let (Some(later), true) = (other.committed, offset_seen_in(&other) > offset_seen_in(self)) {
+            self.record_fetched_offset(later.offset, LogEnd::default(), later.response);
+        }
+        if fetched_at(&other) > fetched_at(self) {
+            self.fetch_trend = other.fetch_trend;
+            self.last_fetch = other.last_fetch;
+        }
+    }
+
     /// Records how far the group has fetched.
     pub(crate) fn record_fetch_position(&mut self, sample: LagSample) {
         self.fetch_trend = Some(LagTrend::after(self.fetch_trend, sample));
@@ -719,11 +760,14 @@ impl GroupPartitions {
         result
     }
 
-    pub(crate) fn remove(&mut self, target: TopicPartition) {
-        if let Some(removed) = self.by_partition.remove(&target) {
-            self.replace_lag(removed.lag(), None);
-            self.replace_count(1, 0);
-        }
+    fn name_topics(&mut self, names: &NameTable) {
+        let before = self.by_partition.len();
+        self.by_partition
+            .merge_keys(|target| target.named(names), GroupProgress::merge);
+        self.replace_count(before, self.by_partition.len());
+        let lags = self.by_partition.values().filter_map(GroupProgress::lag);
+        self.known_lags = lags.clone().count();
+        self.total_lag = lags.map(i128::from).sum();
     }
 
     fn replace_count(&self, old: usize, new: usize) {

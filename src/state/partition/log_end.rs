@@ -2,7 +2,7 @@
 
 use crate::facts::errors::TopicPartition;
 use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::Endpoint;
+use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::pdu::PduRef;
 
 /// The maximum number of partitions whose end is stored: of those that groups consume, and of the others.
@@ -78,6 +78,22 @@ impl LogEnds {
     /// The number of partitions of groups that were evicted, or found no room.
     pub(super) fn evicted(&self) -> u64 {
         self.watched.evictions() + self.rejected
+    }
+
+    /// Moves the samples of topic ids to the names that they have got.
+    pub(in crate::state) fn name_topics(&mut self, names: &NameTable) {
+        // ListOffsets has no topic ids.
+        let merge = |own: &mut LogEnd, by_id: LogEnd| own.appended = own.appended.or(by_id.appended);
+        self.watched.merge_keys(|target| target.named(names), merge);
+
+        let watched = self.watched.iter().map(|(target, _)| target);
+        let in_both: Vec<_> = watched.filter(|target| self.listed.get(target).is_some()).collect();
+        for target in in_both {
+            if let (Some(end), Some(mut listed)) = (self.watched.peek_mut(&target), self.listed.remove(&target)) {
+                merge(&mut listed, *end);
+                *end = listed;
+            }
+        }
     }
 
     /// Records the latest offset in a ListOffsets response.

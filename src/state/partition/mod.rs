@@ -25,7 +25,7 @@ use crate::state::partition::producer_account::ProducerAccounts;
 use crate::state::partition::reader_account::ReaderAccounts;
 use crate::state::partition::replicas::ReplicaSets;
 use crate::state::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
-use crate::thresholds::{LONG, NOTICEABLE_DELAY, REPEATED};
+use crate::thresholds::{LONG, NOTICEABLE_DELAY, PATIENCE, REPEATED};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
@@ -63,8 +63,10 @@ pub(crate) struct PartitionState {
     pub(crate) failing_topics: FailingTopics,
     /// The topics that any consumer has fetched.
     pub(crate) consumed_topics: ConsumedTopics,
-    /// The names of topic ids that follow from commits.
+    /// The commits and fetches from which the names of topic ids may follow.
     pub(crate) inferred_topics: InferredTopics,
+    /// How often the state of topic ids was merged into that of their names.
+    pub(super) topic_merges: u32,
 }
 
 impl PartitionState {
@@ -157,6 +159,25 @@ pub(crate) struct ProducedPartition {
 }
 
 impl ProducedPartition {
+    /// The progress after the first append of a producer.
+    const fn new(append: LastAppend, response: PduRef, expired_timestamp: Option<Timestamp>) -> ProducedPartition {
+        ProducedPartition {
+            first_offset: append.offset,
+            first_response: response,
+            expired_timestamp,
+            last: append,
+            log_start_offset: None,
+            transaction: None,
+        }
+    }
+
+    /// Takes the progress under another name of the partition, if that is more recent.
+    pub(super) fn merge(&mut self, other: ProducedPartition) {
+        if other.last.time > self.last.time {
+            *self = other;
+        }
+    }
+
     /// Makes an append the `start` of a transaction, unless one has begun since the producer's `last_end` of one.
     pub(crate) fn record_transactional_append(&mut self, start: TransactionStart, last_end: PduId) {
         let is_open = self
@@ -185,6 +206,8 @@ pub(crate) struct PendingResume {
     pub(crate) committed: Option<i64>,
     /// Whether the consumer has since asked for the latest offset with ListOffsets.
     pub(crate) has_sought_end: bool,
+    /// The OffsetFetch response.
+    response: PduId,
 }
 
 /// The last Fetch response that contained a partition.
@@ -271,6 +294,8 @@ pub(crate) struct ConsumedPartition {
     pub(crate) open_transaction: Option<Box<RepeatedOffset>>,
     /// The longest time for which an earlier transaction was open.
     pub(crate) longest_transaction: TimeDelta,
+    /// That transaction and the response that shows its end, if it has blocked the consumer for unusually long.
+    pub(crate) past_blockage: Option<Box<(RepeatedOffset, PduRef)>>,
     /// The offset and defect of a batch that was delivered when the consumer last started or moved back.
     defective_batch: Option<(i64, RecordDefect)>,
     /// Whether any value has had the Schema Registry prefix.
@@ -280,6 +305,19 @@ pub(crate) struct ConsumedPartition {
 }
 
 impl ConsumedPartition {
+    /// Adds the progress under another name of the partition. A consumer may ask for its offset by name, and fetch by id.
+    pub(super) fn merge(&mut self, mut other: ConsumedPartition) {
+        let last_fetch = |consumed: &ConsumedPartition| consumed.last.map(|last| last.response.pdu);
+        if last_fetch(&other) > last_fetch(self) {
+            std::mem::swap(self, &mut other);
+        }
+        let Some(resuming) = other.resuming else { return };
+        self.group.get_or_insert(resuming.group);
+        if Some(resuming.response) > last_fetch(self) {
+            self.resuming = Some(resuming);
+        }
+    }
+
     /// Records a Fetch response that contains the partition, with or without records.
     pub(crate) fn record_fetch(&mut self, fetched: &FetchedPartition, connection: ConnectionId, response: PduRef) {
         let fetch_offset = fetched.fetch_offset;
@@ -346,6 +384,13 @@ impl ConsumedPartition {
                 return;
             }
             let was_open_for = response.time - open.occurrences.first.time;
+            let has_blocked = self.last.is_some_and(|last| last.end_offset == open.offset);
+            if has_blocked && open.occurrences.duration() >= PATIENCE.max(self.longest_transaction * 2) {
+                self.past_blockage = Some(Box::new((**open, response)));
+            } else if was_open_for * 2 > self.longest_transaction {
+                // Such transactions are usual here.
+                self.past_blockage = None;
+            }
             self.longest_transaction = self.longest_transaction.max(was_open_for);
         }
         self.open_transaction = first_offset.map(|offset| Box::new(RepeatedOffset::after(None, offset, response)));

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
+use super::reader_account::sum;
 use crate::decode::records::BatchHeader;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
@@ -87,6 +88,18 @@ impl ProducerAccount {
         }
     }
 
+    /// Adds the account under another name of the partition.
+    pub(in crate::state) fn merge(&mut self, other: ProducerAccount) {
+        self.sent += other.sent;
+        self.acknowledged = sum(self.acknowledged, other.acknowledged);
+        self.failed = sum(self.failed, other.failed);
+        self.sent_again = sum(self.sent_again, other.sent_again);
+        self.last_acknowledged = self.last_acknowledged.max(other.last_acknowledged);
+        self.duplicated += other.duplicated;
+        self.open.extend(other.open);
+        self.open.make_contiguous().sort_by_key(|batch| batch.request.pdu);
+    }
+
     /// Adds the records of a request. Returns the duplicates if they may now be in the log twice.
     pub(in crate::state) fn add_batch(
         &mut self,
@@ -113,7 +126,7 @@ impl ProducerAccount {
             is_too_late: request.is_too_late,
         };
         let earlier = self.take_repeated(&batch, connections);
-        if self.open.len() == MAX_OPEN_BATCHES {
+        while self.open.len() >= MAX_OPEN_BATCHES {
             self.open.pop_front();
             self.sent_again = None;
         }

@@ -114,7 +114,7 @@ pub(crate) struct ReaderAccount {
 }
 
 /// The sum of two counts, which is unknown if either is.
-fn sum(one: Option<u64>, other: Option<u64>) -> Option<u64> {
+pub(super) fn sum(one: Option<u64>, other: Option<u64>) -> Option<u64> {
     Some(one?.saturating_add(other?))
 }
 
@@ -132,6 +132,14 @@ impl ReaderAccount {
             transactions: SmallVec::new(),
             cursor: None,
         }
+    }
+
+    /// Adds the account under another name of the partition. The more recent one has the position.
+    pub(in crate::state) fn merge(&mut self, mut other: ReaderAccount) {
+        if other.last_response.pdu > self.last_response.pdu {
+            std::mem::swap(self, &mut other);
+        }
+        self.add(&other);
     }
 
     /// Adds the numbers of another account.

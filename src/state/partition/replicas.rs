@@ -80,7 +80,7 @@ impl OutOfSyncReplica {
 /// The replicas of one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartitionReplicas {
-    /// The name of the topic, or the placeholder of its id if the partition has changed before the name was known.
+    /// The name of the topic, if a Metadata response has listed the partition.
     pub(crate) topic: Option<Name>,
     replicas: BrokerIds,
     isr: BrokerIds,
@@ -213,9 +213,7 @@ impl ReplicaSets {
     ) -> PartitionChange {
         let partition = self.all.entry((update.topic, update.partition));
         let target = TopicPartition {
-            topic: *partition
-                .topic
-                .get_or_insert_with(|| names.topic_name_or_id(update.topic)),
+            topic: partition.topic.unwrap_or_else(|| names.topic_name_or_id(update.topic)),
             partition: Some(update.partition),
         };
         let previous_isr = if partition.has_isr_changed {
@@ -235,11 +233,10 @@ impl ReplicaSets {
         }
 
         if let Some(leader) = update.leader.filter(|leader| *leader != NO_LEADER) {
-            let key = self.election_key(target, names);
             if update.is_unclean {
                 let frames = at.frame..u32::MAX;
                 self.elections.insert(
-                    key,
+                    target,
                     UncleanElection {
                         leader,
                         previous_isr,
@@ -248,7 +245,7 @@ impl ReplicaSets {
                 );
             } else if let Some(election) = self
                 .elections
-                .get_mut(&key)
+                .get_mut(&target)
                 .filter(|election| election.leader != leader)
             {
                 election.frames.end = election.frames.end.min(at.frame);
@@ -309,24 +306,17 @@ impl ReplicaSets {
         unexplained.map(|(_, shrunk)| shrunk)
     }
 
-    /// The key of a partition in `elections`. Its topic may have had no name at the time of the election.
-    fn election_key(&self, target: TopicPartition, names: &NameTable) -> TopicPartition {
-        let alias = names
-            .topic_alias(target.topic)
-            .map(|topic| TopicPartition { topic, ..target });
-        alias
-            .filter(|alias| self.elections.get(alias).is_some())
-            .unwrap_or(target)
+    /// Moves the partitions of topic ids to the names that they have got.
+    pub(in crate::state) fn name_topics(&mut self, names: &NameTable) {
+        self.elections.merge_keys(|target| target.named(names), |_, _| {});
+        for shrunk in self.shrunk.peek_all_mut() {
+            shrunk.target = shrunk.target.named(names);
+        }
     }
 
     /// The unclean election whose winner was the leader of a partition in this frame.
-    pub(crate) fn unclean_election_before(
-        &self,
-        target: TopicPartition,
-        frame: u32,
-        names: &NameTable,
-    ) -> Option<&UncleanElection> {
-        let election = self.elections.get(&self.election_key(target, names));
+    pub(crate) fn unclean_election_before(&self, target: TopicPartition, frame: u32) -> Option<&UncleanElection> {
+        let election = self.elections.get(&target);
         election.filter(|election| election.frames.contains(&frame))
     }
 

@@ -1,13 +1,12 @@
 //! The sizes of topics, the topics that consumers have fetched, those that clients cannot use, and the names that are inferred.
 
-use foldhash::HashMap;
 use smallvec::SmallVec;
 
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::schema::error_codes::code;
 use crate::util::bounded::BoundedMap;
-use crate::util::name::{Name, NameKind, NameTable};
+use crate::util::name::{Name, NameTable};
 use crate::util::pdu::{PduId, PduRef};
 use crate::util::time::Timestamp;
 
@@ -78,42 +77,32 @@ struct UnnamedFetches {
     pairings: Vec<Pairing>,
 }
 
-/// The names of topic ids that no message gives. Consumers fetch by id and commit by name, so in a capture without a
+/// Infers the names that no message gives to topic ids. Consumers fetch by id and commit by name, so in a capture without a
 /// Metadata response, only the offsets show which belong together.
 #[derive(Debug, Default)]
 pub(crate) struct InferredTopics {
-    /// By the placeholder of the id.
-    names: BoundedMap<Name, Name, MAX_TOPICS>,
     clients: BoundedMap<ClientKey, UnnamedFetches, MAX_TOPICS>,
 }
 
 impl InferredTopics {
     /// The number of entries that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
-        self.names.evictions() + self.clients.evictions()
+        self.clients.evictions()
     }
 
-    /// The partition under its inferred name, or else unchanged.
-    pub(crate) fn resolve(&self, target: TopicPartition) -> TopicPartition {
-        if target.topic.kind() != NameKind::Id {
-            return target;
+    /// Stops looking for the names of the ids that have got one.
+    pub(in crate::state) fn forget_named(&mut self, names: &NameTable) {
+        for fetches in self.clients.peek_all_mut() {
+            for id in fetches.ids.clone() {
+                let name = names.resolve_placeholder(id);
+                if name != id {
+                    fetches.forget(id, name);
+                }
+            }
         }
-        let topic = self.names.get(&target.topic).copied().unwrap_or(target.topic);
-        TopicPartition { topic, ..target }
     }
 
-    /// The partition under the best name that is known by now: from a later message, or else inferred.
-    pub(crate) fn latest_name(&self, target: TopicPartition, names: &NameTable) -> TopicPartition {
-        let topic = names.resolve_placeholder(target.topic);
-        self.resolve(TopicPartition { topic, ..target })
-    }
-
-    /// The inferred names, each with the placeholder of its id.
-    pub(crate) fn ids_by_name(&self) -> HashMap<Name, Name> {
-        self.names.iter().map(|(id, name)| (*name, id)).collect()
-    }
-
-    /// The topic ids that a client has fetched before they had a name, unless one was inferred since.
+    /// The topic ids that a client has fetched, and that have no name.
     pub(crate) fn unnamed_ids_of(&self, client: ClientKey) -> &[Name] {
         self.clients.get(&client).map_or(&[], |fetches| &fetches.ids)
     }
@@ -132,6 +121,7 @@ impl InferredTopics {
         &mut self,
         client: ClientKey,
         advanced: &[(TopicPartition, i64)],
+        names: &mut NameTable,
         has_fetched: impl Fn(TopicPartition, i64) -> Option<bool>,
     ) {
         let Some(fetches) = self.clients.get_mut(&client) else {
@@ -153,14 +143,22 @@ impl InferredTopics {
             }
         }
         while let Some(Pairing { name, id, .. }) = fetches.unambiguous() {
-            self.names.insert(id, name);
-            fetches.ids.retain(|other| *other != id);
-            fetches.pairings.retain(|other| other.id != id && other.name != name);
+            // A name from a message may still wait for its merge.
+            if names.resolve_placeholder(id) == id {
+                names.name_placeholder(id, name);
+            }
+            fetches.forget(id, name);
         }
     }
 }
 
 impl UnnamedFetches {
+    /// Removes an id and its name, which no other id can have.
+    fn forget(&mut self, id: Name, name: Name) {
+        self.ids.retain(|other| *other != id);
+        self.pairings.retain(|other| other.id != id && other.name != name);
+    }
+
     fn record(&mut self, name: Name, id: Name, is_match: bool) {
         let index = self
             .pairings
@@ -193,12 +191,12 @@ impl UnnamedFetches {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::util::name::NameTable;
+    use crate::util::name::NameKind;
 
     /// The names that are inferred for two topic ids, if a client has fetched `fetched(id, round)` records of each and
     /// commits them under the names `a` and `b`.
     fn infer(fetched: impl Fn(usize, i64) -> std::ops::RangeInclusive<i64>) -> [bool; 2] {
-        let names = NameTable::default();
+        let mut names = NameTable::default();
         let partition = |kind, name: &[u8]| TopicPartition {
             topic: names.intern(kind, name),
             partition: Some(0),
@@ -216,12 +214,12 @@ mod tests {
         }
         for round in 1..10 {
             let commits = [0, 1].map(|index| (topics[index], *fetched(index, round).end()));
-            inferred.on_commit(client, &commits, |target, offset| {
+            inferred.on_commit(client, &commits, &mut names, |target, offset| {
                 let index = ids.iter().position(|id| *id == target)?;
                 Some(fetched(index, round).contains(&offset))
             });
         }
-        [0, 1].map(|index| inferred.resolve(ids[index]) == topics[index])
+        [0, 1].map(|index| ids[index].named(&names) == topics[index])
     }
 
     #[test]

@@ -2,7 +2,6 @@
 
 use super::producer_account::{Duplicates, ProducerAccount};
 use super::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
-use crate::facts::errors::TopicPartition;
 use crate::facts::message::Facts;
 use crate::facts::partitions::PartitionEntry;
 use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
@@ -32,7 +31,7 @@ pub(crate) fn apply(facts: &Facts, state: &mut State) {
 
 /// Counts the records in a Produce request. Returns the duplicates if they may now be in the log twice.
 fn on_sent(partition: &PartitionEntry, request: &Facts, state: &mut State) -> Option<Duplicates> {
-    let target = produced_target(partition, request, state)?;
+    let target = partition.target(&state.names)?;
     let key = (request.client, target);
     if let Some((_, evicted)) = state.partitions.producer_accounts.evict_if_full(&key) {
         state.partitions.evicted_rejections += u64::from(evicted.open.iter().any(|batch| batch.rejection.is_some()));
@@ -46,7 +45,7 @@ fn on_sent(partition: &PartitionEntry, request: &Facts, state: &mut State) -> Op
 
 /// Counts a result in the response to the Produce `request`.
 fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state: &mut State) {
-    let Some(target) = produced_target(partition, response, state) else {
+    let Some(target) = partition.target(&state.names) else {
         return;
     };
     if let Some(account) = state.partitions.producer_accounts.get_mut(&(response.client, target)) {
@@ -54,23 +53,9 @@ fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state
     }
 }
 
-/// Resolves a partition, and moves its producer's account from the topic id to the name if that has become known.
-fn produced_target(partition: &PartitionEntry, message: &Facts, state: &mut State) -> Option<TopicPartition> {
-    let target = partition.target(&state.names)?;
-    let accounts = &mut state.partitions.producer_accounts;
-    if let Some(former) = target.before_it_was_named(&state.names) {
-        if accounts.get(&(message.client, target)).is_none() {
-            if let Some(account) = accounts.remove(&(message.client, former)) {
-                accounts.insert((message.client, target), account);
-            }
-        }
-    }
-    Some(target)
-}
-
 /// Counts a partition in a Fetch response. The consumer's progress must still be that before the response.
 fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
-    let Some(by_id) = partition.target(&state.names) else {
+    let Some(target) = partition.target(&state.names) else {
         return;
     };
     let connection = state.connection(response.connection);
@@ -79,11 +64,7 @@ fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
         None if connection.is_from_node() => return,
         None => ReaderId::Consumer(response.client),
     };
-    let target = state.partitions.inferred_topics.resolve(by_id);
-    let key = (reader, target);
-    let former = target.before_it_was_named(&state.names).unwrap_or(by_id);
-    move_account((reader, former), key, state);
-    count_fetched(key, partition, response, state);
+    count_fetched((reader, target), partition, response, state);
 }
 
 fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, state: &mut State) {
@@ -163,11 +144,8 @@ fn on_acquired(partition: &PartitionEntry, response: &Facts, state: &mut State) 
     let key = (reader, target);
     state.transitions.push(Transition::Reader(key, ReaderChange::Acquired));
 
-    // The group and the name of the topic may have become known since the last response.
-    let former = target.before_it_was_named(&state.names).unwrap_or(target);
-    for former_key in [(consumer, former), (consumer, target), (reader, former)] {
-        move_account(former_key, key, state);
-    }
+    // The group may have become known since the last response.
+    move_account((consumer, target), key, state);
     let account = state
         .partitions
         .reader_accounts
@@ -182,7 +160,7 @@ fn on_acquired(partition: &PartitionEntry, response: &Facts, state: &mut State) 
     }
 }
 
-/// Moves an account to the better name of its reader or partition. An account that is already there adds it up.
+/// Moves an account to the better name of its reader. An account that is already there adds it up.
 fn move_account(from: ReaderKey, to: ReaderKey, state: &mut State) {
     if from == to {
         return;

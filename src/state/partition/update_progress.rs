@@ -78,7 +78,10 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
 
     let mut last_group = None;
     for fetched in partitions {
-        track_topic_name(facts.client, client_group, fetched, state);
+        let topic = fetched.target.topic;
+        if topic.kind() == NameKind::Id {
+            state.partitions.inferred_topics.record_unnamed(facts.client, topic);
+        }
         let consumed = state.partitions.consumed.entry((facts.client, fetched.target));
         let previous = consumed.last;
         let resuming = consumed.resuming;
@@ -91,7 +94,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         match previous {
             Some(last) if last.is_truncated_by(fetched) => record_truncation(facts, last, fetched, state),
             Some(_) => {}
-            None => _ = state.partitions.consumed_topics.insert(fetched.target.topic, ()),
+            None => _ = state.partitions.consumed_topics.insert(topic, ()),
         }
         if let Some(group) = group {
             record_group_fetch(facts, fetched, group, resuming, state);
@@ -108,7 +111,6 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
 fn on_fetch_redirects(facts: &Facts, state: &mut State) {
     let redirected = facts.partitions.iter().filter(|partition| partition.is_redirected());
     for target in redirected.filter_map(|partition| partition.target(&state.names)) {
-        let target = state.partitions.inferred_topics.resolve(target);
         let Some(consumed) = state.partitions.consumed.get_mut(&(facts.client, target)) else {
             continue;
         };
@@ -160,47 +162,6 @@ fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition,
         .partitions
         .truncations
         .get_or_insert_with(fetched.target, || truncation);
-}
-
-/// Records that the name of a fetched topic is unknown, or applies the name that was inferred.
-fn track_topic_name(client: ClientKey, group: Option<Name>, fetched: &FetchedPartition, state: &mut State) {
-    if let Some(unnamed) = fetched.unnamed_target {
-        rename_partition(client, group, unnamed, fetched.target, state);
-    } else if fetched.target.topic.kind() == NameKind::Id {
-        state
-            .partitions
-            .inferred_topics
-            .record_unnamed(client, fetched.target.topic);
-    }
-}
-
-/// Moves the progress of a consumer in a partition from the topic id to the name that was inferred for it.
-fn rename_partition(
-    client: ClientKey,
-    group: Option<Name>,
-    old: TopicPartition,
-    new: TopicPartition,
-    state: &mut State,
-) {
-    let Some(consumed) = state.partitions.consumed.remove(&(client, old)) else {
-        return;
-    };
-    if let Some(group) = consumed
-        .group
-        .or(group)
-        .and_then(|group| state.groups.all.get_mut(&group))
-    {
-        let trend = group
-            .partitions
-            .all()
-            .get(&old)
-            .and_then(|progress| progress.fetch_trend);
-        group.partitions.remove(old);
-        group
-            .partitions
-            .update(new, |progress| progress.fetch_trend = trend.or(progress.fetch_trend));
-    }
-    state.partitions.consumed.insert((client, new), consumed);
 }
 
 /// Applies one fetched partition to the progress of its group. `resuming` is set for the consumer's first fetch since
@@ -289,6 +250,7 @@ pub(in crate::state) fn on_offset_fetch_response(facts: &Facts, state: &mut Stat
                     group,
                     committed,
                     has_sought_end: false,
+                    response: facts.id,
                 };
                 state.partitions.consumed.entry((facts.client, target)).resuming = Some(resuming);
             }
@@ -308,11 +270,7 @@ fn record_fetched_offset(name: Name, target: TopicPartition, offset: i64, respon
     }
     let log_end = state.partitions.log_ends.watch_if_room(target);
     let group = state.groups.entry(name);
-    // Earlier responses may have had the topic id, before a message named it.
-    let former = target.before_it_was_named(&state.names);
-    let earlier = former.and_then(|former| group.partitions.all().get(&former)?.committed);
     let has_advanced = group.partitions.update(target, |progress| {
-        progress.committed = progress.committed.or(earlier);
         progress.record_fetched_offset(offset, log_end, response)
     });
     if has_advanced {
@@ -368,13 +326,11 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
     }
     let commit = &pending.commit;
     let response = facts.pdu_ref();
-    let failed: HashSet<TopicPartition> = facts.errors.errors.iter().filter_map(ResponseError::target).collect();
     let by = commit_sender(facts, pending);
 
-    let offsets = commit.offsets.iter().copied();
-    let accepted = offsets.filter(|(target, offset)| *offset >= 0 && !failed.contains(target));
+    let accepted = accepted_offsets(facts, pending, state);
     if is_from_tool(facts, pending, state) {
-        record_offset_resets(facts, commit.group, accepted.clone(), state);
+        record_offset_resets(facts, commit.group, accepted.iter().copied(), state);
     }
     let commits = &mut state.groups.coordinator_commits;
     for (target, offset) in accepted.clone() {
@@ -436,6 +392,22 @@ fn commit_sender(response: &Facts, pending: &PendingCommit) -> Option<(ClientKey
         return None;
     }
     Some((response.client, response.server))
+}
+
+/// The offsets of a commit for which its response has no error.
+fn accepted_offsets(response: &Facts, pending: &PendingCommit, state: &State) -> SmallVec<[(TopicPartition, i64); 8]> {
+    let failed: HashSet<TopicPartition> = response
+        .errors
+        .errors
+        .iter()
+        .filter_map(ResponseError::target)
+        .collect();
+    let offsets = pending.commit.offsets.iter();
+    // A topic id may have got its name since the request.
+    let named = offsets.map(|&(target, offset)| (target.named(&state.names), offset));
+    named
+        .filter(|(target, offset)| *offset >= 0 && !failed.contains(target))
+        .collect()
 }
 
 /// Whether a higher offset is already known for a partition of a commit.
@@ -507,7 +479,7 @@ fn infer_topic_names(client: ClientKey, advanced: &[(TopicPartition, i64)], stat
     state
         .partitions
         .inferred_topics
-        .on_commit(client, advanced, has_fetched);
+        .on_commit(client, advanced, &mut state.names, has_fetched);
 }
 
 /// Applies the offsets in a Produce response.
@@ -539,14 +511,7 @@ pub(crate) fn on_produce_response(
             response,
             leader: server,
         };
-        let first_append = || ProducedPartition {
-            first_offset: offset,
-            first_response: response,
-            expired_timestamp,
-            last: append,
-            log_start_offset: None,
-            transaction: None,
-        };
+        let first_append = || ProducedPartition::new(append, response, expired_timestamp);
         let key = (client, target);
         let produced = state.partitions.produced.get_or_insert_with(key, first_append);
 

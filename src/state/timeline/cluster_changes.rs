@@ -16,7 +16,7 @@ use crate::state::timeline::changes::{Change, ClusterChangeId};
 use crate::state::{State, Transition};
 use crate::thresholds::{SAME_EVENT, TRANSIT};
 use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::Name;
+use crate::util::name::{Name, NameTable};
 use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
 
@@ -124,6 +124,16 @@ pub(crate) struct ClusterChanges {
 }
 
 impl ClusterChanges {
+    /// Moves the latest values of topic ids to the names that they have got.
+    pub(in crate::state) fn name_topics(&mut self, names: &NameTable) {
+        let keep_later = |own: &mut LatestValue, other: LatestValue| {
+            if other.time > own.time {
+                *own = other;
+            }
+        };
+        self.latest.merge_keys(|subject| subject.named(names), keep_later);
+    }
+
     /// The change with this id, or `None` if it was evicted.
     pub(crate) fn get(&self, id: ClusterChangeId) -> Option<&RecordedChange> {
         self.all.get(&id)
@@ -198,9 +208,9 @@ impl State {
         author: Option<Author>,
         at: PduRef,
     ) {
-        let subject = change.subject;
+        let subject = change.subject.named(&self.names);
         let value = fingerprint(&change.value);
-        let latest = self.latest_value(subject);
+        let latest = self.timeline.cluster_changes.latest.get(&subject).copied();
         if let Some(same) = latest.filter(|latest| latest.is_shown_by(&change.value, author, at.time)) {
             if let (Some(id), Some(author)) = (same.id, author) {
                 self.timeline.cluster_changes.add_author(id, author);
@@ -226,16 +236,6 @@ impl State {
         if !is_edit && previous != Some(value) && latest.is_some_and(|latest| latest.previous == Some(value)) {
             self.transitions.push(Transition::Reverted(subject));
         }
-    }
-
-    /// The latest change of a subject. The metadata log deletes a topic by its id, which may get its name afterwards.
-    fn latest_value(&self, subject: ChangeSubject) -> Option<LatestValue> {
-        let by_id = match subject {
-            ChangeSubject::Topic(topic) => self.names.topic_alias(topic).map(ChangeSubject::Topic),
-            _ => None,
-        };
-        let latest = &self.timeline.cluster_changes.latest;
-        latest.get(&subject).or_else(|| latest.get(&by_id?)).copied()
     }
 
     /// Records the new replicas, leader and ISR of a partition, and hands the change to the checks.

@@ -143,8 +143,10 @@ pub struct NameTable {
     addresses: RefCell<HashMap<IpAddr, Name>>,
     /// The topic ids that were used in place of a topic name, each with its interned text form.
     topic_placeholders: RefCell<HashMap<u128, Name>>,
-    /// For each topic that was named after its placeholder had been used: the name by the placeholder, and the reverse.
-    topic_aliases: HashMap<Name, Name>,
+    /// The name of each placeholder that has got one, from a message or by inference.
+    named_placeholders: HashMap<Name, Name>,
+    /// Whether a placeholder has got a name, and the state may still have something under that placeholder.
+    pub(crate) has_newly_named_topics: bool,
     /// The name of each topic id, and the first PDU that contained both.
     topics: BoundedMap<u128, (Name, PduId), MAX_NAMES>,
 }
@@ -285,9 +287,21 @@ impl NameTable {
         self.topic_placeholders.borrow().values().copied().collect()
     }
 
-    /// The topics whose ids are known.
+    /// The topics whose ids are known or inferred.
     pub(crate) fn topics_with_id(&self) -> impl Iterator<Item = Name> {
-        self.topics.values().map(|(name, _)| *name)
+        let stated = self.topics.values().map(|(name, _)| *name);
+        stated.chain(self.named_placeholders.values().copied())
+    }
+
+    /// The topic names that are only inferred, each with its id.
+    pub(crate) fn inferred_topics(&self) -> HashMap<Name, [u8; 16]> {
+        let mut inferred = HashMap::default();
+        for (id, placeholder) in self.topic_placeholders.borrow().iter() {
+            if let (Some(name), None) = (self.named_placeholders.get(placeholder), self.topics.get(id)) {
+                inferred.insert(*name, id.to_be_bytes());
+            }
+        }
+        inferred
     }
 
     /// Whether `name` consists of exactly these bytes.
@@ -307,6 +321,11 @@ impl NameTable {
 
     /// Returns the name of a topic id. While the name is unknown, the text form of the id is its placeholder.
     pub(crate) fn topic_name_or_id(&self, id: [u8; 16]) -> Name {
+        self.resolve_placeholder(self.stated_topic_name_or_id(id))
+    }
+
+    /// Like [`topic_name_or_id`](Self::topic_name_or_id), but a name that is only inferred counts as unknown.
+    pub(crate) fn stated_topic_name_or_id(&self, id: [u8; 16]) -> Name {
         if let Some((name, _)) = self.topic_name(id) {
             return self
                 .namespaces
@@ -333,14 +352,13 @@ impl NameTable {
         let key = u128::from_be_bytes(id);
         let (name, _) = *self.topics.get_or_insert_with(key, || (name, pdu));
         if let Some(&placeholder) = self.topic_placeholders.get_mut().get(&key) {
-            self.topic_aliases.insert(placeholder, name);
-            self.topic_aliases.insert(name, placeholder);
+            self.name_placeholder(placeholder, name);
         }
     }
 
-    /// The name that was learned for a placeholder, or the placeholder that was used for a name before it was learned.
-    pub(crate) fn topic_alias(&self, topic: Name) -> Option<Name> {
-        self.topic_aliases.get(&topic).copied()
+    /// Gives the placeholder of a topic id its name. This replaces one that was inferred.
+    pub(crate) fn name_placeholder(&mut self, placeholder: Name, name: Name) {
+        self.has_newly_named_topics |= self.named_placeholders.insert(placeholder, name).is_none();
     }
 
     /// The name that was learned for the placeholder of a topic id. Any other name is returned as it is.
@@ -348,7 +366,7 @@ impl NameTable {
         if name.kind() != NameKind::Id {
             return name;
         }
-        self.topic_alias(name).unwrap_or(name)
+        self.named_placeholders.get(&name).copied().unwrap_or(name)
     }
 
     /// How often a name did not fit or a topic id was evicted.

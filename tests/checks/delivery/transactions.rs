@@ -38,3 +38,26 @@ fn an_open_transaction_blocks_read_committed_consumers() {
     assert_eq!(reported_rules(&scene(true, 6)), ["(transaction_open)"]);
     assert_eq!(reported_rules(&scene(false, 7)), ["(transaction_open)"]);
 }
+
+#[test]
+fn an_unusually_long_transaction_that_has_ended_is_resolved() {
+    let resolved = |fetches_per_transaction: &[i64]| {
+        let mut scenario = Scenario::new();
+        let mut consumer = Consumer::join(&mut scenario, 1);
+        consumer.is_read_committed = true;
+        for (offset, &fetches) in (20..).zip(fetches_per_transaction) {
+            consumer.last_stable_offset = Some(offset);
+            consumer.repeat(fetches, 5, |consumer, _| consumer.fetch(offset, Vec::new(), 30));
+        }
+        let entries = report(&scenario).resolved;
+        Vec::from_iter(entries.iter().map(|entry| entry.text.to_string()))
+    };
+    assert_eq!(
+        resolved(&[11, 1]),
+        [
+            "An open transaction held orders-0 at offset 20 for at least 50 s: consumers with read_committed had to wait for its end"
+        ]
+    );
+    assert_eq!(resolved(&[5, 1]), [""; 0]);
+    assert_eq!(resolved(&[11, 11, 1]), [""; 0]);
+}

@@ -1,0 +1,52 @@
+//! Moves what is known about a topic id to its name, once it has one.
+//!
+//! Until then, a placeholder stands for the topic. A response, the metadata log or an inference gives the name to the
+//! [`NameTable`](crate::util::name::NameTable), and from then on, messages with that id are read as if they had the name.
+
+use super::partition::producer_account::ProducerAccount;
+use super::partition::reader_account::ReaderAccount;
+use super::partition::{ConsumedPartition, ProducedPartition};
+use super::{State, Transition};
+use crate::facts::errors::TopicPartition;
+use crate::util::pdu::PduId;
+
+/// The number of merges that never have to wait. Each one visits all partitions, so their number must be bounded.
+const PROMPT_MERGES: u32 = 1000;
+/// The number of PDUs that allow one further merge.
+const PDUS_PER_MERGE: u32 = 1000;
+
+/// Merges the state of the topic ids that have got their names, up to the PDU `current`, into that of those names.
+#[inline]
+pub(super) fn merge_named_topics(current: PduId, state: &mut State) {
+    if !state.names.has_newly_named_topics
+        || state.partitions.topic_merges >= PROMPT_MERGES + current.0 / PDUS_PER_MERGE
+    {
+        return;
+    }
+    state.names.has_newly_named_topics = false;
+    state.partitions.topic_merges += 1;
+
+    merge_partitions(state);
+    state.groups.name_topics(&state.names);
+    state.timeline.cluster_changes.name_topics(&state.names);
+    state.transitions.push(Transition::TopicsNamed);
+}
+
+#[cold]
+fn merge_partitions(state: &mut State) {
+    let names = &state.names;
+    let of_client = |(client, target): (_, TopicPartition)| (client, target.named(names));
+    let of_reader = |(reader, target): (_, TopicPartition)| (reader, target.named(names));
+    let of_topic = |topic| names.resolve_placeholder(topic);
+
+    let all = &mut state.partitions;
+    all.consumed.merge_keys(of_client, ConsumedPartition::merge);
+    all.produced.merge_keys(of_client, ProducedPartition::merge);
+    all.producer_accounts.merge_keys(of_client, ProducerAccount::merge);
+    all.reader_accounts.merge_keys(of_reader, ReaderAccount::merge);
+    all.truncations.merge_keys(|target| target.named(names), |_, _| {});
+    all.consumed_topics.merge_keys(of_topic, |(), ()| {});
+    all.log_ends.name_topics(names);
+    all.replicas.name_topics(names);
+    all.inferred_topics.forget_named(names);
+}
