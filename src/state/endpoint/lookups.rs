@@ -9,7 +9,7 @@ use crate::state::client::encrypted::lookup_key;
 use crate::state::endpoint::advertised::hash_host_name;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::SHORTEST_CONNECT_TIMEOUT;
-use crate::util::bounded::{BoundedMap, Cache};
+use crate::util::bounded::Cache;
 use crate::util::pdu::FrameRef;
 
 /// The maximum number of entries in each map.
@@ -57,19 +57,14 @@ impl LookupSeries {
 #[derive(Debug, Default)]
 pub(crate) struct Lookups {
     /// The queries since the last response, for each lookup and DNS server.
-    unanswered: BoundedMap<(LookupKey, IpAddr), LookupSeries, MAX_LOOKUPS>,
+    unanswered: Cache<(LookupKey, IpAddr), LookupSeries, MAX_LOOKUPS>,
     /// The negative responses since the last address.
-    unresolved: BoundedMap<LookupKey, LookupSeries, MAX_LOOKUPS>,
+    unresolved: Cache<LookupKey, LookupSeries, MAX_LOOKUPS>,
     /// The hosts that have got an address, each with the hash of the whole name.
     resolved: Cache<(IpAddr, u64), (), MAX_LOOKUPS>,
 }
 
 impl Lookups {
-    /// The number of series of failed lookups that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.unanswered.evictions() + self.unresolved.evictions()
-    }
-
     /// The queries without a response, and the names that do not resolve with any search domain, each with its host.
     ///
     /// A resolver on localhost, such as Docker's, forwards queries from the host's own address. They count once.

@@ -42,11 +42,7 @@ pub struct EndpointState {
 impl EndpointState {
     /// The number of entries that were evicted.
     pub(super) fn evicted(&self) -> u64 {
-        self.servers.evicted()
-            + self.advertised.evicted()
-            + self.clusters.evicted()
-            + self.survey.evicted()
-            + self.lookups.evicted()
+        self.servers.evicted() + self.advertised.evicted() + self.clusters.evicted()
     }
 }
 

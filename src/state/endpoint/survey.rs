@@ -16,7 +16,7 @@ use crate::net::tcp::{TcpEvent, TcpHeader};
 use crate::net::tls::{TlsEvent, TlsFailure, starts_with_application_data, starts_with_client_hello};
 use crate::net::tls_probe::TlsProbe;
 use crate::state::occurrences::Occurrences;
-use crate::util::bounded::{BoundedMap, Cache};
+use crate::util::bounded::Cache;
 use crate::util::pdu::FrameRef;
 
 /// The maximum number of servers that are stored, and of pairs of a client's host and a server.
@@ -90,11 +90,11 @@ impl FailedHandshakes {
 #[derive(Debug, Default)]
 pub(crate) struct Survey {
     /// The SYNs since the last response of the server.
-    pub(crate) ignored: BoundedMap<ClientAndServer, Occurrences, MAX_SERVERS>,
+    pub(crate) ignored: Cache<ClientAndServer, Occurrences, MAX_SERVERS>,
     /// The refused connections since the last accepted one.
-    pub(crate) refused: BoundedMap<ClientAndServer, Occurrences, MAX_SERVERS>,
+    pub(crate) refused: Cache<ClientAndServer, Occurrences, MAX_SERVERS>,
     /// The failed TLS handshakes, by [`handshake_key`].
-    pub(crate) handshakes: BoundedMap<(ClientAndServer, u64), FailedHandshakes, MAX_PROBES>,
+    pub(crate) handshakes: Cache<(ClientAndServer, u64), FailedHandshakes, MAX_PROBES>,
     /// The servers of TLS connections.
     pub(crate) tls: Cache<SocketAddr, TlsServer, MAX_SERVERS>,
     /// The servers for which content or ALPN has shown another protocol.
@@ -108,11 +108,6 @@ pub(crate) struct Survey {
 }
 
 impl Survey {
-    /// The number of series of failed connections that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
-        self.ignored.evictions() + self.refused.evictions() + self.handshakes.evictions()
-    }
-
     /// Whether a server speaks another protocol. Somebody may also try curl on a port that Kafka's clients use.
     pub(crate) fn is_foreign(&self, server: SocketAddr) -> bool {
         self.foreign.get(&server).is_some() && self.tls.get(&server).is_none_or(|tls| tls.handshakes == 0)
