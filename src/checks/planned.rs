@@ -15,11 +15,15 @@ use crate::thresholds::{BRIEF, SAME_EVENT};
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let mut restarts = Vec::new();
     for ((_, broker), life) in state.cluster.life_cycles.iter() {
-        restarts.extend(life.restarts.iter().map(|restart| (broker, *restart)));
+        restarts.extend(life.restarts.iter().map(|restart| (life.cluster, broker, *restart)));
     }
     let is_explained = |episode: &Episode| {
-        let mut concurrent = restarts.iter().filter(|(_, restart)| lies_within(episode, *restart));
-        concurrent.any(|(broker, _)| may_concern(episode, *broker, state))
+        let mut concurrent = restarts.iter().filter(|(_, _, restart)| lies_within(episode, *restart));
+        let own = episode
+            .server()
+            .and_then(|server| state.host_facts(server.host).only_cluster());
+        concurrent
+            .any(|(cluster, broker, _)| !state.is_other_cluster(*cluster, own) && may_concern(episode, *broker, state))
     };
 
     let symptoms = [

@@ -233,4 +233,10 @@ impl Involved {
     pub(crate) fn cluster_id(&self, state: &State) -> Option<Name> {
         state.known_cluster_id(self.cluster?)
     }
+
+    /// The cluster id, or else the only one that the hosts around the server use.
+    pub(crate) fn likely_cluster(&self, state: &State) -> Option<Name> {
+        self.cluster_id(state)
+            .or_else(|| state.host_facts(self.server?.host).only_cluster())
+    }
 }

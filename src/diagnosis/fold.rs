@@ -154,6 +154,12 @@ impl<'a> EntryGroup<'a> {
         !self.is_over() && other.is_over() && last_seen(self) > last_seen(other).map(|time| time + STALE)
     }
 
+    /// Whether two entries are not known to be about different clusters.
+    fn may_share_cluster(&self, other: &EntryGroup, state: &State) -> bool {
+        let [own, other] = [self, other].map(|group| group.main().headline.occasion.involved.likely_cluster(state));
+        own.is_none_or(|own| !state.is_other_cluster(own, other))
+    }
+
     /// Whether two entries are about different brokers with the same symptom. Neither follows from the other.
     fn is_peer_of(&self, other: &EntryGroup) -> bool {
         let own = self.main();
@@ -263,21 +269,30 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
 /// Folds each entry under an earlier one with which it shares an entity and overlaps in time. Of the resolved entries and
 /// the notes, only consequences and the waits during an outage are folded.
 fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
-    let has_several_clusters = state.has_several_clusters();
     let mut culprits: Vec<EntryGroup> = Vec::new();
     let mut culprit_frames = Vec::<std::ops::RangeInclusive<u32>>::new();
     let mut by_entity: HashMap<Entity, Vec<usize>> = HashMap::default();
     for group in groups {
         let frames = group.frames();
-        let links = Links::of(&group, has_several_clusters, state);
+        let links = Links::of(&group, state);
         let may_follow_from = |index: &usize| {
             let overlaps =
                 culprit_frames[*index].start() <= frames.end() && frames.start() <= culprit_frames[*index].end();
             overlaps && !group.is_peer_of(&culprits[*index]) && !group.outlasts(&culprits[*index])
         };
         let sought = links.named.iter().chain(&links.depends_on);
-        let sharing = sought.filter_map(|entity| by_entity.get(entity)).flatten();
-        let culprit = sharing.copied().filter(may_follow_from).min();
+        let first_sharing = |entity: &Entity| {
+            let is_same =
+                |index: &usize| !entity.is_in_each_cluster() || group.may_share_cluster(&culprits[*index], state);
+            by_entity
+                .get(entity)?
+                .iter()
+                .copied()
+                .filter(may_follow_from)
+                .filter(is_same)
+                .min()
+        };
+        let culprit = sought.filter_map(first_sharing).min();
 
         // What waits for a victim of an outage also waits for that outage.
         let passes_on =
@@ -319,8 +334,8 @@ fn cut_off_node(problem: &Diagnosed, state: &State) -> Option<i32> {
 /// Something that two problems can have in common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Entity {
-    /// A broker or controller, with its cluster id if the capture has several.
-    Node(Option<Name>, i32),
+    /// A broker or controller.
+    Node(i32),
     Server(Endpoint),
     /// A port of the local host, which has several names and addresses.
     Loopback(u16),
@@ -332,7 +347,7 @@ enum Entity {
     /// The host of a broker, which has several listeners.
     Host(Name),
     /// A node that is down, or at either end of a broken link.
-    UnreachableNode(Option<Name>, i32),
+    UnreachableNode(i32),
     /// An address at which requests fail or get no response.
     UnavailableServer(Endpoint),
     /// The followers, as what keeps the ISRs full.
@@ -342,6 +357,14 @@ enum Entity {
 }
 
 impl Entity {
+    /// Whether each cluster has its own entity of this name.
+    const fn is_in_each_cluster(self) -> bool {
+        matches!(
+            self,
+            Entity::Node(_) | Entity::UnreachableNode(_) | Entity::Followers | Entity::Quorum
+        )
+    }
+
     fn server(server: Endpoint, state: &State) -> Entity {
         if is_loopback(&state.names.bytes(server.host)) {
             Entity::Loopback(server.port)
@@ -364,15 +387,15 @@ struct Links {
 
 impl Links {
     /// The links of all problems of an entry.
-    fn of(group: &EntryGroup, has_several_clusters: bool, state: &State) -> Links {
+    fn of(group: &EntryGroup, state: &State) -> Links {
         let is_foldable = group.main().status <= Status::Degraded || group.main().is_consequence();
         let mut links = Links::default();
         // A violation of the protocol already has its consequences, and follows from nothing else.
         for member in group.members.iter().filter(|member| !member.is_violation()) {
             links.add_outage(member, state);
             if is_foldable {
-                links.add_named(member, has_several_clusters, state);
-                links.add_dependencies(member, has_several_clusters, state);
+                links.add_named(member, state);
+                links.add_dependencies(member, state);
             }
         }
         links
@@ -382,38 +405,32 @@ impl Links {
     fn add_outage(&mut self, problem: &Diagnosed, state: &State) {
         let server = problem.server();
         let node = problem.component.node_id().or_else(|| state.node_at(server?));
-        let unreachable = |id| Entity::UnreachableNode(None, id);
         if problem.is_outage() {
-            self.disturbs.extend(node.map(unreachable));
-            self.disturbs.extend(cut_off_node(problem, state).map(unreachable));
+            self.disturbs.extend(node.map(Entity::UnreachableNode));
+            self.disturbs
+                .extend(cut_off_node(problem, state).map(Entity::UnreachableNode));
         }
         if problem.is_outage() || (problem.is_unexplained_wait() && problem.status <= Status::Degraded) {
             self.disturbs.extend(server.map(Entity::UnavailableServer));
         }
         if problem.is_unexplained_wait() {
-            self.depends_on.extend(node.map(unreachable));
+            self.depends_on.extend(node.map(Entity::UnreachableNode));
             self.depends_on.extend(server.map(Entity::UnavailableServer));
         }
     }
 
     /// Adds the component of a problem, and the entities that its words name.
-    fn add_named(&mut self, problem: &Diagnosed, has_several_clusters: bool, state: &State) {
+    fn add_named(&mut self, problem: &Diagnosed, state: &State) {
         self.named.insert(Entity::Component(problem.component.as_counted()));
         for explained in problem.symptom.iter().chain([&problem.headline]) {
             let Occasion {
                 component, involved, ..
             } = explained.occasion;
-            let cluster = if has_several_clusters {
-                involved.cluster_id(state)
-            } else {
-                None
-            };
-            let node = |id| Entity::Node(cluster, id);
-            self.named.extend(component.node_id().map(node));
+            self.named.extend(component.node_id().map(Entity::Node));
             self.named.extend(involved.target.map(Entity::Partition));
             for (_, argument) in explained.text.values() {
                 match *argument {
-                    Argument::Node(id) => _ = self.named.insert(node(id)),
+                    Argument::Node(id) => _ = self.named.insert(Entity::Node(id)),
                     Argument::Target(target) => _ = self.named.insert(Entity::Partition(target)),
                     Argument::Name(name) if name.kind() == NameKind::Group => {
                         _ = self.named.insert(Entity::Group(name));
@@ -424,7 +441,7 @@ impl Links {
                         let broker = advertised
                             .filter(|found| found.is_certain)
                             .and_then(|found| found.broker);
-                        self.named.extend(broker.map(node));
+                        self.named.extend(broker.map(Entity::Node));
                     }
                     _ => {}
                 }
@@ -434,7 +451,7 @@ impl Links {
 
     /// Adds what the roles imply: a client waits because of its other faults, a broker's clients wait for its followers,
     /// an ISR needs them, too, and all nodes need the quorum.
-    fn add_dependencies(&mut self, problem: &Diagnosed, has_several_clusters: bool, state: &State) {
+    fn add_dependencies(&mut self, problem: &Diagnosed, state: &State) {
         let client = problem.episode.involved.client.or(problem.component.client());
         // A key without a client id may only stand for a host whose requests were not read.
         let is_client = |client: &ClientKey| client.id.is_some() || state.connections_of(*client).next().is_some();
@@ -454,13 +471,13 @@ impl Links {
         }
 
         let is_follower = client.is_some_and(|client| state.role_of(client) == ClientRole::Follower);
-        if (is_follower || problem.component.node_id().is_some()) && !has_several_clusters {
+        if is_follower || problem.component.node_id().is_some() {
             self.disturbs.insert(Entity::Followers);
         } else if problem.is_consequence() && problem.component.kind() == ComponentKind::Partition {
             self.depends_on.insert(Entity::Followers);
         }
 
-        if matches!(problem.component, Component::Quorum(_)) && !has_several_clusters {
+        if matches!(problem.component, Component::Quorum(_)) {
             self.disturbs.insert(Entity::Quorum);
         } else if problem.component.node_id().is_some() && problem.headline.certainty() == Certainty::Symptom {
             self.depends_on.insert(Entity::Quorum);

@@ -178,7 +178,7 @@ fn errors_at_the_end_are_a_note_then_a_warning_then_a_problem() {
     ] {
         let report = report_of_frames(&producer(60, |second| {
             if second >= 59 - seconds {
-                LEADER_NOT_AVAILABLE
+                LEADER_NOT_AVAILABLE as u8
             } else {
                 0
             }
@@ -202,7 +202,7 @@ fn errors_between_successes_are_a_warning_from_the_tenth_in_five_minutes() {
 #[test]
 fn a_client_whose_attempts_all_fail_is_flagged_in_a_short_capture() {
     assert_eq!(
-        report_of_frames(&producer(3, |_| LEADER_NOT_AVAILABLE)).verdict,
+        report_of_frames(&producer(3, |_| LEADER_NOT_AVAILABLE as u8)).verdict,
         Verdict::Warnings
     );
 }

@@ -24,20 +24,6 @@ use crate::support::sections::listed_entries;
 
 /// The changes that still alter the entries of a capture, each with that capture.
 const KNOWN_FAILURES: &[(&str, &str)] = &[
-    // Topics, groups and coordinators are not kept for each cluster, and listed partitions evict consumed ones.
-    ("bystander first", "crowd.pcap.zst"),
-    ("bystander last", "crowd.pcap.zst"),
-    ("exporter", "crowd.pcap.zst"),
-    ("consumers", "crowd.pcap.zst"),
-    ("consumers", "group-no-coordinator.java3.7.0.pcap.zst"),
-    ("consumers", "group-no-coordinator.java4.2.0.pcap.zst"),
-    ("consumers", "group-no-coordinator.kafka-python.pcap.zst"),
-    ("consumers", "group-no-coordinator.librdkafka.pcap.zst"),
-    ("consumers", "lookalike-offsets-partition-offline.pcap"),
-    ("consumers", "report-offsets-topic-replicas.pcap"),
-    // With several clusters, nothing is folded under the quorum or the followers.
-    ("nodes", "acl-stops-replication.pcap.zst"),
-    ("nodes", "added-voter-localhost.pcap.zst"),
     // A broker becomes another component when a second cluster appears.
     ("nodes", "log-kafka-3.3.pcap"),
     ("nodes", "proxy-protocol-other-port.pcap"),

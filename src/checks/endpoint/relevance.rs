@@ -81,7 +81,7 @@ fn drop_one_way(state: &State, out: &mut Recorder) {
     let one_way = sets_of(&account.one_way_hosts);
     let two_way = sets_of(&account.two_way_hosts);
     let is_credible = |episode: &Episode| {
-        let client_host = client_host_of(episode);
+        let client_host = episode.component.client().map(|client| client.host);
         let server_host = episode.involved.server.map(|server| server.host);
         let is_in = |sets: &HashSet<_>| {
             client_host
@@ -97,14 +97,6 @@ fn drop_one_way(state: &State, out: &mut Recorder) {
         &[&UNKNOWN_HOST, &ENCRYPTED_UNANSWERED, &BROKER_HANGS, &REQUEST_LOST],
         |episode, _| is_credible(episode),
     );
-}
-
-/// The host whose connections or requests fail in an episode.
-fn client_host_of(episode: &Episode) -> Option<Name> {
-    match episode.component {
-        Component::Endpoint { client_host, .. } => Some(client_host),
-        component => Some(component.client()?.host),
-    }
 }
 
 /// Judges an episode that has not ended by what ties its server to Kafka. Returns whether to keep it.
@@ -142,7 +134,12 @@ fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_hos
 
 /// Whether one failure is enough if its host then gives up. It must be at a Kafka address, and not at a guessed port.
 fn is_conclusive(episode: &Episode, state: &State) -> bool {
-    let Some((client_host, server)) = client_host_of(episode).zip(episode.involved.server) else {
+    let Some((client_host, server)) = episode
+        .component
+        .client()
+        .map(|client| client.host)
+        .zip(episode.involved.server)
+    else {
         return false;
     };
     let is_kafka = is_kafka(client_host, server, state);
