@@ -9,7 +9,6 @@ use crate::diagnosis::episode::{Episode, Failure, Persistence};
 use crate::facts::client::ClientKey;
 use crate::facts::redirects::REDIRECTS;
 use crate::net::tcp::seen;
-use crate::schema::error_codes::code;
 use crate::schema::messages::METADATA_REQUEST;
 use crate::state::State;
 use crate::state::connection::Connection;

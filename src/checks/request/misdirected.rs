@@ -14,7 +14,6 @@ use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::ResponseError;
 use crate::facts::redirects::{self, NOT_COORDINATOR, NOT_LEADER};
-use crate::schema::error_codes::code;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{REPEATED, STALE};

@@ -2,7 +2,7 @@
 
 use crate::facts::errors::TopicPartition;
 use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Endpoint, Name, NameTable};
+use crate::util::name::{Endpoint, NameTable};
 use crate::util::pdu::PduRef;
 
 /// The maximum number of partitions whose end is stored: of those that groups consume, and of the others.
