@@ -80,6 +80,7 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         Some(TcpEvent::Closed) => {
             connection.close(frame.sender, frame.frame_ref.frame);
             connection.transport.is_reset = frame.has(seen::RST);
+            connection.transport.may_have_unread_data = frame.unacknowledged[frame.sender.other() as usize] != Some(0);
             let has_gaps = connection.undecrypted_without_gaps().is_none();
             let reader = &mut connection.tls.reader;
             if let Some((client_side, tls_event)) = reader.on_close(frame.sender, frame.frame_ref.time, has_gaps) {

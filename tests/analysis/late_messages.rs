@@ -4,6 +4,7 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use kraft::internals::net::recognize::Side;
+use kraft::internals::net::tcp::seen;
 
 use crate::support::batches::{batch_at_time, record};
 use crate::support::consumer::{Consumer, orders};
@@ -45,6 +46,22 @@ fn a_request_after_the_close_of_the_server_causes_no_duplicate() {
     assert!(!may_duplicate(&[true, false]));
     assert!(!may_duplicate(&[false, true]));
     assert!(may_duplicate(&[false, true, false]));
+}
+
+#[test]
+fn a_request_that_only_gets_a_reset_causes_no_duplicate() {
+    let may_duplicate = |unacknowledged| {
+        let mut scenario = Scenario::new();
+        let first = scenario.connect(HOST_2);
+        scenario.request(first, 9, &produce_request());
+        scenario.tcp_frame(first, seen::DATA | seen::RST, SERVER, unacknowledged);
+        scenario.pause(1000);
+        let retry = scenario.connect(HOST_2);
+        scenario.request(retry, 9, &produce_request());
+        has_rule(&scenario, "retry_without_idempotence")
+    };
+    assert!(!may_duplicate(100));
+    assert!(may_duplicate(0));
 }
 
 #[test]

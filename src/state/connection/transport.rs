@@ -27,6 +27,8 @@ pub(crate) struct TransportState {
     pub(super) closing: Option<Closing>,
     /// Whether that packet is an RST.
     pub(crate) is_reset: bool,
+    /// Whether its sender may not have received all data of its peer.
+    pub(crate) may_have_unread_data: bool,
     /// Whether any data from the server was captured.
     pub(crate) has_server_data: bool,
 }
