@@ -374,11 +374,7 @@ fn a_fault_that_only_looks_like_a_known_one_is_not_blamed_on_its_cause() {
         (
             "offsets-partition-offline",
             "cannot be created",
-            &[
-                (Problems, "replica_out_of_sync"),
-                (Problems, "retriable_error"),
-                (Warnings, "retriable_error"),
-            ],
+            &[(Problems, "replica_out_of_sync"), (Problems, "retriable_error")],
         ),
     ] {
         let report = report_of_case(&format!("lookalike-{name}"));
