@@ -1,7 +1,6 @@
 //! The errors with which a broker sends a client to another one, and the leaders that it names then (KIP-951).
 
 use super::errors::ResponseError;
-use super::message::Facts;
 use crate::bytes::tape::StructView;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{FETCH_RESPONSE as FETCH, PRODUCE_RESPONSE as PRODUCE};
@@ -70,13 +69,17 @@ static FIELDS: [RedirectFields; 2] = [
     },
 ];
 
-/// The redirects in a response. There are none in other messages, or before Kafka 3.7.
-pub(crate) fn read<'a>(response: &'a Facts<'a>) -> impl Iterator<Item = Redirect<'a>> {
-    let of_message = FIELDS.iter().filter(|fields| fields.message == response.kind.id);
+/// The redirects in a response whose type has the id `message`. There are none in other messages, or before Kafka 3.7.
+pub(crate) fn read<'a>(
+    message: u16,
+    body: &'a StructView<'a>,
+    errors: &'a [ResponseError<'a>],
+) -> impl Iterator<Item = Redirect<'a>> {
+    let of_message = FIELDS.iter().filter(move |fields| fields.message == message);
     of_message.flat_map(move |fields| {
-        let topics = response.message.structs(fields.topics);
+        let topics = body.structs(fields.topics);
         let partitions = topics.flat_map(|topic| topic.structs(fields.partitions));
-        partitions.filter_map(move |partition| fields.read(&partition, &response.errors.errors))
+        partitions.filter_map(move |partition| fields.read(&partition, errors))
     })
 }
 

@@ -35,7 +35,7 @@ pub(super) fn on_redirects(context: &Context, out: &mut Recorder) {
     if has_shared_address(context) {
         return;
     }
-    for redirect in redirects::read(context).take(MAX_PARTITIONS) {
+    for redirect in redirects::read(context.kind.id, &context.message, &context.errors.errors).take(MAX_PARTITIONS) {
         let (Some(target), false) = (redirect.error.target(), is_ruled_out(context, redirect.leader)) else {
             continue;
         };
