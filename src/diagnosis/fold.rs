@@ -6,18 +6,21 @@ use std::cmp::Reverse;
 use foldhash::{HashMap, HashSet};
 
 use super::component::{Component, ComponentKind, Status};
+use super::episode::Persistence;
 use super::finding::Occasion;
 use super::problems::{Diagnosed, FailedConnections, JudgedCapture};
 use crate::bytes::expert::ExpertGroup;
 use crate::diagnosis::sentence::{Argument, Certainty};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
+use crate::facts::redirects::is_unavailable;
 use crate::state::State;
 use crate::state::connection::parties::ClientRole;
-use crate::thresholds::STALE;
+use crate::thresholds::{MAX_ISR_SHRINK_DELAY, STALE};
 use crate::util::name::is_loopback;
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::FindingId;
+use crate::util::time::Timestamp;
 
 /// The maximum number of entries with the same entity that are tried as the culprit of another one.
 const MAX_CULPRITS: usize = 8;
@@ -83,6 +86,7 @@ impl<'a> Diagnosis<'a> {
                 Status::Unsure | Status::Ok => diagnosis.notes.push(group),
             }
         }
+        mark_later_outages(&mut diagnosis.warnings, &judged.problems, state);
         // Without messages, only its frequency suggests that something matters.
         if !state.capture.coverage.has_requests {
             diagnosis
@@ -129,6 +133,8 @@ pub(crate) struct EntryGroup<'a> {
     pub(crate) related: Vec<EntryGroup<'a>>,
     /// The position in its section of the whole report, from 1; `None` if it is in no section.
     pub(crate) number: Option<u32>,
+    /// Whether its server or node has had a later outage, and was not seen to recover from that.
+    pub(crate) has_later_outage: bool,
 }
 
 impl<'a> EntryGroup<'a> {
@@ -146,12 +152,6 @@ impl<'a> EntryGroup<'a> {
     /// Whether all problems of the entry lie in the past.
     pub(crate) fn is_over(&self) -> bool {
         self.members.iter().all(|member| member.is_over)
-    }
-
-    /// Whether the entry goes on long after `other` was over, so that it must not be hidden under it.
-    fn outlasts(&self, other: &EntryGroup) -> bool {
-        let last_seen = |group: &EntryGroup| group.members.iter().map(|member| member.episode.last.at.time).max();
-        !self.is_over() && other.is_over() && last_seen(self) > last_seen(other).map(|time| time + STALE)
     }
 
     /// Whether two entries are not known to be about different clusters.
@@ -207,6 +207,7 @@ pub(crate) fn group_by_cause<'a>(problems: impl Iterator<Item = &'a Diagnosed>) 
                 members: Vec::new(),
                 related: Vec::new(),
                 number: None,
+                has_later_outage: false,
             });
         }
         groups[index].members.push(problem);
@@ -269,34 +270,26 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
 /// Folds each entry under an earlier one with which it shares an entity and overlaps in time. Of the resolved entries and
 /// the notes, only consequences and the waits during an outage are folded.
 fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
-    let mut culprits: Vec<EntryGroup> = Vec::new();
-    let mut culprit_frames = Vec::<std::ops::RangeInclusive<u32>>::new();
+    let mut culprits: Vec<TimedEntry> = Vec::new();
     let mut by_entity: HashMap<Entity, Vec<usize>> = HashMap::default();
     for group in groups {
-        let frames = group.frames();
         let links = Links::of(&group, state);
-        let may_follow_from = |index: &usize| {
-            let overlaps =
-                culprit_frames[*index].start() <= frames.end() && frames.start() <= culprit_frames[*index].end();
-            overlaps && !group.is_peer_of(&culprits[*index]) && !group.outlasts(&culprits[*index])
+        let entry = TimedEntry::new(group);
+        let first_sharing = |entity: &Entity| {
+            let indexes = by_entity.get(entity)?.iter().copied();
+            let is_culprit = |index: &usize| {
+                let other = &culprits[*index];
+                let is_same = !entity.is_in_each_cluster() || entry.group.may_share_cluster(&other.group, state);
+                is_same && entry.may_follow_from(other)
+            };
+            indexes.filter(is_culprit).min()
         };
         let sought = links.named.iter().chain(&links.depends_on);
-        let first_sharing = |entity: &Entity| {
-            let is_same =
-                |index: &usize| !entity.is_in_each_cluster() || group.may_share_cluster(&culprits[*index], state);
-            by_entity
-                .get(entity)?
-                .iter()
-                .copied()
-                .filter(may_follow_from)
-                .filter(is_same)
-                .min()
-        };
         let culprit = sought.filter_map(first_sharing).min();
 
         // What waits for a victim of an outage also waits for that outage.
-        let passes_on =
-            culprit.is_none_or(|index| culprits[index].main().is_outage() && group.main().is_unexplained_wait());
+        let is_wait = entry.group.main().is_unexplained_wait();
+        let passes_on = culprit.is_none_or(|index| culprits[index].group.main().is_outage() && is_wait);
         let index = culprit.unwrap_or(culprits.len());
         if passes_on {
             for entity in links.named.union(&links.disturbs) {
@@ -306,19 +299,95 @@ fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
                 }
             }
         }
-        if culprit.is_some() {
-            // A leader only drops a follower long after their link has broken.
-            if group.main().is_outage() {
-                let known = &culprit_frames[index];
-                culprit_frames[index] = *known.start().min(frames.start())..=*known.end();
-            }
-            culprits[index].related.push(group);
-        } else {
-            culprits.push(group);
-            culprit_frames.push(frames);
+        match culprit {
+            Some(index) => culprits[index].add_related(entry),
+            None => culprits.push(entry),
         }
     }
-    culprits
+    culprits.into_iter().map(|culprit| culprit.group).collect()
+}
+
+/// An entry with the part of the capture that it covers.
+struct TimedEntry<'a> {
+    group: EntryGroup<'a>,
+    frames: std::ops::RangeInclusive<u32>,
+    /// The time of the first failure.
+    first_seen: Timestamp,
+    /// The time of the last failure.
+    last_seen: Timestamp,
+    is_over: bool,
+}
+
+impl<'a> TimedEntry<'a> {
+    fn new(group: EntryGroup<'a>) -> TimedEntry<'a> {
+        let starts = group.members.iter().map(|member| member.episode.first.at.time);
+        let ends = group.members.iter().map(|member| member.episode.last.at.time);
+        TimedEntry {
+            frames: group.frames(),
+            first_seen: starts.min().unwrap_or_default(),
+            last_seen: ends.max().unwrap_or_default(),
+            is_over: group.is_over(),
+            group,
+        }
+    }
+
+    /// Whether the entry may follow from another one, with which it shares an entity.
+    fn may_follow_from(&self, other: &TimedEntry) -> bool {
+        let overlaps = other.frames.start() <= self.frames.end() && self.frames.start() <= other.frames.end();
+        // What goes on must not be hidden under what is long over.
+        let outlasts = !self.is_over && other.is_over && self.last_seen > other.last_seen + STALE;
+        let is_independent = other.group.main().is_outage() && self.is_independent_of_outage(other.first_seen);
+        overlaps && !outlasts && !is_independent && !self.group.is_peer_of(&other.group)
+    }
+
+    /// Whether an outage that began at this time cannot explain the entry: its failures had stopped before, or a server has
+    /// rejected a client for a proven reason of its own.
+    fn is_independent_of_outage(&self, began: Timestamp) -> bool {
+        let main = self.group.main();
+        let is_held = main.is_ongoing && main.episode.persistence == Persistence::Held;
+        let has_stopped = !is_held && !main.is_outage() && self.last_seen + STALE < began;
+        let is_rejected =
+            main.component.client().is_some() && main.episode.involved.error.is_some_and(|code| !is_unavailable(code));
+        has_stopped || (is_rejected && main.headline.certainty() == Certainty::Proven)
+    }
+
+    /// Folds another entry under this one.
+    fn add_related(&mut self, other: TimedEntry<'a>) {
+        // A leader only drops a follower long after their link has broken. What began still earlier is another outage.
+        if other.group.main().is_outage() && self.first_seen - other.first_seen <= MAX_ISR_SHRINK_DELAY {
+            self.first_seen = self.first_seen.min(other.first_seen);
+            self.frames = *self.frames.start().min(other.frames.start())..=*self.frames.end();
+        }
+        self.group.related.push(other.group);
+    }
+}
+
+/// The address and the node at which a problem shows, as far as they are known.
+fn place_of(problem: &Diagnosed, state: &State) -> [Option<Entity>; 2] {
+    let server = problem.server();
+    let node = problem.component.node_id().or_else(|| state.node_at(server?));
+    [server.map(Entity::UnavailableServer), node.map(Entity::UnreachableNode)]
+}
+
+/// Sets [`EntryGroup::has_later_outage`].
+fn mark_later_outages(groups: &mut [EntryGroup], problems: &[Diagnosed], state: &State) {
+    let mut last_failures: HashMap<Entity, Timestamp> = HashMap::default();
+    for outage in problems
+        .iter()
+        .filter(|problem| problem.is_outage() && problem.recovery().is_none())
+    {
+        for place in place_of(outage, state).into_iter().flatten() {
+            let last = last_failures.entry(place).or_default();
+            *last = outage.episode.last.at.time.max(*last);
+        }
+    }
+    for group in groups {
+        let Some(recovery) = group.main().recovery() else {
+            continue;
+        };
+        let mut places = place_of(group.main(), state).into_iter().flatten();
+        group.has_later_outage = places.any(|place| last_failures.get(&place) > Some(&recovery.at.time));
+    }
 }
 
 /// The id of the node that cannot reach another one in an outage. It lacks that one as a follower, or as its controller.
@@ -403,19 +472,18 @@ impl Links {
 
     /// Adds the nodes that an outage takes away, and the one that a wait depends on.
     fn add_outage(&mut self, problem: &Diagnosed, state: &State) {
-        let server = problem.server();
-        let node = problem.component.node_id().or_else(|| state.node_at(server?));
+        let [server, node] = place_of(problem, state);
         if problem.is_outage() {
-            self.disturbs.extend(node.map(Entity::UnreachableNode));
+            self.disturbs.extend(node);
             self.disturbs
                 .extend(cut_off_node(problem, state).map(Entity::UnreachableNode));
         }
         if problem.is_outage() || (problem.is_unexplained_wait() && problem.status <= Status::Degraded) {
-            self.disturbs.extend(server.map(Entity::UnavailableServer));
+            self.disturbs.extend(server);
         }
         if problem.is_unexplained_wait() {
-            self.depends_on.extend(node.map(Entity::UnreachableNode));
-            self.depends_on.extend(server.map(Entity::UnavailableServer));
+            self.depends_on.extend(node);
+            self.depends_on.extend(server);
         }
     }
 

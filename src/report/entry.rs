@@ -248,7 +248,8 @@ impl<'a> EntryBuilder<'a> {
                 let has_lasted = self.state.now - member.episode.last.at.time >= STALE;
                 member.recovery().is_some() && has_lasted && !member.headline.rule.is_only_in_report()
             };
-            if group.main().status == Status::Degraded && group.members.iter().all(has_ended) {
+            if group.main().status == Status::Degraded && !group.has_later_outage && group.members.iter().all(has_ended)
+            {
                 say!("It works again at the end of the capture").write_next(&self.state.names, &mut entry.text);
             }
             entry.related = room

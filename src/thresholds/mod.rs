@@ -35,6 +35,8 @@ pub(crate) const LONG_AGO: TimeDelta = TimeDelta::from_secs(60);
 
 /// Episodes only add up within this sliding window, so hours of healthy traffic give no warning.
 pub(crate) const WINDOW: TimeDelta = TimeDelta::from_secs(300);
+/// The longest time until a leader drops a silent follower from the ISR: 1.5 times the default `replica.lag.time.max.ms`.
+pub(crate) const MAX_ISR_SHRINK_DELAY: TimeDelta = TimeDelta::from_secs(45);
 
 /// Episodes that begin within this time are one event, which has hit several connections or partitions.
 pub(crate) const SAME_EVENT: TimeDelta = TimeDelta::from_secs(1);

@@ -185,3 +185,20 @@ fn what_goes_on_comes_before_what_is_over() {
     let expected = [(Warnings, "retriable_error"), (Warnings, "not_enough_replicas")];
     assert_eq!(listed_rules(&report(&scenario)), expected);
 }
+
+#[test]
+fn a_server_with_a_later_outage_is_not_said_to_work_again() {
+    let works_again = |seconds| {
+        let report = report_until("two-outages", seconds);
+        assert_eq!(report.warnings[0].rule, "controller_unresponsive", "{report}");
+        report.warnings[0].text.contains("It works again")
+    };
+    assert_eq!([60, 180].map(works_again), [true, false]);
+}
+
+#[test]
+fn an_earlier_fault_of_a_client_is_not_folded_under_an_outage() {
+    let report = report_until("fenced-before-outage", 300);
+    let rules: Vec<_> = report.problems.iter().map(|entry| entry.rule.to_string()).collect();
+    assert_eq!(rules, ["broker_hangs", "producer_fenced"]);
+}
