@@ -439,13 +439,28 @@ fn the_answer_to_a_duplicate_batch_has_no_append_time() {
 }
 
 #[test]
-fn a_follower_without_a_replica_id_is_known_by_its_client_id() {
+fn a_follower_is_known_by_its_client_id_unless_a_whole_request_has_no_replica_id() {
+    let exported = |missing_bytes: usize| {
+        let mut session = Session::new();
+        let header = session
+            .next_header(1, FETCH_VERSION)
+            .with_client_id(Some("broker-2-fetcher-0".into()));
+        let mut request = framed(&header, &FetchRequest::default(), FETCH_VERSION);
+        request.truncate(request.len() - missing_bytes);
+        let size = request.len() as u32 - 4;
+        request[..4].copy_from_slice(&size.to_be_bytes());
+        session.send(End::Client, &request);
+        session.send(End::Server, &session.fetched(TOPIC_ID, batch_of(0, "a")));
+        session.export().lines()
+    };
+    assert_eq!(exported(2), [""; 0]);
+    assert_eq!(exported(0), ["0 a ok"]);
+}
+
+#[test]
+fn whoever_fetches_the_metadata_log_is_a_node() {
     let mut session = Session::new();
-    let header = session
-        .next_header(1, FETCH_VERSION)
-        .with_client_id(Some("broker-2-fetcher-0".into()));
-    session.send(End::Client, &framed(&header, &FetchRequest::default(), FETCH_VERSION));
-    session.send(End::Server, &session.fetched(TOPIC_ID, batch_of(0, "a")));
+    session.fetch_topic(Uuid::from_u128(1), 0, batch_of(0, "a"));
     assert_eq!(session.export().lines(), [""; 0]);
 }
 
@@ -506,7 +521,10 @@ fn secrets_stay_hidden_and_do_not_look_like_tombstones() {
     let mut session = Session::new();
     session.produce(batch(0, 0, &[keyed_record(b"connector-db", config)]));
     session.acknowledge(0);
-    session.fetch_topic(Uuid::from_u128(1), 0, batch(0, 0, &[record(0, b"hunter2")]));
+    // A request for the metadata log would make the client a node, whose records are not exported at all.
+    session.request_fetch(TOPIC_ID, 0);
+    let of_metadata_log = session.fetched(Uuid::from_u128(1), batch(0, 0, &[record(0, b"hunter2")]));
+    session.send(End::Server, &of_metadata_log);
     let lines = json!(session.export().records);
     assert_eq!(
         (&lines[0]["key"], &lines[1]["topic"]),

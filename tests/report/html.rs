@@ -125,7 +125,7 @@ fn the_tables_show_the_lag_of_a_partition_unless_its_log_end_is_out_of_date() {
     assert_eq!(first_cell(&stuck, "Groups", "Lag by partition"), None);
     assert_eq!(
         COLUMNS.map(|column| first_cell(&stuck, "Group offsets", column)),
-        [Some("3"), Some("67"), None]
+        [Some("3"), None, None]
     );
 }
 

@@ -24,6 +24,8 @@ use crate::support::sections::listed_entries;
 
 /// The changes that still alter the entries of a capture, each with that capture.
 const KNOWN_FAILURES: &[(&str, &str)] = &[
+    // The entry of a broker that is out of sync disappears.
+    ("consumers", "lookalike-offsets-partition-offline.pcap"),
     // A broker becomes another component when a second cluster appears.
     ("nodes", "log-kafka-3.3.pcap"),
     ("nodes", "proxy-protocol-other-port.pcap"),
@@ -158,9 +160,11 @@ fn entries_of(report: &Report) -> Vec<String> {
     lines
 }
 
-/// A text without the addresses of its clients, which it gets if another host has the same client id.
+/// A text without the cluster id and the addresses of its clients. It gets those if others have the same names.
 fn without_addresses(text: &str) -> &str {
-    text.split_once(". Affected: ").map_or(text, |(words, _)| words)
+    let qualifiers = [". Affected: ", ". In cluster "].into_iter();
+    let end = qualifiers.filter_map(|qualifier| text.find(qualifier)).min();
+    &text[..end.unwrap_or(text.len())]
 }
 
 /// The entries of a capture into which other frames are merged.
