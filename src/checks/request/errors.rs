@@ -6,12 +6,13 @@ use crate::checks::context::{Context, is_node};
 use crate::checks::giving_up::{Achievements, mark_given_up};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
 use crate::diagnosis::finding::{Finding, Location};
 use crate::diagnosis::recorder::{OpenEpisode, Recorder, any_of};
 use crate::diagnosis::rule::{PeerReaction, rules};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::{ResponseError, TopicPartition};
+use crate::facts::group::is_member_api;
 use crate::facts::message::MessageContent;
 use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
 use crate::facts::sasl::SaslStep;
@@ -301,11 +302,24 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
                 && is_consuming(client, episode.first, state);
             episode.failure.may_be_intended = CREATION_ERRORS.contains(&code) && episode.seen().duration() < LONG;
         }
+        episode.failure.is_redirect |= has_group_moved_since(episode, state);
         if episode.is_open() && achievements.has_given_up(episode) {
             mark_given_up(&mut episode.failure);
         }
         true
     });
+}
+
+/// Whether the group of a member has left the capture after its errors, so that no success could end them.
+fn has_group_moved_since(episode: &Episode, state: &State) -> bool {
+    let Component::Client(_, Some(api)) = episode.component else {
+        return false;
+    };
+    let Detail::Key(group) = episode.detail else {
+        return false;
+    };
+    let group = state.groups.all.get(&group);
+    is_member_api(api) && group.is_some_and(|group| group.has_moved_since(episode.last.at.time))
 }
 
 /// Whether a client has had a Fetch response without errors after `since`.

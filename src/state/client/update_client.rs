@@ -202,6 +202,7 @@ pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
     };
     if let Some(coordinator) = metadata::coordinator(&facts.message) {
         record_advertised(&coordinator, facts, state);
+        state.record_named_coordinator(*key, coordinator.id);
     }
     count_bootstrap_attempt(facts, state);
 

@@ -19,8 +19,8 @@ pub(crate) enum Coordinator {
     Unseen,
     /// The server that has last responded to a member.
     At(Endpoint),
-    /// That server has responded with NOT_COORDINATOR, and no other one was seen taking over. Nothing that is stored of
-    /// the members and their commits is known to hold after this time.
+    /// That server has responded with NOT_COORDINATOR, or FindCoordinator has named another, and no other one was seen
+    /// taking over. Nothing that is stored of the members and their commits is known to hold after this time.
     Moved(Timestamp),
 }
 
@@ -37,7 +37,12 @@ impl ConsumerGroup {
         matches!(self.coordinator, Coordinator::Moved(_))
     }
 
-    /// Records that a server has responded with NOT_COORDINATOR. The other members may have found the next one already.
+    /// Whether the group has done so after this time.
+    pub(crate) fn has_moved_since(&self, time: Timestamp) -> bool {
+        matches!(self.coordinator, Coordinator::Moved(moved_at) if moved_at > time)
+    }
+
+    /// Records that a server does not coordinate the group. The other members may have found the next one already.
     pub(in crate::state) fn record_former_coordinator(&mut self, server: Endpoint, now: Timestamp) {
         let was_coordinator = match self.coordinator {
             Coordinator::Unseen => true,
@@ -72,6 +77,16 @@ impl ConsumerGroup {
 }
 
 impl State {
+    /// Records the broker that a FindCoordinator response names. Members may go there without getting NOT_COORDINATOR first.
+    pub(in crate::state) fn record_named_coordinator(&mut self, group: Name, broker: i32) {
+        let Some(Coordinator::At(server)) = self.groups.all.get(&group).map(|group| group.coordinator) else {
+            return;
+        };
+        if self.node_at(server).is_some_and(|node| node != broker) {
+            self.groups.entry(group).record_former_coordinator(server, self.now);
+        }
+    }
+
     /// Whether a member had a reason to look for another coordinator: its last request got an error or was given up, or
     /// the server has closed the connection. Its silence since then says nothing about it.
     pub(crate) fn has_lost_coordinator(&self, member: &GroupMember) -> bool {

@@ -1,11 +1,13 @@
 //! Tests groups and partitions that move to another broker.
 
-use kafka_protocol::messages::{ApiVersionsRequest, HeartbeatResponse};
+use kafka_protocol::messages::{
+    ApiVersionsRequest, FindCoordinatorRequest, FindCoordinatorResponse, HeartbeatResponse,
+};
 use kraft::internals::net::recognize::Side;
 
 use crate::support::consumer::Consumer;
-use crate::support::reports::first_cell;
-use crate::support::scenario::{HOST_1, HOST_2, Scenario};
+use crate::support::reports::{first_cell, report};
+use crate::support::scenario::{CONTROLLER_2, HOST_1, HOST_2, Scenario};
 use crate::support::scenes::group::{heartbeat_request, join_request, join_response};
 use crate::support::scenes::progress::{NOTHING, records, reported_rules};
 
@@ -107,4 +109,33 @@ fn a_partition_that_is_fetched_elsewhere_has_no_log_end_and_no_lag() {
     }
     let scenario = stuck_and_then(|consumer| _ = consumer.fetch_in_vain(9, 0, -1));
     assert_eq!(shown(&scenario), ["stable", "6", "active", "3", "9"]);
+}
+
+#[test]
+fn errors_do_not_go_on_after_find_coordinator_has_named_another_broker() {
+    const UNKNOWN_MEMBER_ID: i16 = 25;
+
+    let problems = |last_broker: i32| {
+        let mut scenario = Scenario::new();
+        let connection = scenario.connect_to(HOST_2, CONTROLLER_2);
+        let find = |scenario: &mut Scenario, broker: i32| {
+            let request = FindCoordinatorRequest::default().with_key(join_request().group_id.0);
+            let response = FindCoordinatorResponse::default()
+                .with_node_id(broker.into())
+                .with_host(format!("::{broker}").into())
+                .with_port(9093);
+            scenario.request(connection, 3, &request);
+            scenario.respond(connection, &response);
+        };
+        find(&mut scenario, 3);
+        for _ in 0..5 {
+            scenario.request(connection, 9, &join_request());
+            scenario.respond(connection, &join_response("", UNKNOWN_MEMBER_ID));
+            scenario.pause(2000);
+        }
+        scenario.pause(60_000);
+        find(&mut scenario, last_broker);
+        report(&scenario).problems.len()
+    };
+    assert_eq!([3, 4].map(problems), [1, 0]);
 }
