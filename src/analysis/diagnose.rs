@@ -609,6 +609,9 @@ fn check_and_apply(
     state: &mut State,
     engine: &mut Engine,
 ) -> RequestInfo {
+    if let Some(cluster) = state.cluster_of_node(facts) {
+        state.record_claimed_cluster(cluster, facts.server);
+    }
     checks::on_message(&Context::new(facts, exchange, state), engine);
     if !engine.skips_report {
         update_accounts::apply(facts, state);

@@ -16,6 +16,7 @@ use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, Tcp
 use crate::net::tls::{TlsEvent, has_application_data};
 use crate::state::State;
 use crate::state::connection::Connection;
+use crate::state::connection::transport::Closing;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, FrameRef, PduId};
 use crate::util::time::Timestamp;
@@ -78,9 +79,12 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
     match event {
         Some(TcpEvent::DataRetransmitted) => connection.transport.retransmitted_at = Some(frame.frame_ref.time),
         Some(TcpEvent::Closed) => {
-            connection.close(frame.sender, frame.frame_ref.frame);
-            connection.transport.is_reset = frame.has(seen::RST);
-            connection.transport.may_have_unread_data = frame.unacknowledged[frame.sender.other() as usize] != Some(0);
+            connection.close(Closing {
+                by: frame.sender,
+                frame: frame.frame_ref.frame,
+                is_reset: frame.has(seen::RST),
+                has_received_all: frame.unacknowledged[frame.sender.other() as usize] == Some(0),
+            });
             let has_gaps = connection.undecrypted_without_gaps().is_none();
             let reader = &mut connection.tls.reader;
             if let Some((client_side, tls_event)) = reader.on_close(frame.sender, frame.frame_ref.time, has_gaps) {

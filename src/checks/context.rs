@@ -19,6 +19,7 @@ use crate::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
 use crate::state::State;
 use crate::state::client::Client;
 use crate::state::cluster::broker::Broker;
+use crate::state::cluster::key::ClusterKey;
 use crate::state::connection::parties::ClientRole;
 use crate::state::connection::session::{SaslTurn, Session};
 use crate::state::connection::{Connection, PendingRequest};
@@ -72,28 +73,36 @@ impl<'a> Context<'a> {
         Occasion {
             location: self.pdu_ref().into(),
             event: None,
-            component: node.map_or(self.requests(), |(_, node)| node),
+            component: node.unwrap_or(self.requests()),
             involved: Involved {
-                cluster: node.map(|(cluster, _)| cluster),
+                cluster: node.and_then(Component::node).map(|node| node.cluster),
                 server: Some(self.server),
                 ..Involved::default()
             },
         }
     }
 
-    /// The broker or quorum node that has sent the request, with its cluster.
-    fn requesting_node(&self) -> Option<(Name, Component)> {
+    /// The broker or quorum node that has sent the request.
+    fn requesting_node(&self) -> Option<Component> {
         if let Some((cluster, id)) = self.subject {
-            return Some((cluster, Component::Broker { cluster: None, id }));
+            return Some(Component::Broker(self.state.node_in(cluster, id)));
         }
         if let Some((message, cluster)) = self.quorum_message {
             let sender = message.content.sender(message.leader).filter(|id| *id >= 0);
             if let Some(node) = sender.or_else(|| self.request_info.quorum_request()?.node) {
-                return Some((cluster, Component::Node(node)));
+                return Some(Component::Node(self.state.node_in(cluster, node)));
             }
         }
         let node = raft_node_id(&self.state.names.bytes(self.client.id?))?;
-        Some((self.state.cluster_of_log(self.connection), Component::Node(node)))
+        Some(Component::Node(self.cluster().node(node)))
+    }
+
+    /// The cluster of the message: the one that a node claims, or else that of the server.
+    pub(crate) fn cluster(&self) -> ClusterKey {
+        match self.state.cluster_of_node(self.facts) {
+            Some(cluster) => self.state.cluster_key(cluster),
+            None => self.state.cluster_at(self.server),
+        }
     }
 
     /// The requests of the client with the API of the message.
@@ -335,5 +344,5 @@ pub(super) fn has_lasted(streak: &Occurrences) -> bool {
 
 /// The state of the broker that an episode is about.
 pub(super) fn broker_of<'a>(episode: &Episode, state: &'a State) -> Option<&'a Broker> {
-    state.latest_broker(episode.involved.cluster?, episode.component.node_id()?)
+    state.latest_broker(episode.component.node()?)
 }

@@ -21,6 +21,7 @@ use crate::schema::messages::{
     FETCH_RESPONSE, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE, VOTE_RESPONSE,
 };
 use crate::schema::{self, Direction};
+use crate::state::cluster::key::NodeId;
 use crate::state::cluster::quorum::Leader;
 use crate::thresholds::{BRIEF, PATIENCE};
 use crate::util::name::NameKind;
@@ -84,7 +85,6 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
     let Occasion {
         component, involved, ..
     } = *out.occasion();
-    let cluster = involved.cluster_id(context.state);
     let voter = context
         .request_info
         .quorum_request()
@@ -92,13 +92,12 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
         .map(|(id, _)| Detail::Voter(context.kind.key, id));
     if code == 0 {
         for detail in voter.into_iter().chain([context.api()]) {
-            out.recovery(component.as_node(), detail, |failure| failure.is_in_scope(cluster));
+            out.recovery(component.as_node(), detail, |_| true);
         }
         return;
     }
 
     let mut failure = failure(context, component, code);
-    failure.scope = cluster;
     failure.involved.cluster = involved.cluster;
     failure.involved.error = Some(code);
     // What other voters respond says nothing about a request that has reached the wrong one.
@@ -115,8 +114,8 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
     // Any controller may return a passing error while the leader changes.
     let server = if grace.is_none() { Some(context.server) } else { None };
     let who = match sender {
-        Component::Broker { id, .. } => say!("Broker {id}", id),
-        Component::Node(id) => say!("Node {id}", id),
+        Component::Broker(NodeId { id, .. }) => say!("Broker {id}", id),
+        Component::Node(NodeId { id, .. }) => say!("Node {id}", id),
         _ => the_client(context.client),
     };
     let text = say!(

@@ -99,7 +99,7 @@ pub(crate) fn on_transitions(context: &Context, engine: &mut Engine) {
 
     let out = &mut Recorder::new(engine, context.state, context.occasion());
     for transition in &context.state.transitions {
-        broker::on_transition(transition, context.state, out);
+        broker::on_transition(transition, context, out);
         delivery::on_transition(context, transition, out);
     }
 }

@@ -8,22 +8,19 @@ use crate::diagnosis::episode::Episode;
 use crate::diagnosis::recorder::Recorder;
 use crate::facts::redirects::is_unavailable;
 use crate::state::State;
+use crate::state::cluster::key::NodeId;
 use crate::state::cluster::life_cycle::PlannedRestart;
 use crate::thresholds::{BRIEF, SAME_EVENT};
 
 /// Ends the episodes that a planned restart explains, and keeps them from being a warning however long they were.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let mut restarts = Vec::new();
-    for ((_, broker), life) in state.cluster.life_cycles.iter() {
-        restarts.extend(life.restarts.iter().map(|restart| (life.cluster, broker, *restart)));
+    for (broker, life) in state.cluster.life_cycles.iter() {
+        restarts.extend(life.restarts.iter().map(|restart| (broker, *restart)));
     }
     let is_explained = |episode: &Episode| {
-        let mut concurrent = restarts.iter().filter(|(_, _, restart)| lies_within(episode, *restart));
-        let own = episode
-            .server()
-            .and_then(|server| state.host_facts(server.host).only_cluster());
-        concurrent
-            .any(|(cluster, broker, _)| !state.is_other_cluster(*cluster, own) && may_concern(episode, *broker, state))
+        let mut concurrent = restarts.iter().filter(|(_, restart)| lies_within(episode, *restart));
+        concurrent.any(|(broker, _)| may_concern(episode, *broker, state))
     };
 
     let symptoms = [
@@ -48,13 +45,16 @@ fn lies_within(episode: &Episode, restart: PlannedRestart) -> bool {
 }
 
 /// Whether an episode is about the address of a broker, or about a partition or group that it may have had.
-fn may_concern(episode: &Episode, broker: i32, state: &State) -> bool {
+fn may_concern(episode: &Episode, broker: NodeId, state: &State) -> bool {
+    if episode.cluster(state) != Some(broker.cluster) {
+        return false;
+    }
     if let Some(code) = episode.involved.error {
         return is_unavailable(code);
     }
     let Some(server) = episode.server() else { return false };
     match state.node_at(server) {
-        Some(node) => node == broker,
+        Some(node) => node == broker.id,
         // Brokers advertise host names, which the capture may not tie to an address.
         None => state.is_broker_address(server),
     }

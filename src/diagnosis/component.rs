@@ -4,6 +4,7 @@ use super::sentence::{Argument, Sentence, api_name, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
+use crate::state::cluster::key::{ClusterKey, NodeId};
 use crate::util::name::{Endpoint, Name, NameTable};
 
 pub(crate) use crate::state::partition::reader_account::ReaderId;
@@ -33,16 +34,10 @@ pub enum ComponentKind {
 /// Something that works or does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Component {
-    /// The quorum of a cluster. The name may be a placeholder.
-    Quorum(Name),
-    /// A voter or an observer of a quorum, by its `node.id`.
-    Node(i32),
-    Broker {
-        /// The cluster id. `None` unless the capture has several clusters.
-        cluster: Option<Name>,
-        /// The broker id.
-        id: i32,
-    },
+    Quorum(ClusterKey),
+    /// A voter or an observer of a quorum.
+    Node(NodeId),
+    Broker(NodeId),
     Partition(TopicPartition),
     /// The connections from a host to a server.
     Endpoint {
@@ -62,18 +57,19 @@ pub(crate) enum Component {
 }
 
 impl Component {
-    /// The broker with this id in a cluster whose name may be a placeholder.
-    pub(crate) fn broker(cluster: Option<Name>, id: i32, state: &State) -> Component {
-        let cluster = cluster.and_then(|cluster| state.distinct_cluster(cluster));
-        Component::Broker { cluster, id }
+    /// The broker or the node, if the component is one.
+    pub(crate) const fn node(self) -> Option<NodeId> {
+        match self {
+            Component::Broker(node) | Component::Node(node) => Some(node),
+            _ => None,
+        }
     }
 
     /// The `node.id` of a broker, a node or a replica.
     pub(crate) const fn node_id(self) -> Option<i32> {
         match self {
-            Component::Broker { id, .. } | Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => {
-                Some(id)
-            }
+            Component::Broker(node) | Component::Node(node) => Some(node.id),
+            Component::Reader(ReaderId::Replica(id), _) => Some(id),
             _ => None,
         }
     }
@@ -92,17 +88,16 @@ impl Component {
         }
     }
 
-    /// A broker as the node with its id, and any other component as it is. Unlike a broker, a node stays the same when its
-    /// cluster gets a name.
+    /// A broker as the node with its id, and any other component as it is. A broker fetches the log before it registers.
     pub(crate) fn as_node(self) -> Component {
-        self.node_id().map_or(self, Component::Node)
+        self.node().map_or(self, Component::Node)
     }
 
     /// The kind under which the report counts the component.
     pub(crate) const fn kind(self) -> ComponentKind {
         match self {
             Component::Quorum(_) | Component::Node(_) => ComponentKind::Quorum,
-            Component::Broker { .. } => ComponentKind::Broker,
+            Component::Broker(_) => ComponentKind::Broker,
             Component::Partition(_) => ComponentKind::Partition,
             Component::Endpoint { .. } => ComponentKind::Endpoint,
             Component::Group(_) | Component::GroupPartition(..) => ComponentKind::Group,
@@ -159,8 +154,8 @@ impl Component {
     pub(crate) fn name(self) -> Sentence {
         match self {
             Component::Quorum(_) => say!("quorum"),
-            Component::Node(id) => say!("node {id}", id),
-            Component::Broker { id, .. } => say!("broker {id}", id),
+            Component::Node(NodeId { id, .. }) => say!("node {id}", id),
+            Component::Broker(NodeId { id, .. }) => say!("broker {id}", id),
             Component::Partition(target) => say!("{target}", target),
             Component::Endpoint { client_host, server } => say!("{client_host} to {server}", client_host, server),
             Component::Group(group) => say!("{group}", group),
@@ -205,8 +200,8 @@ pub enum Status {
 pub(crate) struct Involved {
     /// The client that shows it, if the component does not name one.
     pub(crate) client: Option<ClientKey>,
-    /// The cluster of a node. The name may be a placeholder.
-    pub(crate) cluster: Option<Name>,
+    /// The cluster, if the component does not name it, and has no client whose host would tell.
+    pub(crate) cluster: Option<ClusterKey>,
     pub(crate) server: Option<Endpoint>,
     /// The topic or partition.
     pub(crate) target: Option<TopicPartition>,
@@ -220,23 +215,23 @@ impl Involved {
         self.target = self.target.or(component.target());
         match component {
             Component::Endpoint { server, .. } => self.server = Some(server),
-            Component::Quorum(cluster)
-            | Component::Broker {
-                cluster: Some(cluster), ..
-            } => self.cluster = Some(cluster),
+            Component::Quorum(cluster) => self.cluster = Some(cluster),
+            Component::Node(node) | Component::Broker(node) => self.cluster = Some(node.cluster),
             _ => {}
         }
         self
     }
 
-    /// The id of the cluster, if it is known.
-    pub(crate) fn cluster_id(&self, state: &State) -> Option<Name> {
-        state.known_cluster_id(self.cluster?)
-    }
-
-    /// The cluster id, or else the only one that the hosts around the server use.
-    pub(crate) fn likely_cluster(&self, state: &State) -> Option<Name> {
-        self.cluster_id(state)
-            .or_else(|| state.host_facts(self.server?.host).only_cluster())
+    /// The cluster of a failure or finding about a component. Returns `None` if it involves neither a node nor a host.
+    pub(crate) fn cluster_of(&self, component: Component, state: &State) -> Option<ClusterKey> {
+        let all = self.with(component);
+        if all.cluster.is_some() {
+            return all.cluster;
+        }
+        match (all.client.or(component.client()), all.server) {
+            (Some(client), Some(server)) => Some(state.cluster_on_path(client.host, server)),
+            (Some(client), None) => Some(state.cluster_at(Endpoint::host_only(client.host))),
+            (None, server) => Some(state.cluster_at(server?)),
+        }
     }
 }

@@ -17,6 +17,7 @@ use crate::facts::errors::TopicPartition;
 use crate::net::clock::CaptureClock;
 use crate::state::State;
 use crate::state::capture::gaps::Senders;
+use crate::state::cluster::key::ClusterKey;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, PATIENCE, REPEATED, SAME_EVENT, STALE, WINDOW};
 use crate::util::name::{Endpoint, Name, NameTable};
@@ -72,8 +73,8 @@ pub(crate) struct Failure {
     pub(crate) detail: Detail,
     /// Tells apart the episodes that the same success ends.
     pub(super) variant: FindingKey,
-    /// The cluster of a node, or the SASL user of a client, if it is known. A success of another one ends nothing.
-    pub(crate) scope: Option<Name>,
+    /// The SASL user of a client, if it is known. A success of another one ends nothing.
+    pub(crate) user: Option<Name>,
     /// The observation with its latest numbers, and where to look. Without them, only findings describe the episode.
     pub(crate) words: Option<(Sentence, &'static str)>,
     /// The things that the latest failure involves.
@@ -122,7 +123,7 @@ impl Failure {
             symptom,
             detail: Detail::Whole,
             variant: FindingKey::default(),
-            scope: None,
+            user: None,
             words: None,
             involved: Involved::default(),
             outcome: None,
@@ -198,6 +199,12 @@ impl Failure {
     /// Sets the client that shows the failure.
     pub(crate) const fn of_client(mut self, client: ClientKey) -> Failure {
         self.involved.client = Some(client);
+        self
+    }
+
+    /// Sets the cluster of a component that does not name it.
+    pub(crate) const fn in_cluster(mut self, cluster: ClusterKey) -> Failure {
+        self.involved.cluster = Some(cluster);
         self
     }
 
@@ -319,9 +326,12 @@ impl Failure {
     }
 
     /// The senders whose messages would show that `component` does not have this failure.
-    pub(super) fn senders(&self, component: Component) -> Senders {
-        let client = self.involved.client.or(component.client());
-        client.map_or(Senders::Nodes, Senders::from)
+    pub(super) fn senders(&self, component: Component, state: &State) -> Senders {
+        if let Some(client) = self.involved.client.or(component.client()) {
+            return client.into();
+        }
+        let cluster = self.involved.cluster_of(component, state);
+        Senders::Nodes(cluster.unwrap_or_else(|| state.unknown_cluster()))
     }
 
     /// The failed attempts.
@@ -329,9 +339,9 @@ impl Failure {
         Occurrences::new(self.first.at, self.last.at, self.attempts)
     }
 
-    /// Whether a success of this cluster or user says anything about the failure.
-    pub(crate) fn is_in_scope(&self, scope: Option<Name>) -> bool {
-        self.scope.zip(scope).is_none_or(|(own, other)| own == other)
+    /// Whether a success of this SASL user says anything about the failure.
+    pub(crate) fn may_be_of_user(&self, user: Option<Name>) -> bool {
+        self.user.zip(user).is_none_or(|(own, other)| own == other)
     }
 }
 
@@ -401,6 +411,11 @@ impl Episode {
     /// The server of the latest failure, if it is about one.
     pub(crate) fn server(&self) -> Option<Endpoint> {
         self.involved.with(self.component).server
+    }
+
+    /// The cluster of the latest failure, if it involves a node or a host.
+    pub(crate) fn cluster(&self, state: &State) -> Option<ClusterKey> {
+        self.involved.cluster_of(self.component, state)
     }
 
     /// Whether the episode has not ended.

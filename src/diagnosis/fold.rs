@@ -15,6 +15,7 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::redirects::is_unavailable;
 use crate::state::State;
+use crate::state::cluster::key::ClusterKey;
 use crate::state::connection::parties::ClientRole;
 use crate::thresholds::{MAX_ISR_SHRINK_DELAY, STALE};
 use crate::util::name::is_loopback;
@@ -156,8 +157,8 @@ impl<'a> EntryGroup<'a> {
 
     /// Whether two entries are not known to be about different clusters.
     fn may_share_cluster(&self, other: &EntryGroup, state: &State) -> bool {
-        let [own, other] = [self, other].map(|group| group.main().headline.occasion.involved.likely_cluster(state));
-        own.is_none_or(|own| !state.is_other_cluster(own, other))
+        let clusters = self.main().cluster(state).zip(other.main().cluster(state));
+        clusters.is_none_or(|(own, other)| own == other)
     }
 
     /// Whether two entries are about different brokers with the same symptom. Neither follows from the other.
@@ -371,13 +372,13 @@ fn place_of(problem: &Diagnosed, state: &State) -> [Option<Entity>; 2] {
 
 /// Sets [`EntryGroup::has_later_outage`].
 fn mark_later_outages(groups: &mut [EntryGroup], problems: &[Diagnosed], state: &State) {
-    let mut last_failures: HashMap<Entity, Timestamp> = HashMap::default();
+    let mut last_failures: HashMap<(Option<ClusterKey>, Entity), Timestamp> = HashMap::default();
     for outage in problems
         .iter()
         .filter(|problem| problem.is_outage() && problem.recovery().is_none())
     {
         for place in place_of(outage, state).into_iter().flatten() {
-            let last = last_failures.entry(place).or_default();
+            let last = last_failures.entry((outage.cluster(state), place)).or_default();
             *last = outage.episode.last.at.time.max(*last);
         }
     }
@@ -385,8 +386,9 @@ fn mark_later_outages(groups: &mut [EntryGroup], problems: &[Diagnosed], state: 
         let Some(recovery) = group.main().recovery() else {
             continue;
         };
+        let cluster = group.main().cluster(state);
         let mut places = place_of(group.main(), state).into_iter().flatten();
-        group.has_later_outage = places.any(|place| last_failures.get(&place) > Some(&recovery.at.time));
+        group.has_later_outage = places.any(|place| last_failures.get(&(cluster, place)) > Some(&recovery.at.time));
     }
 }
 

@@ -18,6 +18,7 @@ use super::status::{Judgment, judge};
 use crate::bytes::expert::Severity;
 use crate::facts::redirects::is_unavailable;
 use crate::state::State;
+use crate::state::cluster::key::ClusterKey;
 use crate::thresholds::PATIENCE;
 use crate::util::name::Endpoint;
 use crate::util::pdu::FindingId;
@@ -74,6 +75,13 @@ impl Diagnosed {
     /// The server at which the problem shows, if there is one.
     pub(super) fn server(&self) -> Option<Endpoint> {
         self.episode.server().or(self.headline.occasion.involved.server)
+    }
+
+    /// The cluster in which the problem shows, if it involves a node or a host.
+    pub(crate) fn cluster(&self, state: &State) -> Option<ClusterKey> {
+        let occasion = &self.headline.occasion;
+        let of_finding = || occasion.involved.cluster_of(occasion.component, state);
+        self.episode.cluster(state).or_else(of_finding)
     }
 
     /// The place where the component was seen working again. `None` if it was not.
@@ -360,10 +368,9 @@ impl<'a> JudgedCapture<'a> {
 
     /// The component as it is known now: a node can turn out to be a broker.
     fn latest_component(&self, episode: &Episode) -> Component {
-        let cluster = episode.involved.cluster_id(self.state);
         match episode.component {
-            Component::Node(id) if episode.involved.cluster.is_some() && self.state.may_be_broker(cluster, id) => {
-                Component::broker(cluster, id, self.state)
+            Component::Node(node) if episode.involved.cluster.is_some() && self.state.may_be_broker(node) => {
+                Component::Broker(node)
             }
             component => component,
         }

@@ -109,7 +109,10 @@ impl<'a> Recorder<'a> {
     /// Like [`failure`](Recorder::failure), for one that is inferred from the absence of a message since its start, such
     /// as a request to leave. Returns `None` if the capture may lack that message.
     pub(crate) fn absence(&mut self, component: Component, failure: Failure) -> Option<OpenEpisode<'_, 'a>> {
-        if !self.state.would_show(failure.senders(component), failure.first.at) {
+        if !self
+            .state
+            .would_show(failure.senders(component, self.state), failure.first.at)
+        {
             return None;
         }
         Some(self.failure(component, failure))
@@ -124,7 +127,7 @@ impl<'a> Recorder<'a> {
                 // One connection shows this state and would show its end, so gaps in others do not matter.
                 self.state.capture.clock.is_interrupted_since(episode.last.at.frame)
             } else {
-                let senders = episode.senders(episode.component);
+                let senders = episode.senders(episode.component, self.state);
                 !self.state.would_show(senders, episode.last.at)
             }
         };
@@ -183,13 +186,12 @@ impl<'a> Recorder<'a> {
     /// Records the failure that a finding describes.
     fn open_for(&mut self, mut failure: Failure, occasion: &Occasion, finding: Finding) -> FindingId {
         failure.involved = occasion.involved;
-        failure.scope = occasion.involved.cluster_id(self.state);
         let persistence = if finding.rule.can_end {
             Persistence::Final
         } else {
             Persistence::Damage
         };
-        // The cluster of a broker may get its name before the success that ends the episode.
+        // A node may turn out to be a broker before the success that ends the episode.
         let component = if self.is_at_end {
             occasion.component
         } else {

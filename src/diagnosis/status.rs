@@ -192,10 +192,11 @@ mod tests {
     use crate::diagnosis::recorder::{Recorder, any_of};
     use crate::diagnosis::rule::Rule;
     use crate::state::State;
+    use crate::util::name::Name;
     use crate::util::pdu::FrameRef;
 
     static SYMPTOM: Rule = Rule::new("symptom", "").symptom();
-    const NODE: Component = Component::Node(1);
+    const GROUP: Component = Component::Group(Name::MIN);
 
     fn at(seconds: i64) -> Location {
         let time = Timestamp::from_secs(seconds);
@@ -211,18 +212,18 @@ mod tests {
         let state = State::default();
         let mut engine = Engine::default();
         for (failures, recovery) in episodes {
-            let occasion = Occasion::in_frame(at(recovery.unwrap_or(0)).at, NODE);
+            let occasion = Occasion::in_frame(at(recovery.unwrap_or(0)).at, GROUP);
             let mut out = Recorder::new(&mut engine, &state, occasion);
             for failure in failures {
-                out.failure(NODE, failure.clone());
+                out.failure(GROUP, failure.clone());
             }
             if recovery.is_some() {
-                out.recovery(NODE, Detail::Whole, any_of(&[&SYMPTOM]));
+                out.recovery(GROUP, Detail::Whole, any_of(&[&SYMPTOM]));
             }
         }
         let judgment = judge(
-            engine.open.of(NODE).first(),
-            engine.past.of(NODE).first(),
+            engine.open.of(GROUP).first(),
+            engine.past.of(GROUP).first(),
             has_worked,
             Timestamp::from_secs(now),
             &state.capture.clock,

@@ -22,7 +22,7 @@ fn search(episodes: &[Rc<Episode>], failure: &Failure) -> Result<usize, usize> {
         episode
             .detail
             .cmp(&failure.detail)
-            .then_with(|| (episode.variant, episode.scope).cmp(&(failure.variant, failure.scope)))
+            .then_with(|| (episode.variant, episode.user).cmp(&(failure.variant, failure.user)))
             .then_with(|| episode.symptom.name.cmp(failure.symptom.name))
     })
 }

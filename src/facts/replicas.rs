@@ -7,6 +7,7 @@ use smallvec::SmallVec;
 
 use crate::bytes::tape::StructView;
 use crate::schema::messages::{ALTER_PARTITION_RESPONSE, METADATA_RESPONSE, PARTITION_CHANGE_RECORD};
+use crate::util::name::{Name, NameKind, NameTable};
 
 /// The maximum number of replicas that are read per partition. Most partitions have three.
 const MAX_REPLICAS: usize = 32;
@@ -87,7 +88,10 @@ impl IsrUpdate {
     }
 
     /// The partitions in a Metadata response, each with the name of its topic.
-    pub(crate) fn from_metadata<'a>(view: &StructView<'a>) -> impl Iterator<Item = (&'a [u8], IsrUpdate)> + use<'a> {
+    pub(crate) fn from_metadata<'a>(
+        view: &StructView<'a>,
+        names: &'a NameTable,
+    ) -> impl Iterator<Item = (Name, IsrUpdate)> + use<'a> {
         const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
         const NAME: u16 = METADATA_RESPONSE.ord("Topics.Topic.Name");
         const TOPIC_ID: u16 = METADATA_RESPONSE.ord("Topics.Topic.TopicId");
@@ -99,7 +103,7 @@ impl IsrUpdate {
         };
 
         view.structs(TOPICS).flat_map(|topic| {
-            let name = topic.text(NAME).unwrap_or_default();
+            let name = names.intern(NameKind::Topic, topic.text(NAME).unwrap_or_default());
             let id = match topic.uuid(TOPIC_ID) {
                 Some(id) if id != [0; 16] => id,
                 _ => u128::from(FixedState::default().hash_one(name)).to_be_bytes(),

@@ -16,7 +16,7 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
         RegistrationRequested(process) => describe_registration_request(state.cluster.processes.get(process)?),
         RegistrationAccepted(process) => {
             let process = state.cluster.processes.get(process)?;
-            let id = process.broker;
+            let id = process.node.id;
             let epoch = process.accepted.map_or(-1, |(_, epoch)| epoch);
             say!("Broker {id} was accepted with broker epoch {epoch}", id, epoch)
         }
@@ -145,7 +145,7 @@ fn describe_author(author: Author) -> Option<Sentence> {
 }
 
 fn describe_registration_request(process: &BrokerProcess) -> Sentence {
-    let id = process.broker;
+    let id = process.node.id;
     let listener = process.listener;
     let host = listener.is_known().then(|| say!(", listener {listener}", listener));
     let cluster = process.cluster.map(|cluster| say!(", cluster {cluster}", cluster));
@@ -162,7 +162,7 @@ fn describe_registration_request(process: &BrokerProcess) -> Sentence {
 }
 
 fn describe_rejection(process: &BrokerProcess, error: i64) -> Sentence {
-    let id = process.broker;
+    let id = process.node.id;
     let process = process
         .incarnation
         .map(|id| say!(" (incarnation {process})", process = Argument::Process(id)));

@@ -9,6 +9,7 @@ use super::cell::{Cell, Cells};
 use super::filter;
 use super::rule_name::RuleName;
 use crate::bytes::expert::Severity;
+use crate::diagnosis::component::ReaderId;
 use crate::diagnosis::component::{Component, ComponentKind, Status};
 use crate::diagnosis::finding::LoggedFinding;
 use crate::diagnosis::fold::EntryGroup;
@@ -226,6 +227,8 @@ pub(crate) struct EntryBuilder<'a> {
     inferred_ids: HashMap<Name, [u8; 16]>,
     /// The client ids that several hosts use.
     shared_ids: HashSet<Name>,
+    /// The broker ids that several clusters use.
+    shared_node_ids: HashSet<i32>,
 }
 
 impl<'a> EntryBuilder<'a> {
@@ -235,6 +238,7 @@ impl<'a> EntryBuilder<'a> {
             state,
             inferred_ids: state.names.inferred_topics(),
             shared_ids: state.clients.shared_ids(),
+            shared_node_ids: state.shared_node_ids(),
         }
     }
 
@@ -281,7 +285,7 @@ impl<'a> EntryBuilder<'a> {
         headlines.retain(|headline| known.insert(headline.id));
         let tally = Tally::of(group);
         let (mut text, cause) = self.text_and_cause(group, &headlines, &tally);
-        write_clusters(group, self.state, &mut text);
+        write_clusters(group, &self.shared_node_ids, self.state, &mut text);
         Entry {
             number: group.number,
             rule: RuleName::of_entry(explanation.rule.name),
@@ -397,9 +401,15 @@ impl<'a> EntryBuilder<'a> {
 /// The parties of these problems, without duplicates.
 fn affected_parties(problems: &[&LoggedFinding]) -> Vec<Component> {
     let mut known = HashSet::default();
+    let mut known_nodes = HashSet::default();
     let mut parties = Vec::new();
     for who in problems.iter().flat_map(|explained| explained.affected()) {
-        if known.insert(who.as_node()) {
+        // A broker is one party, also as a node and as the replica of many partitions.
+        let is_new = match who.node_id() {
+            Some(id) => known_nodes.insert(id),
+            None => known.insert(who),
+        };
+        if is_new {
             parties.push(who);
         }
     }
@@ -462,7 +472,7 @@ pub(crate) fn write_who(who: Component, names: &NameTable, out: &mut RedactableT
     let name = match who {
         Component::Quorum(_) => say!("the quorum"),
         Component::Client(ClientKey { host, id: Some(id) }, _) => say!("{id} ({host})", id, host),
-        Component::Reader(..) => who.as_node().name(),
+        Component::Reader(reader @ ReaderId::Replica(_), _) => say!("{reader}", reader = reader.name()),
         _ => who.name(),
     };
     name.write(names, out);
@@ -485,13 +495,16 @@ fn write_other_targets(problems: &[&LoggedFinding], names: &NameTable, out: &mut
     }
 }
 
-/// Names the clusters of an entry, if another cluster has a group or topic with the same name.
-fn write_clusters(group: &EntryGroup, state: &State, out: &mut RedactableText) {
+/// Names the clusters of an entry, if another cluster has a group or topic with the same name, or a node with the same id.
+fn write_clusters(group: &EntryGroup, shared_node_ids: &HashSet<i32>, state: &State, out: &mut RedactableText) {
     let labels = group
         .members
         .iter()
         .flat_map(|problem| Labels::of_problem(problem, state));
     let mut clusters: Vec<Name> = labels.filter_map(|labels| labels.distinct_cluster(state)).collect();
+    let nodes = group.members.iter().filter_map(|problem| problem.component.node());
+    let ambiguous = nodes.filter(|node| shared_node_ids.contains(&node.id));
+    clusters.extend(ambiguous.filter_map(|node| state.distinct_cluster_id(node.cluster)));
     clusters.sort_unstable();
     clusters.dedup();
     let start = match clusters.len() {

@@ -344,7 +344,7 @@ fn requester_name(requester: Requester, state: &State) -> Option<Sentence> {
             let process = state.cluster.processes.get(id)?;
             let listener = process.listener;
             let at = listener.is_known().then(|| say!(" at {listener}", listener));
-            Some(say!("broker {broker}{at}", broker = process.broker, at))
+            Some(say!("broker {broker}{at}", broker = process.node.id, at))
         }
         Requester::Node(id) => {
             let node = state.cluster.quorum_nodes.get(id)?;

@@ -11,6 +11,7 @@ use foldhash::HashSet;
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::facts::client::ClientKey;
 use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_REQUEST};
+use crate::state::cluster::key::NodeId;
 use crate::util::name::{Endpoint, Name, NameKind, NameTable};
 
 /// The start of a filter that lists frames.
@@ -53,8 +54,10 @@ pub(super) fn of_component(
         Component::Endpoint { client_host, server } => of_host(client_host, names)
             .zip(of_server(server, names))
             .map(|(client, server)| format!("{client} and {server}")),
-        Component::Broker { id, .. } => Some(or_evidence(format!("kraft.broker_id == {id}"))),
-        Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => Some(or_evidence(of_replica(id))),
+        Component::Broker(NodeId { id, .. }) => Some(or_evidence(format!("kraft.broker_id == {id}"))),
+        Component::Node(NodeId { id, .. }) | Component::Reader(ReaderId::Replica(id), _) => {
+            Some(or_evidence(of_replica(id)))
+        }
         Component::Quorum(_) => Some(or_evidence(of_elections())),
         Component::Partition(target) if target.topic.kind() == NameKind::Id => None,
         Component::Partition(target) => of_name("kraft.topic.name", target.topic, names).map(or_evidence),

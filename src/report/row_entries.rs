@@ -10,6 +10,7 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use crate::state::State;
+use crate::state::cluster::key::NodeId;
 use crate::util::name::{Endpoint, Name};
 
 /// The words of the *Status* column, which are those for the sections of the report, from worst to best.
@@ -35,10 +36,9 @@ pub(crate) fn status_of_word(word: &str) -> Option<Status> {
 /// The thing that a row of a table stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum RowOwner {
-    /// A broker by its `node.id`, with its cluster id if that is known.
-    Broker(Option<Name>, i32),
-    /// A broker or a controller as a replica of the metadata log, with its cluster id if that is known.
-    Node(Option<Name>, i32),
+    Broker(NodeId),
+    /// A broker or a controller as a replica of the metadata log.
+    Node(NodeId),
     /// The address of a server.
     Server(Endpoint),
     /// A broker as the follower in a partition.
@@ -72,24 +72,17 @@ pub(crate) struct RowEntry<'a> {
 #[derive(Debug, Default)]
 pub(crate) struct RowEntries<'a> {
     by_owner: HashMap<RowOwner, RowEntry<'a>>,
-    has_several_clusters: bool,
 }
 
 impl<'a> RowEntries<'a> {
     /// Assigns the entries of a report.
     pub(crate) fn new(diagnosis: &Diagnosis<'a>, state: &State) -> RowEntries<'a> {
-        let mut entries = RowEntries {
-            by_owner: HashMap::default(),
-            has_several_clusters: state.has_several_clusters(),
-        };
+        let mut entries = RowEntries::default();
         for group in diagnosis.sections().into_iter().flatten() {
             let status = group.main().status;
             for problem in group.all_members() {
                 for owner in owners(problem, state) {
-                    entries
-                        .by_owner
-                        .entry(entries.key(owner))
-                        .or_insert(RowEntry { status, problem });
+                    entries.by_owner.entry(owner).or_insert(RowEntry { status, problem });
                 }
             }
         }
@@ -98,16 +91,7 @@ impl<'a> RowEntries<'a> {
 
     /// The first entry of a row, or `None` if it has none.
     pub(crate) fn of(&self, owner: RowOwner) -> Option<RowEntry<'a>> {
-        self.by_owner.get(&self.key(owner)).copied()
-    }
-
-    /// A node may learn its cluster id late, so the id only counts if there are several.
-    const fn key(&self, owner: RowOwner) -> RowOwner {
-        match owner {
-            RowOwner::Node(_, id) if !self.has_several_clusters => RowOwner::Node(None, id),
-            RowOwner::Broker(_, id) if !self.has_several_clusters => RowOwner::Broker(None, id),
-            owner => owner,
-        }
+        self.by_owner.get(&owner).copied()
     }
 }
 
@@ -121,13 +105,13 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
     let topic = target.map(|target| target.topic);
 
     let mut owners = SmallVec::new();
-    for (cluster, id) in nodes_of(problem, state) {
-        owners.push(RowOwner::Broker(cluster, id));
-        owners.extend(error_codes(problem).map(|code| RowOwner::NodeError(id, code)));
-        owners.extend(target.map(|target| RowOwner::Follower(id, target)));
+    for node in nodes_of(problem, state) {
+        owners.push(RowOwner::Broker(node));
+        owners.extend(error_codes(problem).map(|code| RowOwner::NodeError(node.id, code)));
+        owners.extend(target.map(|target| RowOwner::Follower(node.id, target)));
         // A controller has no other row.
-        if problem.component.kind() == ComponentKind::Quorum || !state.may_be_broker(cluster, id) {
-            owners.push(RowOwner::Node(cluster, id));
+        if problem.component.kind() == ComponentKind::Quorum || !state.may_be_broker(node) {
+            owners.push(RowOwner::Node(node));
         }
     }
     match problem.component {
@@ -151,16 +135,13 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
     owners
 }
 
-/// The brokers and controllers that have a problem, each with its cluster id.
-fn nodes_of(problem: &Diagnosed, state: &State) -> impl Iterator<Item = (Option<Name>, i32)> {
-    let scope = problem.headline.occasion.involved.cluster_id(state);
-    let component = match problem.component {
-        Component::Broker { cluster, id } => Some((cluster, id)),
-        Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => Some((scope, id)),
-        _ => None,
-    };
-    let affected = problem.headline.affected().filter_map(Component::node_id);
-    affected.map(move |id| (scope, id)).chain(component)
+/// The brokers and controllers that have a problem.
+fn nodes_of(problem: &Diagnosed, state: &State) -> impl Iterator<Item = NodeId> {
+    let components = problem.headline.affected().chain([problem.component]);
+    components.filter_map(|component| {
+        let id = component.node_id()?;
+        component.node().or_else(|| Some(problem.cluster(state)?.node(id)))
+    })
 }
 
 /// The row of a client in the role in which a component involves it. `topic` is the one that its problem is about.

@@ -19,6 +19,7 @@ use crate::diagnosis::fold::{Diagnosis, EntryGroup};
 use crate::diagnosis::problems::{Diagnosed, FailedConnections};
 use crate::facts::client::ClientKey;
 use crate::state::State;
+use crate::state::cluster::key::ClusterKey;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, RedactableText, TextSink};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -532,13 +533,9 @@ pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &m
 }
 
 /// Writes a cluster id, if it is known and the capture has several.
-pub(crate) fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mut RedactableText) {
-    let Some(cluster) = cluster else {
-        return;
-    };
-    if analysis.state.has_several_clusters() {
-        analysis.state.names.write(cluster, out);
-    }
+pub(crate) fn write_cluster(cluster: Option<ClusterKey>, analysis: &Analysis, out: &mut RedactableText) {
+    let id = cluster.and_then(|cluster| analysis.state.distinct_cluster_id(cluster));
+    write_name(id, analysis, out);
 }
 
 /// Writes the id of a client, or its host if its id is null or empty.

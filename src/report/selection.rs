@@ -142,7 +142,7 @@ impl TappedPdu {
     /// The `node.id` of the broker or quorum node that sends the request. Returns `None` for other clients.
     pub(crate) fn node_id(&self, state: &State) -> Option<i32> {
         match self.requester(state)? {
-            Requester::Broker(process) => Some(state.cluster.processes.get(process)?.broker),
+            Requester::Broker(process) => Some(state.cluster.processes.get(process)?.node.id),
             Requester::Node(node) => Some(state.cluster.quorum_nodes.get(node)?.node),
         }
     }
@@ -171,8 +171,12 @@ impl TappedPdu {
     /// The process that has this broker id, in the cluster and at the time of this PDU. Returns `None` if none is
     /// known.
     pub(crate) fn process_of(&self, broker: i32, state: &State) -> Option<ProcessId> {
-        let cluster = self.requester(state).and_then(|client| state.cluster_of_client(client));
-        state.cluster.processes.of_broker(cluster, broker, self.id)
+        let cluster = match self.requester(state) {
+            Some(Requester::Broker(process)) => state.cluster.processes.get(process)?.node.cluster,
+            Some(Requester::Node(node)) => state.cluster_key(state.cluster.quorum_nodes.get(node)?.cluster),
+            None => state.cluster_at(self.server),
+        };
+        state.cluster.processes.of_broker(cluster.node(broker), self.id)
     }
 
     /// The process that a change in this PDU is about: the one that a metadata record names, or else the requester.

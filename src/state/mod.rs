@@ -25,6 +25,7 @@ use crate::facts::admin::ChangeSubject;
 use crate::state::capture::CaptureState;
 use crate::state::client::Clients;
 use crate::state::cluster::ClusterState;
+use crate::state::cluster::key::NodeId;
 use crate::state::cluster::life_cycle::LifeCycleSteps;
 use crate::state::connection::Connections;
 use crate::state::endpoint::EndpointState;
@@ -35,7 +36,7 @@ use crate::state::partition::producer_account::Duplicates;
 use crate::state::partition::reader_account::{ReaderChange, ReaderKey};
 use crate::state::partition::replicas::PartitionChange;
 use crate::state::timeline::TimelineState;
-use crate::util::name::{Name, NameTable};
+use crate::util::name::NameTable;
 use crate::util::time::Timestamp;
 
 /// The last known state of all clusters, brokers, clients and connections.
@@ -100,7 +101,7 @@ impl State {
 #[derive(Debug)]
 pub(crate) enum Transition {
     /// A broker, given by its cluster and id, has gone on in its life cycle.
-    Broker(Name, i32, LifeCycleSteps),
+    Broker(NodeId, LifeCycleSteps),
     /// The leader or the ISR of a partition has changed.
     Partition(PartitionChange),
     /// The account of a reader has changed.

@@ -1,7 +1,7 @@
 //! Updates the state from a message, after the checks have seen it.
 
 use super::State;
-use super::partition::replicas::IsrSource;
+use super::partition::replicas::{IsrReport, IsrSource};
 use super::partition::topic::DELETED_TOPIC_ERRORS;
 use super::topic_names::merge_named_topics;
 use crate::facts::admin;
@@ -164,12 +164,10 @@ fn on_alter_partition_response(facts: &Facts, state: &mut State) {
     if facts.error_code() != Some(0) {
         return;
     }
+    state.host_facts_mut(facts.server.host).knows_replicas = true;
+    let report = IsrReport::new(IsrSource::AlterPartition, facts, state.host_facts(facts.server.host));
     for update in IsrUpdate::from_alter_partition(&facts.message) {
-        let change =
-            state
-                .partitions
-                .replicas
-                .apply_change(update, IsrSource::AlterPartition, facts.pdu_ref(), &state.names);
+        let change = state.partitions.replicas.apply_change(update, report, &state.names);
         state.record_partition_change(change, facts.pdu_ref());
     }
 }

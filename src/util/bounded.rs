@@ -107,16 +107,6 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
         self.entries.values()
     }
 
-    /// Returns the only entry, or `None` if the map is empty or has several.
-    pub(crate) fn single_entry(&self) -> Option<(K, &V)> {
-        if self.len() == 1 { self.iter().next() } else { None }
-    }
-
-    /// Replaces each key with `new_key(key)`.
-    pub(crate) fn map_keys(&mut self, new_key: impl Fn(K) -> K) {
-        self.entries = self.entries.drain().map(|(key, value)| (new_key(key), value)).collect();
-    }
-
     /// Moves each entry to `new_key(key)`, if that differs. If the new key has an entry, `merge` adds the moved one to it.
     pub(crate) fn merge_keys(&mut self, new_key: impl Fn(K) -> K, merge: impl Fn(&mut V, V)) {
         let keys = self.entries.keys().copied();

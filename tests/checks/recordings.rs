@@ -387,6 +387,16 @@ fn a_fault_that_only_looks_like_a_known_one_is_not_blamed_on_its_cause() {
 }
 
 #[test]
+fn the_groups_that_lack_a_coordinator_for_one_reason_are_one_entry() {
+    let report = report_of_case("lookalike-offsets-partition-offline");
+    let related = report.problems[1].related.iter();
+    let related: Vec<_> = related
+        .map(|entry| (entry.rule.as_str(), &*entry.component.name.text))
+        .collect();
+    assert_eq!(related, [("retriable_error", "audit-reader, FindCoordinator")]);
+}
+
+#[test]
 fn problems_from_public_bug_reports_are_named_and_nothing_else() {
     for (name, section, rule, expected_text) in REPORTED {
         let report = report_of_file(&format!("report-{name}.pcap"));

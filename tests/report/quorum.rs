@@ -7,6 +7,7 @@ use crate::support::corpus::{captures, name};
 use crate::support::dissection::{DissectedCapture, dissect_capture};
 use crate::support::reports::{cells, first_cell, rows};
 use crate::support::scenario::{HOST_1, Scenario};
+use crate::support::scenes::quorum::only_cluster;
 use crate::support::scenes::quorum::{
     fetch_log, log_election, log_fetch_request, log_fetch_response, resign, reveal_leader,
 };
@@ -35,7 +36,7 @@ fn final_quorum(capture: &str) -> FinalQuorum {
         .expect("the capture should exist");
     let DissectedCapture { analysis, .. } = dissect_capture(&path);
     let quorums = &analysis.state.cluster.quorums;
-    let cluster = quorums.only_cluster().expect("there should be exactly one cluster");
+    let cluster = only_cluster(quorums);
     assert_eq!(
         analysis.state.names.bytes(cluster).len(),
         22,

@@ -4,7 +4,7 @@ use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use kraft::{Narrowing, Reader};
 
-use crate::support::recordings::{only_alarm, read_capture};
+use crate::support::recordings::{only_alarm, read_capture, relocated, report_of_sorted};
 use crate::support::reports::{cells, report, rows};
 use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_1, HOST_2, Scenario};
 use crate::support::scenes::progress::{NOTHING, Produce, produce_to, reported_rules, with_clusters};
@@ -130,4 +130,14 @@ fn a_masked_report_has_no_cluster_id() {
     let report = Reader::new().stream("capture", &capture[..]).mask().report().unwrap();
     let json = serde_json::to_string(&report).unwrap();
     assert!(!json.contains("cGgA2OcEagm5O1qur89jyQ") && !json.contains("north-workers"));
+}
+
+#[test]
+fn an_entry_about_brokers_with_the_same_id_names_their_clusters() {
+    let mut frames = relocated("problem-stopped-process-3.9", 0);
+    frames.extend(relocated("report-old-broker-blocks-upgrade", 1));
+    let report = report_of_sorted(frames);
+    let mut shutdowns = report.notes.iter().filter(|note| note.rule == "broker_shut_down");
+    let note = shutdowns.next().expect("the brokers of both clusters shut down");
+    assert!(note.text.contains("controlled shutdown. In clusters "), "{report}");
 }

@@ -22,27 +22,6 @@ use crate::support::produce::framed;
 use crate::support::recordings::{alarms, read_capture};
 use crate::support::sections::listed_entries;
 
-/// The changes that still alter the entries of a capture, each with that capture.
-const KNOWN_FAILURES: &[(&str, &str)] = &[
-    // The entry of a broker that is out of sync disappears.
-    ("consumers", "lookalike-offsets-partition-offline.pcap"),
-    // A broker becomes another component when a second cluster appears.
-    ("nodes", "log-kafka-3.3.pcap"),
-    ("nodes", "proxy-protocol-other-port.pcap"),
-    ("nodes", "proxy-protocol.pcap"),
-    ("nodes", "shutdown-hangs.pcap.zst"),
-    ("nodes", "symptom-crash-loop.pcap"),
-    ("nodes", "symptom-heartbeat-too-rare.pcap"),
-    // A node that is only known by its id is taken for the one with that id in the other cluster.
-    ("nodes", "advertised-silent.sarama.pcap.zst"),
-    ("nodes", "cluster-no-registration.pcap"),
-    ("nodes", "typical-v0.pcap"),
-    ("nodes", "typical-v1.pcap"),
-    ("nodes", "typical-v2.pcap"),
-    ("nodes", "typical-v3.pcap"),
-    ("nodes", "typical-v4.pcap"),
-];
-
 #[test]
 fn a_client_of_another_cluster_at_the_start_changes_no_entry() {
     let bystander = bystander();
@@ -121,12 +100,7 @@ fn sweep(change: &str, captures: &[PathBuf], entries_after: impl Fn(&[u8], &Repo
         };
         let before = entries_of(report);
         let after = entries_after(&capture, report);
-        let case = (change, name(path));
-        if KNOWN_FAILURES.contains(&case) {
-            assert_ne!(before, after, "{case:?} no longer fails");
-        } else {
-            assert_eq!(before, after, "{case:?}");
-        }
+        assert_eq!(before, after, "{change}: {}", name(path));
         true
     });
     assert!(compared.contains(&true));
@@ -162,7 +136,7 @@ fn entries_of(report: &Report) -> Vec<String> {
 
 /// A text without the cluster id and the addresses of its clients. It gets those if others have the same names.
 fn without_addresses(text: &str) -> &str {
-    let qualifiers = [". Affected: ", ". In cluster "].into_iter();
+    let qualifiers = [". Affected: ", ". In cluster"].into_iter();
     let end = qualifiers.filter_map(|qualifier| text.find(qualifier)).min();
     &text[..end.unwrap_or(text.len())]
 }

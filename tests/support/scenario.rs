@@ -14,6 +14,7 @@ use kraft::internals::net::recognize::Side;
 use kraft::internals::net::sequence::SeqRange;
 use kraft::internals::net::tcp::{TcpEvent, TcpFrame, seen};
 use kraft::internals::report::selection::TappedPdu;
+use kraft::internals::state::connection::transport::Closing;
 use kraft::internals::util::pdu::{ConnectionId, FrameRef};
 use kraft::internals::util::time::Timestamp;
 
@@ -108,7 +109,12 @@ impl Scenario {
     /// Closes a connection from the given side.
     pub fn close(&mut self, handle: ConnectionHandle, by: Side) {
         let connection = self.analysis.state.connection_mut(self.connections[handle.0].id);
-        connection.close(by, self.messages.len() as u32);
+        connection.close(Closing {
+            by,
+            frame: self.messages.len() as u32,
+            is_reset: false,
+            has_received_all: true,
+        });
     }
 
     /// Adds a TCP frame without a message. `completeness` has the [`seen`] bits of the connection so far.

@@ -70,7 +70,7 @@ pub(super) fn finalized_levels(context: &Context) -> SmallVec<[(Name, i64, PduId
             .collect();
     }
     // The controller has not sent them on this connection, but its metadata log has them, too.
-    let log = context.subject.and_then(|(cluster, _)| context.state.log(cluster));
+    let log = context.state.log(context.state.cluster_name(context.cluster()));
     let levels = log.into_iter().flat_map(|log| log.feature_levels.iter());
     levels
         .map(|(name, &(level, response))| (name, level.into(), response))

@@ -9,7 +9,6 @@ use crate::checks::context::{Context, broker_of};
 use crate::checks::quorum::fetch::CONTROLLERS_LOST_LOG;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::finding::LoggedFinding;
 use crate::diagnosis::recorder::{OpenEpisode, Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, say};
@@ -19,6 +18,7 @@ use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
 use crate::state::cluster::broker::{BrokerStatus, LastHeartbeat};
 use crate::state::cluster::heartbeat::SessionEnd;
+use crate::state::cluster::key::NodeId;
 use crate::state::cluster::life_cycle::Unfencing;
 use crate::state::cluster::status::ProcessStatus;
 use crate::thresholds::{PATIENCE, REPEATED};
@@ -37,12 +37,12 @@ rules! {
 const SILENCE_REMEDY: &str = "See its log";
 
 /// Records that a broker is unfenced. If it was running before, that ends an outage.
-pub(super) fn on_unfenced(broker: Component, id: i32, unfencing: Unfencing, out: &mut Recorder) {
+pub(super) fn on_unfenced(node: NodeId, unfencing: Unfencing, out: &mut Recorder) {
     if let Some(since) = unfencing.down_since {
-        add_causes(&mut out.episode(broker, fenced(id, unfencing.at).since(since)));
+        add_causes(&mut out.episode(Component::Broker(node), fenced(node.id, unfencing.at).since(since)));
     }
     out.recovery(
-        broker.as_node(),
+        Component::Node(node),
         Detail::Whole,
         any_of(&[&HEARTBEAT_GAP, &STILL_FENCED]),
     );
@@ -50,10 +50,10 @@ pub(super) fn on_unfenced(broker: Component, id: i32, unfencing: Unfencing, out:
 
 /// Adds the brokers that are silent or fenced at the end.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for ((cluster, id), life) in state.cluster.life_cycles.iter() {
+    for (node, life) in state.cluster.life_cycles.iter() {
         // Without the broker's heartbeats, nothing follows its unfencing.
         if let Some(start) = life.fresh_start {
-            on_unfenced(Component::Broker { cluster, id }, id, start, out);
+            on_unfenced(node, start, out);
         }
     }
     out.resolve(&[&HEARTBEAT_GAP, &STILL_FENCED], has_run_since);
@@ -63,8 +63,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             episode.inherit(broker.as_node(), Detail::Whole, any_of(&[&HEARTBEAT_GAP]));
         }
     }
-    for ((cluster, id), life) in state.cluster.life_cycles.iter() {
-        let broker = Component::Broker { cluster, id };
+    for (node, life) in state.cluster.life_cycles.iter() {
+        let id = node.id;
+        let broker = Component::Broker(node);
         if life.status != BrokerStatus::Fenced || out.current(broker, &HEARTBEATS_STOPPED).is_some() {
             continue;
         }
@@ -97,14 +98,9 @@ fn fenced(id: i32, at: PduRef) -> Failure {
 /// Adds what the heartbeats and the Fetch requests of a fenced broker have shown.
 fn add_causes(episode: &mut OpenEpisode) {
     let node = episode.component.as_node();
-    let cluster = match episode.component {
-        Component::Broker { cluster, .. } => cluster,
-        _ => None,
-    };
     let was_running = *episode.symptom == BROKER_WAS_FENCED;
-    let is_own = |cause: &LoggedFinding| cluster.is_none() || cause.occasion.involved.cluster == cluster;
     episode.inherit(node, Detail::Whole, |cause| {
-        (*cause.rule == STILL_FENCED || (was_running && *cause.rule == HEARTBEAT_GAP)) && is_own(cause)
+        *cause.rule == STILL_FENCED || (was_running && *cause.rule == HEARTBEAT_GAP)
     });
     episode.inherit(node, Detail::Api(FETCH_REQUEST.key), any_of(&[&CONTROLLERS_LOST_LOG]));
 }
@@ -123,15 +119,14 @@ fn has_run_since(episode: &Episode, state: &State) -> bool {
 /// The brokers whose session has ended although they have not asked to shut down.
 fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
     state.cluster.processes.newest().filter_map(|(id, process)| {
-        let cluster = state.stored_cluster(process.cluster, process.broker)?;
-        let broker = state.broker(cluster, process.broker)?;
+        let broker = state.broker(state.stored_cluster(process)?, process.node.id)?;
         let ProcessStatus::SessionEnded(heartbeat, end) = state.process_status(id) else {
             return None;
         };
         if broker.shutting_down.is_some() {
             return None;
         }
-        let id = process.broker;
+        let id = process.node.id;
         let text = match end {
             SessionEnd::FencedInLog(_) => say!("Broker {id} sends no heartbeats, so the controller has fenced it", id),
             SessionEnd::TimedOut(_) => say!(
@@ -142,7 +137,7 @@ fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
         let failure = Failure::new(&HEARTBEATS_STOPPED, state.capture.pdus.pdu_ref(heartbeat)?)
             .saying(text, SILENCE_REMEDY)
             .lasting(Persistence::Final);
-        Some((Component::broker(Some(cluster), id, state), failure))
+        Some((Component::Broker(process.node), failure))
     })
 }
 
@@ -197,8 +192,7 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
         .saying(text, SILENCE_REMEDY)
         .since(state.capture.pdus.pdu_ref(previous).unwrap_or(at))
         .lasting(Persistence::Final);
-    let cluster = context.subject.map(|(cluster, _)| cluster);
-    out.episode(Component::broker(cluster, id, state), failure)
+    out.episode(Component::Broker(context.cluster().node(id)), failure)
         .because(cause);
 }
 
@@ -250,10 +244,7 @@ pub(super) fn still_fenced(context: &Context, out: &mut Recorder) {
 
 /// Whether the metadata log is known to go on after what the broker has read.
 fn is_log_longer(context: &Context, beat: &HeartbeatRequest) -> bool {
-    let quorum = context
-        .state
-        .quorum_of(beat.cluster)
-        .and_then(|cluster| context.state.cluster.quorums.get(cluster));
+    let quorum = context.state.quorum_of(context.cluster());
     quorum
         .and_then(|quorum| quorum.high_watermark())
         .is_some_and(|end| end > beat.offset)
@@ -261,11 +252,8 @@ fn is_log_longer(context: &Context, beat: &HeartbeatRequest) -> bool {
 
 /// Why a broker does not get on in the metadata log, and what to do: it does not process the records, or does not receive them.
 fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static str) {
-    let quorums = &context.state.cluster.quorums;
-    let node = context
-        .state
-        .quorum_of(beat.cluster)
-        .and_then(|cluster| quorums.node(cluster, beat.broker));
+    let cluster = context.state.cluster_name(context.cluster());
+    let node = context.state.cluster.quorums.node(cluster, beat.broker);
     // A Fetch request contains the offset after the last record.
     match node.and_then(|node| node.log_end_offset) {
         _ if node.is_some_and(|node| node.has_fetch_error) => (
@@ -297,7 +285,7 @@ fn rare_heartbeats(state: &State, out: &mut Recorder) {
             seconds = Argument::Measure(interval.round() as i64)
         );
         let remedy = "Lower its broker.heartbeat.interval.ms (2 s by default) to well below broker.session.timeout.ms of the controllers (9 s)";
-        let broker = Component::broker(Some(cluster), id, state);
+        let broker = Component::Broker(state.node_in(cluster, id));
         let cause = out.conclude(broker, *heartbeats, HEARTBEAT_INTERVAL_TOO_LONG.says(cause, remedy));
         out.explain(broker, cause, |episode| {
             [&BROKER_WAS_FENCED, &HEARTBEATS_STOPPED].contains(&episode.symptom)

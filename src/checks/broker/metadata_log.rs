@@ -38,15 +38,8 @@ fn news<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a LogEntry> {
 
 /// The controller that wrote a record: the leader of its epoch, if that is known.
 fn controller(context: &Context, entry: &LogEntry) -> Option<i32> {
-    let quorum = context
-        .state
-        .quorum_of(context.state.cluster_of_log(context.connection))?;
-    let leader = context
-        .state
-        .cluster
-        .quorums
-        .get(quorum)?
-        .leader_of(entry.epoch.try_into().ok()?)?;
+    let quorum = context.state.quorum_of(context.cluster())?;
+    let leader = quorum.leader_of(entry.epoch.try_into().ok()?)?;
     Some(leader.node)
 }
 
@@ -81,7 +74,8 @@ fn fenced(context: &Context, out: &mut Recorder) {
             ),
             None => say!("Broker {broker} was fenced{why}", broker, why),
         };
-        out.report(BROKER_FENCED.says(text, "").citing(seen).of(Component::Node(broker)));
+        let node = Component::Node(context.cluster().node(broker));
+        out.report(BROKER_FENCED.says(text, "").citing(seen).of(node));
     }
 }
 
@@ -98,7 +92,8 @@ fn unregistered(context: &Context, out: &mut Recorder) {
             ),
             None => say!("Broker {broker} was unregistered", broker),
         };
-        out.report(BROKER_UNREGISTERED.says(text, "").of(Component::Node(broker)));
+        let node = Component::Node(context.cluster().node(broker));
+        out.report(BROKER_UNREGISTERED.says(text, "").of(node));
     }
 }
 
@@ -136,7 +131,7 @@ fn another_process(context: &Context, out: &mut Recorder) {
             let finding = REGISTERED_ELSEWHERE
                 .says(cause, "")
                 .citing(accepted.request)
-                .of(Component::Node(*broker));
+                .of(Component::Node(context.cluster().node(*broker)));
             out.report(finding);
         }
     }

@@ -18,11 +18,8 @@ pub(super) fn at_end(out: &mut Recorder) {
 
 /// Checks the heartbeat of a broker that has registered.
 pub(super) fn migration_waits(context: &Context, out: &mut Recorder) {
-    let cluster = context
-        .subject
-        .and_then(|(cluster, _)| context.state.quorum_of(cluster))
-        .or(context.subject.map(|of| of.0));
-    let waiting = cluster.and_then(|cluster| context.state.log(cluster)?.waits_for_migration);
+    let log = context.state.log(context.state.cluster_name(context.cluster()));
+    let waiting = log.and_then(|log| log.waits_for_migration);
     let Some((seen, began)) = waiting else { return };
     // The controller begins as soon as all ZooKeeper brokers have registered.
     if context.now - began >= PATIENCE {
@@ -33,11 +30,8 @@ pub(super) fn migration_waits(context: &Context, out: &mut Recorder) {
 }
 
 fn has_begun(episode: &Episode, state: &State) -> bool {
-    let cluster = episode
-        .involved
-        .cluster
-        .map(|cluster| state.quorum_of(cluster).unwrap_or(cluster));
-    cluster
-        .and_then(|cluster| state.log(cluster))
+    episode
+        .cluster(state)
+        .and_then(|cluster| state.log(state.cluster_name(cluster)))
         .is_some_and(|log| log.waits_for_migration.is_none())
 }

@@ -72,20 +72,19 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 }
 
 /// Checks something that a message has changed for a broker or a partition.
-pub(super) fn on_transition(transition: &Transition, state: &State, out: &mut Recorder) {
+pub(super) fn on_transition(transition: &Transition, context: &Context, out: &mut Recorder) {
     match transition {
-        Transition::Broker(cluster, id, steps) => {
-            let broker = Component::broker(Some(*cluster), *id, state);
+        Transition::Broker(node, steps) => {
             if let Some(unfencing) = steps.completed_start.or(steps.resumed) {
-                fencing::on_unfenced(broker, *id, unfencing, out);
+                fencing::on_unfenced(*node, unfencing, out);
             }
-            restarts::on_steps(broker, *id, steps, out);
+            restarts::on_steps(*node, steps, out);
             if steps.is_running {
-                out.success(broker);
+                out.success(Component::Broker(*node));
             }
         }
-        Transition::Partition(change) => replicas::on_change(change, out),
-        Transition::Reverted(subject) => reverts::on_revert(*subject, state, out),
+        Transition::Partition(change) => replicas::on_change(change, context.cluster(), out),
+        Transition::Reverted(subject) => reverts::on_revert(*subject, context, out),
         _ => {}
     }
 }

@@ -11,6 +11,7 @@ use crate::diagnosis::sentence::{Extent, say};
 use crate::facts::errors::TopicPartition;
 use crate::facts::replicas::NO_LEADER;
 use crate::state::State;
+use crate::state::cluster::key::{ClusterKey, NodeId};
 use crate::state::cluster::life_cycle::MAX_LIFE_CYCLES;
 use crate::state::partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
 use crate::thresholds::{BRIEF, METADATA_AGE, PATIENCE, WINDOW};
@@ -24,7 +25,7 @@ rules! {
 }
 
 /// Checks a change of the leader or the ISR of a partition.
-pub(super) fn on_change(change: &PartitionChange, out: &mut Recorder) {
+pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut Recorder) {
     let at = out.occasion().location;
     let target = change.target;
     let partition = Component::Partition(target);
@@ -43,7 +44,8 @@ pub(super) fn on_change(change: &PartitionChange, out: &mut Recorder) {
 
             let failure = Failure::new(&PARTITION_OFFLINE, at)
                 .saying(text, remedy)
-                .of(incarnation);
+                .of(incarnation)
+                .in_cluster(cluster);
             out.failure(partition, failure.lasting(Persistence::Held).normal_for(BRIEF));
         }
         Some(_) => {
@@ -64,7 +66,9 @@ pub(super) fn on_change(change: &PartitionChange, out: &mut Recorder) {
         );
         let remedy = "Check unclean.leader.election.enable, and why all in-sync replicas were down";
 
-        let failure = Failure::new(&UNCLEAN_ELECTION, at).saying(text, remedy);
+        let failure = Failure::new(&UNCLEAN_ELECTION, at)
+            .saying(text, remedy)
+            .in_cluster(cluster);
         out.failure(partition, failure.lasting(Persistence::Damage));
     }
     // The first change does not say who has left, but each return shows it.
@@ -77,7 +81,7 @@ pub(super) fn on_change(change: &PartitionChange, out: &mut Recorder) {
         );
         let remedy = "Each time, it had been fenced or had lagged for replica.lag.time.max.ms. Check its pauses, and its link to the leader";
 
-        let failure = Failure::new(&ISR_FLAPS, at).saying(text, remedy);
+        let failure = Failure::new(&ISR_FLAPS, at).saying(text, remedy).in_cluster(cluster);
         out.episode(partition, failure.separate_for(broker).setback());
     }
 }
@@ -89,18 +93,19 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             matches!(episode.detail, Detail::TopicId(id) if state.partitions.replicas.deleted.get(&id).is_some());
         !(is_deleted && episode.is_open())
     });
-    for (id, failure) in out_of_sync_brokers(state) {
-        out.absence(Component::Broker { cluster: None, id }, failure);
+    for (node, failure) in out_of_sync_brokers(state) {
+        out.absence(Component::Broker(node), failure);
     }
     // The controller takes a broker out of all ISRs when it stops or is fenced, which is judged for that broker.
-    let has_stopped_broker = state.has_stopped_broker();
-    for shrunk in state
-        .partitions
-        .replicas
-        .shrunk_isrs()
-        .filter(|shrunk| shrunk.is_requested || !has_stopped_broker)
-    {
-        out.absence(Component::Partition(shrunk.target), shrunk_isr(shrunk));
+    let with_stopped_broker = state.clusters_with_stopped_broker();
+    for shrunk in state.partitions.replicas.shrunk_isrs() {
+        let cluster = state.cluster_at(shrunk.server);
+        if shrunk.is_requested || !with_stopped_broker.contains(&cluster) {
+            out.absence(
+                Component::Partition(shrunk.target),
+                shrunk_isr(shrunk).in_cluster(cluster),
+            );
+        }
     }
 }
 
@@ -130,10 +135,13 @@ struct Absences {
 }
 
 /// For each broker that is outside of any ISR and has not shut down, one failure for all its partitions.
-fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (i32, Failure)> {
-    let rank = |replica: &OutOfSyncReplica| (!has_dropped_out(replica, state), replica.occurrences.first.pdu);
-    let mut brokers: BTreeMap<i32, Absences> = BTreeMap::new();
+fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (NodeId, Failure)> {
+    let rank =
+        |node, replica: &OutOfSyncReplica| (!has_dropped_out(node, replica, state), replica.occurrences.first.pdu);
+    let mut brokers: BTreeMap<NodeId, Absences> = BTreeMap::new();
     for ((topic_id, index), partition) in state.partitions.replicas.under_replicated() {
+        let Some(server) = partition.server else { continue };
+        let cluster = state.cluster_at(server);
         let topic = partition
             .topic
             .unwrap_or_else(|| state.names.topic_name_or_id(topic_id));
@@ -142,32 +150,34 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (i32, Failure)> {
             partition: Some(index),
         };
         for &replica in &partition.out_of_sync {
-            if brokers.len() == MAX_LIFE_CYCLES && !brokers.contains_key(&replica.broker) {
+            let node = cluster.node(replica.broker);
+            if brokers.len() == MAX_LIFE_CYCLES && !brokers.contains_key(&node) {
                 continue;
             }
-            let absences = brokers.entry(replica.broker).or_insert(Absences {
+            let absences = brokers.entry(node).or_insert(Absences {
                 target,
                 replica,
                 count: 0,
             });
             absences.count += 1;
-            if rank(&replica) < rank(&absences.replica) {
+            if rank(node, &replica) < rank(node, &absences.replica) {
                 absences.target = target;
                 absences.replica = replica;
             }
         }
     }
 
-    brokers.retain(|id, _| !state.has_announced_shutdown(None, *id));
+    brokers.retain(|node, _| !state.has_announced_shutdown(*node));
     brokers
         .into_iter()
-        .map(|(id, absences)| (id, out_of_sync(id, absences, state)))
+        .map(|(node, absences)| (node, out_of_sync(node, absences, state)))
 }
 
-fn out_of_sync(id: i32, Absences { target, replica, count }: Absences, state: &State) -> Failure {
+fn out_of_sync(node: NodeId, Absences { target, replica, count }: Absences, state: &State) -> Failure {
+    let id = node.id;
     let more = (count > 1).then(|| say!(" and {others} more", others = count - 1));
     let failure = Failure::repeated(&REPLICA_OUT_OF_SYNC, replica.occurrences).lasting(Persistence::Final);
-    if has_dropped_out(&replica, state) {
+    if has_dropped_out(node, &replica, state) {
         let text = say!(
             "Broker {id} has dropped out of the in-sync replicas (ISR) of {target}{more}, and has not returned",
             id,
@@ -188,7 +198,7 @@ fn out_of_sync(id: i32, Absences { target, replica, count }: Absences, state: &S
 }
 
 /// Whether the capture shows that a replica has been behind for long, and still is.
-fn has_dropped_out(replica: &OutOfSyncReplica, state: &State) -> bool {
+fn has_dropped_out(node: NodeId, replica: &OutOfSyncReplica, state: &State) -> bool {
     let seen = replica.occurrences;
     let is_lasting = match replica.source {
         // A leader only removes a follower that has not caught up for `replica.lag.time.max.ms`.
@@ -197,9 +207,8 @@ fn has_dropped_out(replica: &OutOfSyncReplica, state: &State) -> bool {
         IsrSource::Metadata => seen.duration() >= PATIENCE && state.now - seen.last.time <= METADATA_AGE,
     };
     // After a planned restart, a broker has to copy all that it has missed.
-    let mut restarts = state
-        .life_cycles_of(None, replica.broker)
-        .flat_map(|life| &life.restarts);
+    let life = state.cluster.life_cycles.get(&node);
+    let mut restarts = life.into_iter().flat_map(|life| &life.restarts);
     let is_catching_up = restarts.any(|restart| seen.first.time <= restart.ended && state.now - restart.ended < WINDOW);
     replica.is_lost && is_lasting && !is_catching_up
 }

@@ -85,7 +85,7 @@ fn cause(context: &Context) -> Option<Finding> {
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for ((cluster, id), _) in state.cluster.brokers.iter().rev().take(MAX_LIFE_CYCLES) {
         if let Some(failure) = not_registered(cluster, id, state) {
-            out.failure(Component::broker(Some(cluster), id, state), failure);
+            out.failure(Component::Broker(state.node_in(cluster, id)), failure);
         }
     }
     // A broker that has retried its registration gets an epoch for each request, and normally goes on with the last one.
@@ -98,7 +98,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// The failure of a broker that has requested its registration, and has been neither accepted nor rejected.
 fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
-    if !state.cluster.processes.is_registering(cluster, id) {
+    if !state.cluster.processes.is_registering(state.node_in(cluster, id)) {
         return None;
     }
     let broker = state.broker(cluster, id)?;
@@ -158,7 +158,8 @@ fn time_without_retry(cluster: Name, id: i32, state: &State) -> Option<TimeDelta
         .heartbeat
         .is_some_and(|heartbeat| heartbeat.request > attempt.request);
     let attempted_at = state.capture.pdus.frame_ref(attempt.request)?;
-    if is_in_log || has_heartbeat || !state.would_show(Senders::Nodes, attempted_at) {
+    let nodes = Senders::Nodes(state.cluster_key(cluster));
+    if is_in_log || has_heartbeat || !state.would_show(nodes, attempted_at) {
         return None;
     }
 

@@ -8,6 +8,7 @@ use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
 use crate::state::State;
+use crate::state::cluster::key::NodeId;
 use crate::state::cluster::life_cycle::LifeCycleSteps;
 use crate::state::cluster::starts::{StartSeries, StartStage};
 use crate::thresholds::{FAILED_START, REPEATED};
@@ -19,7 +20,9 @@ rules! {
 }
 
 /// Checks the steps that a broker has taken in its life cycle.
-pub(super) fn on_steps(broker: Component, id: i32, steps: &LifeCycleSteps, out: &mut Recorder) {
+pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder) {
+    let id = node.id;
+    let broker = Component::Broker(node);
     let at = out.occasion().location;
     if steps.completed_start.is_some() {
         out.recovery(broker, Detail::Whole, any_of(&[&BROKER_STOPS_AFTER_START]));
@@ -57,14 +60,10 @@ pub(super) fn on_steps(broker: Component, id: i32, steps: &LifeCycleSteps, out: 
 /// Ends the failed starts that a good one has followed, and explains the restart loops with the stage of each start.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&BROKER_STOPS_AFTER_START], |episode, state| {
-        let Component::Broker { cluster, id } = episode.component else {
+        let Component::Broker(node) = episode.component else {
             return false;
         };
-        let start = state
-            .cluster
-            .life_cycles
-            .get(&(cluster, id))
-            .and_then(|life| life.fresh_start);
+        let start = state.cluster.life_cycles.get(&node).and_then(|life| life.fresh_start);
         start.is_some_and(|start| state.now - start.at.time >= FAILED_START)
     });
 
@@ -83,7 +82,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         );
         // The last start may still be under way.
         let last_finished = starts.stages[starts.stages.len() - 2];
-        let broker = Component::broker(Some(cluster), id, state);
+        let broker = Component::Broker(state.node_in(cluster, id));
         let finding = BROKER_RESTART_LOOP.says(cause, remedy(last_finished));
         let cause = out.conclude(broker, starts.registrations, finding);
         let symptoms = [

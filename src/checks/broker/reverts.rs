@@ -1,5 +1,6 @@
 //! A change of the cluster keeps being undone, as when two tools manage the same config.
 
+use crate::checks::context::Context;
 use crate::checks::words::change_subject;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::Failure;
@@ -8,18 +9,17 @@ use crate::diagnosis::repeat::Repeat;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
 use crate::facts::admin::ChangeSubject;
-use crate::state::State;
 
 rules! {
     warning CHANGE_REVERTED = "change_reverted", "Change of the cluster keeps being undone";
 }
 
 /// Counts a change that gives its subject the value that it had before the previous one.
-pub(super) fn on_revert(subject: ChangeSubject, state: &State, out: &mut Recorder) {
+pub(super) fn on_revert(subject: ChangeSubject, context: &Context, out: &mut Recorder) {
     let remedy = match subject {
         // The symptom for an ISR names the broker.
         ChangeSubject::Isr(_) => return,
-        ChangeSubject::Config(key) if is_replication_throttle(&state.names.bytes(key.name)) => return,
+        ChangeSubject::Config(key) if is_replication_throttle(&context.state.names.bytes(key.name)) => return,
         ChangeSubject::Leader(_) => "Check whether its leaders get fenced, and who requests elections",
         _ => "The timeline (--table events) shows each change, and its client if the request was captured",
     };
@@ -31,7 +31,7 @@ pub(super) fn on_revert(subject: ChangeSubject, state: &State, out: &mut Recorde
     let component = match (subject.group(), subject.target()) {
         (Some(group), _) => Component::Group(group),
         (None, Some(target)) => Component::Partition(target),
-        (None, None) => Component::Quorum(state.unknown_cluster()),
+        (None, None) => Component::Quorum(context.cluster()),
     };
     let at = out.occasion().location;
     let failure = Failure::new(&CHANGE_REVERTED, at)

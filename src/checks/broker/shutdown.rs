@@ -26,12 +26,12 @@ rules! {
 /// Adds the brokers that are shutting down, or have done so.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&SHUTDOWN_TAKES_LONG], has_shut_down);
-    for ((cluster, id), life) in state.cluster.life_cycles.iter() {
-        let broker = Component::Broker { cluster, id };
+    for (node, life) in state.cluster.life_cycles.iter() {
+        let broker = Component::Broker(node);
         if life.status == BrokerStatus::ShuttingDown && out.current(broker, &HEARTBEATS_STOPPED).is_none() {
             let text = say!(
                 "Broker {id} has been waiting {long} for the controller to let it shut down",
-                id,
+                id = node.id,
                 long = Extent::HowLong
             );
             let remedy = "The controller waits until all running brokers have seen its leaderships move. Compare their metadata offsets (--table brokers)";
@@ -78,11 +78,11 @@ fn completed(number: ProcessId, state: &State, out: &mut Recorder) -> Option<Fin
     if state.process_status(number) != ProcessStatus::Known(BrokerStatus::Gone) {
         return None;
     }
-    let id = process.broker;
-    let cluster = state.stored_cluster(process.cluster, id)?;
+    let id = process.node.id;
+    let cluster = state.stored_cluster(process)?;
     let (_, response) = state.broker(cluster, id)?.shutdown_granted?;
     let seen = Occurrences::once(state.capture.pdus.pdu_ref(response)?);
     let cause = say!("Broker {id} completed a controlled shutdown", id);
-    let broker = Component::broker(Some(cluster), id, state);
+    let broker = Component::Broker(process.node);
     Some(out.conclude(broker, seen, BROKER_SHUT_DOWN.says(cause, "")))
 }

@@ -37,7 +37,8 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
             out.recovery(component, Detail::Whole, any_of(&[&FETCH_STALLED]));
         }
         ReaderChange::Stalled { offset, end } => {
-            out.failure(component, stalled((reader, target), offset, end, at));
+            let failure = stalled((reader, target), offset, end, at);
+            out.failure(component, failure.in_cluster(context.cluster()));
         }
         ReaderChange::Rewound(rewind) => {
             out.failure(component, refetched((reader, target), rewind, at));

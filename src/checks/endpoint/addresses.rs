@@ -216,7 +216,7 @@ fn unresolved_name(
     let may_try_next_domain = seen.count == 1 && is_recent;
     let may_be_other_host = progress.is_at_work && lookups.name.len() > state.names.bytes(server.host).len();
     let has_other_resolver = has_resolved && is_unanswered;
-    let is_stopped = state.has_announced_shutdown(state.host_facts(server.host).only_cluster(), id);
+    let is_stopped = state.has_announced_shutdown(state.cluster_at(server).node(id));
     if may_try_next_domain || may_be_other_host || has_other_resolver || is_stopped {
         return None;
     }

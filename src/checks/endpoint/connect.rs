@@ -45,9 +45,8 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
     let servers = &state.endpoints.servers;
     let tcp = context.tcp?;
     let advertised = state.advertised_to(context.client.host, context.server);
-    let broker = advertised.and_then(|advertised| advertised.broker);
-    let cluster = advertised.and_then(|advertised| state.host_facts(advertised.address.host).only_cluster());
-    if broker.is_some_and(|id| state.has_announced_shutdown(cluster, id)) {
+    let broker = advertised.and_then(|advertised| Some(state.cluster_at(advertised.address).node(advertised.broker?)));
+    if broker.is_some_and(|broker| state.has_announced_shutdown(broker)) {
         return None;
     }
     // A client that gets through over IPv4 each time has not failed.
@@ -286,9 +285,11 @@ fn is_down(context: &EventContext, streak: &Occurrences) -> bool {
         return streak.count >= SYNS && streak.duration() >= WRONG_ADDRESS;
     }
 
+    let state = context.state;
+    let cluster = state.cluster_name(state.cluster_on_path(context.client.host, context.server));
     let patience = if was_up {
         RESTART
-    } else if hosts.has_controllers() && !context.state.cluster.quorums.awaits_voter(hosts.only_cluster()) {
+    } else if hosts.has_controllers() && !state.cluster.quorums.awaits_voter(cluster) {
         // All controllers are known, and this is not one of them.
         WRONG_ADDRESS
     } else {

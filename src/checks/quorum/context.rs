@@ -41,14 +41,13 @@ impl<'a> QuorumContext<'a> {
 
 /// The quorum that a message is about, whichever node sends it.
 pub(super) fn quorum_of(context: &Context) -> Component {
-    let cluster = context.quorum_message.map(|(_, cluster)| cluster);
-    Component::Quorum(cluster.unwrap_or_else(|| context.state.unknown_cluster()))
+    Component::Quorum(context.cluster())
 }
 
 /// The cluster of an episode, and the state of its quorum.
 pub(super) fn quorum_state_of<'a>(episode: &Episode, state: &'a State) -> Option<(Name, &'a Quorum)> {
-    let cluster = state.quorum_of(episode.involved.cluster?)?;
-    Some((cluster, state.cluster.quorums.get(cluster)?))
+    let cluster = episode.involved.cluster?;
+    Some((state.cluster_name(cluster), state.quorum_of(cluster)?))
 }
 
 /// The state of the node that an episode is about.

@@ -184,7 +184,7 @@ fn candidate_rejected(context: &Context, out: &mut Recorder) {
         .saying(text, remedy)
         .since(context.state.capture.pdus.pdu_ref(since).unwrap_or(at))
         .lasting(Persistence::Final);
-    out.failure(Component::Node(candidate), failure);
+    out.failure(Component::Node(context.cluster().node(candidate)), failure);
 }
 
 /// The node that resigns, and its epoch.

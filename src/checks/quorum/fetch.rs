@@ -47,6 +47,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
         partition: Some(0),
     };
     let reader = Component::Reader(ReaderId::Replica(node), log);
+    let fetcher = Component::Node(context.cluster().node(node));
     // Another process with the same id may work.
     let process = Detail::Client(ClientKey {
         host: context.client.host,
@@ -61,8 +62,8 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
         }
         out.recovery(reader, Detail::Whole, any_of(&[&LOG_FETCH_FAILS]));
         out.recovery(quorum_of(context), Detail::Whole, any_of(&[&QUORUM_WITHOUT_LEADER]));
-        out.recovery(Component::Node(node), Detail::Whole, any_of(&[&CANDIDATE_REJECTED]));
-        out.recovery(Component::Node(node), process, |_| true);
+        out.recovery(fetcher, Detail::Whole, any_of(&[&CANDIDATE_REJECTED]));
+        out.recovery(fetcher, process, |_| true);
         return false;
     }
 
@@ -76,7 +77,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
 
         let mut failure = Failure::new(&FETCHER_NAMED_AS_LEADER, context.pdu_ref()).saying(text, remedy);
         failure.detail = process;
-        out.failure(Component::Node(node), failure.lasting(Persistence::Final))
+        out.failure(fetcher, failure.lasting(Persistence::Final))
             .because(has_leader_id(context, node, range));
     }
     if !controller::is_passing(error) {
@@ -98,14 +99,16 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
 
     let mut failure = Failure::new(&LOG_FETCH_FAILS, context.pdu_ref()).saying(text, remedy);
     failure.involved.error = Some(error);
-    out.failure(reader, failure.normal_for(PATIENCE)).explained_by(cause);
+    out.failure(reader, failure.in_cluster(context.cluster()).normal_for(PATIENCE))
+        .explained_by(cause);
     cause.is_some()
 }
 
 /// Until a node registers, nothing says whether it is a broker or a controller.
 fn not_registered(context: &Context, node: i32, error: i64, out: &mut Recorder) {
-    let Some(reader) = context.state.unidentified_log_reader(node) else {
-        return out.recovery(Component::Node(node), Detail::Whole, any_of(&[&NODE_NOT_REGISTERED]));
+    let fetcher = context.cluster().node(node);
+    let Some(reader) = context.state.unidentified_log_reader(fetcher) else {
+        return out.recovery(Component::Node(fetcher), Detail::Whole, any_of(&[&NODE_NOT_REGISTERED]));
     };
     let first_response = context.state.capture.pdus.frame_ref(reader.first);
     if first_response.is_some_and(|since| !context.state.would_show(context.client.into(), since)) {
@@ -135,7 +138,7 @@ fn not_registered(context: &Context, node: i32, error: i64, out: &mut Recorder) 
         } else {
             TimeDelta::ZERO
         });
-    out.failure(Component::Node(node), failure).because(cause);
+    out.failure(Component::Node(fetcher), failure).because(cause);
 }
 
 /// Ends the episodes of the nodes that have registered after their last Fetch request.
@@ -143,7 +146,7 @@ pub(super) fn at_end(out: &mut Recorder) {
     out.resolve(&[&NODE_NOT_REGISTERED], |episode, state| {
         episode
             .component
-            .node_id()
+            .node()
             .is_none_or(|node| state.unidentified_log_reader(node).is_none())
     });
 }
@@ -165,12 +168,11 @@ fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     }
 
     let is_proven = has_registered_within_own_log(context, &quorum, node, offset);
-    let mut failure = Failure::new(&CONTROLLERS_LOST_LOG, context.pdu_ref())
+    let failure = Failure::new(&CONTROLLERS_LOST_LOG, context.pdu_ref())
         .of(context.api())
         .separate_for((is_proven, leader.epoch));
-    failure.scope = context.state.known_cluster_id(quorum.cluster);
     let mut episode = out.failure(
-        Component::Node(node),
+        Component::Node(context.cluster().node(node)),
         failure.lasting(Persistence::Final).max_gap(EPISODE_GAP),
     );
     if !is_proven && !has_lasted(&episode.seen()) {

@@ -294,10 +294,11 @@ fn majority_silent(context: &Context, out: &mut Recorder) {
         context.state,
     );
     let Some((silent, last)) = silent else { return };
+    let nodes = Senders::Nodes(context.cluster());
     // The voters may have changed in a gap of the capture.
     let listed_in = quorum_case.quorum.and_then(|quorum| quorum.voters().1);
     let listed_at = listed_in.and_then(|pdu| context.state.capture.pdus.frame_ref(pdu));
-    if listed_at.is_some_and(|since| context.state.gap_after(Senders::Nodes, since).is_some()) {
+    if listed_at.is_some_and(|since| context.state.gap_after(nodes, since).is_some()) {
         return;
     }
     let voters = Argument::nodes(silent.iter().copied());
@@ -308,7 +309,7 @@ fn majority_silent(context: &Context, out: &mut Recorder) {
         .citing(last.last)
         .of(quorum_of(context))
         .once_per(last.last);
-    if would_show_next_fetch(Senders::Nodes, last.last, context.state) {
+    if would_show_next_fetch(nodes, last.last, context.state) {
         out.report(finding);
     }
 }

@@ -41,7 +41,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     let mut failure = Failure::new(&QUORUM_WITHOUT_LEADER, at)
         .saying(text, remedy)
         .since(context.state.capture.pdus.pdu_ref(period.since).unwrap_or(at));
-    failure.involved.cluster = Some(quorum_case.cluster);
+    failure.involved.cluster = Some(context.cluster());
     if let Some(lost) = lost {
         out.failure(quorum_of(context), failure.lasting(Persistence::Final))
             .because(why_no_leader(context, &quorum_case, &lost));

@@ -64,7 +64,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     // A node that has stopped trying may have been added in a gap of the capture.
     out.revise(&[&CONTROLLER_ERROR], |episode, _| {
         let last = episode.last.at;
-        let may_be_over = state.now - last.time > STALE && state.gap_after(Senders::Nodes, last).is_some();
+        let has_gap = |cluster| state.gap_after(Senders::Nodes(cluster), last).is_some();
+        let may_be_over = state.now - last.time > STALE && episode.cluster(state).is_some_and(has_gap);
         episode.failure.is_uncertain |= episode.is_open() && is_missing_voter(episode) && may_be_over;
         true
     });

@@ -175,7 +175,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
     if reaction == ClientReaction::Fatal {
         let mut failure = error_failure(&REQUESTS_REJECTED, context, error.code, target);
         // What other users may do ends nothing.
-        failure.scope = context.user;
+        failure.user = context.user;
         if !is_regular_api(context.kind.key) {
             failure = failure.outcome("rejected").separate_for(context.server);
             failure.involved.server = Some(context.server);
@@ -229,7 +229,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
             .server
             .is_some_and(|server| server.host != context.server.host)
     };
-    let is_over = |failure: &Failure| failure.is_in_scope(context.user) && !(is_own_login && is_elsewhere(failure));
+    let is_over = |failure: &Failure| failure.may_be_of_user(context.user) && !(is_own_login && is_elsewhere(failure));
     // After a SASL challenge, the authentication may still fail.
     let is_challenge = matches!(
         context.content,

@@ -155,7 +155,6 @@ fn login_refused(context: &Context) -> Finding {
 
     let user = context.session.user;
     let key = (context.server, user, said);
-    let cluster = context.state.host_facts(context.server.host).only_cluster();
     let place = context.error_range();
     if let Some(late) = context.session.token_expired_for {
         return expired_token(&SASL_FAILED, late, place, context);
@@ -164,14 +163,8 @@ fn login_refused(context: &Context) -> Finding {
         let (cause, remedy) = repeated_nonce(context);
         return SASL_FAILED.at(place, cause, remedy).once_per((key, "nonce"));
     }
-    if needs_log(context)
-        && context
-            .state
-            .cluster
-            .quorums
-            .clusters()
-            .all(|(id, quorum)| quorum.leader().is_none() || context.state.is_other_cluster(id, cluster))
-    {
+    let quorum = context.state.quorum_of(context.cluster());
+    if needs_log(context) && quorum.is_none_or(|quorum| quorum.leader().is_none()) {
         let who = user.map_or(say!("The controller"), |user| say!("SASL user {user}", user));
         let cause = say!(
             "{who} failed to authenticate: SCRAM passwords are in the metadata log, and there is no leader yet",

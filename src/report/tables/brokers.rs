@@ -50,7 +50,7 @@ impl Row for BrokerRow {
     const NAME: &'static str = "brokers";
     const TITLE: &'static str = "Brokers";
     const COLUMNS: &'static [Column<BrokerRow>] = &[
-        number("Broker", |row, analysis| Some(row.process(analysis)?.broker)),
+        number("Broker", |row, analysis| Some(row.process(analysis)?.node.id)),
         status(),
         text("Address", BrokerRow::write_address),
         text("Source", |row, analysis, out| write_name(row.host, analysis, out)),
@@ -78,13 +78,13 @@ impl Row for BrokerRow {
         }),
         text("Filter", BrokerRow::write_filter),
         text("Cluster", |row, analysis, out| {
-            write_cluster(row.process(analysis).and_then(|process| process.cluster), analysis, out);
+            write_cluster(row.process(analysis).map(|process| process.node.cluster), analysis, out);
         }),
     ];
 
     fn owner(&self, analysis: &Analysis) -> Option<RowOwner> {
         let process = self.process(analysis)?;
-        Some(RowOwner::Broker(process.cluster, process.broker))
+        Some(RowOwner::Broker(process.node))
     }
 }
 
@@ -148,9 +148,9 @@ impl BrokerRow {
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
         let Some(process) = self.process(analysis) else { return };
         if process.is_only_known_by_fetch() {
-            out.text.push_str(&filter::of_replica(process.broker));
+            out.text.push_str(&filter::of_replica(process.node.id));
         } else {
-            let _ = write!(out.text, "kraft.broker_id == {}", process.broker);
+            let _ = write!(out.text, "kraft.broker_id == {}", process.node.id);
         }
     }
 

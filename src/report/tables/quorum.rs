@@ -109,16 +109,13 @@ impl Row for NodeRow {
 
     fn owner(&self, analysis: &Analysis) -> Option<RowOwner> {
         let node = analysis.state.cluster.quorum_nodes.get(self.id)?;
-        Some(RowOwner::Node(analysis.state.known_cluster_id(node.cluster), node.node))
+        Some(RowOwner::Node(analysis.state.node_in(node.cluster, node.node)))
     }
 }
 
 fn write_cluster_of(id: QuorumNodeId, analysis: &Analysis, out: &mut RedactableText) {
-    write_cluster(
-        analysis.state.cluster.quorum_nodes.get(id).map(|node| node.cluster),
-        analysis,
-        out,
-    );
+    let node = analysis.state.cluster.quorum_nodes.get(id);
+    write_cluster(node.map(|node| analysis.state.cluster_key(node.cluster)), analysis, out);
 }
 
 impl NodeRow {

@@ -225,14 +225,13 @@ impl LaneBuilder {
             .filter_map(|track| track.address)
             .collect();
 
-        let has_several_clusters = state.has_several_clusters();
         let mut owned_tracks = Vec::new();
         let mut listeners = HashMap::default();
         for track in self.tracks.in_order() {
             if matches!(track.key, TrackKey::Server(address) if node_addresses.contains(&address)) {
                 continue;
             }
-            let Some(owner) = LaneOwner::of(track.key, state, has_several_clusters) else {
+            let Some(owner) = LaneOwner::of(track.key, state) else {
                 continue;
             };
             if let LaneOwner::Broker(id, Some(listener)) = owner {

@@ -6,6 +6,7 @@ use crate::diagnosis::fold::EntryGroup;
 use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::report::entry::build_text;
 use crate::state::State;
+use crate::state::cluster::key::{ClusterKey, NodeId};
 use crate::state::cluster::process::ProcessId;
 use crate::state::cluster::quorum::QuorumRole;
 use crate::state::cluster::quorum_node::QuorumNodeId;
@@ -25,27 +26,11 @@ pub(super) enum TrackKey {
     Group(Name),
 }
 
-/// A node id that is unique within the capture.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct ScopedNodeId {
-    id: i32,
-    /// `None` if the cluster id is unknown, or if the capture has only one cluster.
-    cluster: Option<Name>,
-}
-
-impl ScopedNodeId {
-    fn new(id: i32, cluster: Option<Name>, has_several_clusters: bool) -> ScopedNodeId {
-        ScopedNodeId {
-            id,
-            cluster: if has_several_clusters { cluster } else { None },
-        }
-    }
-
-    /// Returns `3`, or `3 of CLUSTER`.
-    fn describe(self) -> Sentence {
-        let of = self.cluster.map(|cluster| say!(" of {cluster}", cluster));
-        say!("{id}{of}", id = self.id, of)
-    }
+/// Returns `3`, or `3 of CLUSTER` if the capture has several.
+fn describe(node: NodeId, state: &State) -> Sentence {
+    let cluster = state.distinct_cluster_id(node.cluster);
+    let of = cluster.map(|cluster| say!(" of {cluster}", cluster));
+    say!("{id}{of}", id = node.id, of)
 }
 
 /// The party that a lane shows. Lanes are sorted in the order of this type.
@@ -56,12 +41,12 @@ pub(super) enum LaneOwner {
         /// True unless the node is known to be a voter.
         is_observer: bool,
         /// The node id.
-        id: ScopedNodeId,
+        id: NodeId,
         /// Whether this is a second process with the same id.
         is_duplicate: bool,
     },
     /// All broker processes with one id and one listener.
-    Broker(ScopedNodeId, Option<Endpoint>),
+    Broker(NodeId, Option<Endpoint>),
     /// A server of which only the address is known.
     Server(Endpoint),
     Group(Name),
@@ -70,37 +55,36 @@ pub(super) enum LaneOwner {
 impl LaneOwner {
     /// The owner of the lane that shows a track. Returns `None` if the sender was evicted, and for a broker's track as
     /// an observer of the metadata log, because the broker has a lane already.
-    pub(super) fn of(key: TrackKey, state: &State, has_several_clusters: bool) -> Option<LaneOwner> {
+    pub(super) fn of(key: TrackKey, state: &State) -> Option<LaneOwner> {
         match key {
             TrackKey::Node(id) => {
                 let node = state.cluster.quorum_nodes.get(id)?;
                 let role = state.cluster.quorums.role(node.cluster, node.node);
                 let is_observer = matches!(role, QuorumRole::Observer | QuorumRole::Replica);
-                let cluster = state.known_cluster_id(node.cluster);
+                let id = state.node_in(node.cluster, node.node);
                 if is_observer
                     && state
                         .cluster
                         .processes
-                        .of_broker(cluster, node.node, state.capture.pdus.next_id())
+                        .of_broker(id, state.capture.pdus.next_id())
                         .is_some()
                 {
                     return None;
                 }
                 Some(LaneOwner::Node {
                     is_observer,
-                    id: ScopedNodeId::new(node.node, cluster, has_several_clusters),
+                    id,
                     is_duplicate: node.is_duplicate,
                 })
             }
             TrackKey::Process(id) => {
                 let process = state.cluster.processes.get(id)?;
-                let id = ScopedNodeId::new(process.broker, process.cluster, has_several_clusters);
                 let listener = if process.listener.is_known() {
                     Some(process.listener)
                 } else {
                     None
                 };
-                Some(LaneOwner::Broker(id, listener))
+                Some(LaneOwner::Broker(process.node, listener))
             }
             TrackKey::Server(server) => {
                 let advertised = state
@@ -109,7 +93,7 @@ impl LaneOwner {
                     .find(server, &state.names)
                     .filter(|advertised| advertised.is_certain);
                 match advertised.and_then(|advertised| advertised.broker) {
-                    Some(id) => Some(LaneOwner::Broker(ScopedNodeId { id, cluster: None }, None)),
+                    Some(id) => Some(LaneOwner::Broker(state.cluster_at(server).node(id), None)),
                     None => Some(LaneOwner::Server(server)),
                 }
             }
@@ -126,11 +110,11 @@ impl LaneOwner {
             } => {
                 let kind = if is_observer { "Node" } else { "Controller" };
                 let second = if is_duplicate { ", second process" } else { "" };
-                say!("{kind} {id}{second}", kind, id = id.describe(), second)
+                say!("{kind} {id}{second}", kind, id = describe(id, state), second)
             }
             LaneOwner::Broker(id, listener) => {
                 let at = listener.map(|listener| say!(" at {listener}", listener));
-                say!("Broker {id}{at}", id = id.describe(), at)
+                say!("Broker {id}{at}", id = describe(id, state), at)
             }
             LaneOwner::Server(server) if state.endpoints.advertised.find(server, &state.names).is_some() => {
                 say!("Broker at {server}", server)
@@ -155,7 +139,7 @@ impl LaneOwner {
 pub(super) struct AffectedParties {
     node_ids: HashSet<i32>,
     /// The clusters of those nodes, as far as they are known.
-    clusters: HashSet<Name>,
+    clusters: HashSet<ClusterKey>,
     servers: HashSet<Endpoint>,
     names: HashSet<Name>,
 }
@@ -167,9 +151,10 @@ impl AffectedParties {
         let members = std::iter::once(group)
             .chain(&group.related)
             .flat_map(|entry| &entry.members);
-        for explained in members.map(|member| &member.headline) {
+        for member in members {
+            let explained = &member.headline;
             parties.node_ids.extend(explained.occasion.component.node_id());
-            parties.clusters.extend(explained.occasion.involved.cluster_id(state));
+            parties.clusters.extend(member.cluster(state));
             for (_, argument) in explained.text.values() {
                 match argument {
                     Argument::Node(id) => _ = parties.node_ids.insert(*id),
@@ -193,9 +178,8 @@ impl AffectedParties {
         is_named || addresses.any(|address| self.servers.contains(&address))
     }
 
-    fn contains_node(&self, node: ScopedNodeId) -> bool {
-        let may_be_same_cluster =
-            self.clusters.is_empty() || node.cluster.is_none_or(|cluster| self.clusters.contains(&cluster));
+    fn contains_node(&self, node: NodeId) -> bool {
+        let may_be_same_cluster = self.clusters.is_empty() || self.clusters.contains(&node.cluster);
         self.node_ids.contains(&node.id) && may_be_same_cluster
     }
 }

@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 
 use crate::facts::client::ClientKey;
 use crate::state::State;
+use crate::state::cluster::key::ClusterKey;
 use crate::state::group::GroupMember;
 use crate::thresholds::{SAME_EVENT, STALE};
 use crate::util::bounded::Cache;
@@ -25,8 +26,8 @@ const MAX_DROPS: usize = 1_000;
 pub(crate) enum Senders {
     /// The clients on a host. A gap may hide the client id of a connection, so they count together.
     Host(Name),
-    /// The brokers and controllers, any of which may tell the state of their cluster.
-    Nodes,
+    /// The brokers and controllers of a cluster, any of which may tell its state.
+    Nodes(ClusterKey),
 }
 
 impl From<ClientKey> for Senders {
@@ -42,8 +43,6 @@ pub(crate) struct RecentGaps {
     by_host: Cache<Name, FrameRef, MAX_HOSTS>,
     /// The last gap of a host that was evicted from `by_host`.
     evicted: Option<FrameRef>,
-    /// The last gap in a connection that a node may have opened.
-    of_nodes: Option<FrameRef>,
     /// The periods in which the capture has dropped packets of any connection, in order.
     drops: VecDeque<RangeInclusive<Timestamp>>,
 }
@@ -91,8 +90,10 @@ impl State {
         let may_be_node = connection.client.is_none() || connection.is_from_node();
 
         if may_be_node {
-            let gaps = &mut self.capture.gaps;
-            gaps.of_nodes = gaps.of_nodes.filter(|later| later.frame > at.frame).or(Some(at));
+            for end in connection.endpoints {
+                let last = self.host_facts_mut(end.host).node_gap.get_or_insert(at);
+                *last = std::cmp::max_by_key(*last, at, |gap| gap.frame);
+            }
         }
         if let Some((_, evicted)) = self.capture.gaps.by_host.insert(host, at) {
             self.capture.gaps.evicted = Some(evicted);
@@ -109,7 +110,7 @@ impl State {
                 .get(&host)
                 .copied()
                 .or(self.capture.gaps.evicted),
-            Senders::Nodes => self.capture.gaps.of_nodes,
+            Senders::Nodes(cluster) => self.host_in(cluster).and_then(|host| self.host_facts(host).node_gap),
         };
         own.into_iter()
             .chain(self.capture.clock.resumed_at())

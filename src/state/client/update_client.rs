@@ -11,7 +11,7 @@ use crate::facts::replicas::IsrUpdate;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_REQUEST, OFFSET_FETCH_REQUEST};
 use crate::state::State;
-use crate::state::partition::replicas::IsrSource;
+use crate::state::partition::replicas::{IsrReport, IsrSource};
 use crate::state::partition::topic::{PERSISTENT_ERRORS, TopicSize, UNKNOWN_TOPIC};
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::time::TimeDelta;
@@ -116,7 +116,6 @@ fn record_cluster(facts: &Facts, state: &mut State) {
         return;
     };
     client.record_cluster_id(cluster, facts.pdu_ref());
-    state.host_facts_mut(facts.server.host).record_cluster(cluster);
 }
 
 /// Records the number of partitions of each topic in a Metadata response.
@@ -144,24 +143,20 @@ fn record_isrs(facts: &Facts, state: &mut State) {
         !live.contains(&id)
     };
 
+    let report = IsrReport::new(IsrSource::Metadata, facts, state.host_facts(facts.server.host));
     let mut max_replicas = 0;
     let mut has_unlisted_broker = false;
-    for (topic, update) in IsrUpdate::from_metadata(&facts.message) {
+    for (topic, update) in IsrUpdate::from_metadata(&facts.message, &state.names) {
         let replica_count = update.replicas.as_ref().map_or(0, |replicas| replicas.len());
         max_replicas = max_replicas.max(replica_count);
         if !facts.errors.is_empty() {
             has_unlisted_broker |= update.replicas.iter().flatten().any(|id| is_down(*id));
         }
-        if let Some(partition) = state
-            .partitions
-            .replicas
-            .apply(&update, IsrSource::Metadata, facts.pdu_ref(), is_down)
-        {
-            partition
-                .topic
-                .get_or_insert_with(|| state.names.intern(NameKind::Topic, topic));
+        if let Some(partition) = state.partitions.replicas.apply(&update, report, is_down) {
+            partition.topic.get_or_insert(topic);
         }
     }
+    state.host_facts_mut(facts.server.host).knows_replicas |= max_replicas > 1;
     let view = state.cluster_view_mut(facts.connection);
     view.max_replicas = view.max_replicas.max(max_replicas);
     view.has_unlisted_broker |= has_unlisted_broker;

@@ -6,7 +6,6 @@ use crate::facts::client::ClientKey;
 use crate::facts::registration::{Directories, RegistrationOrigin};
 use crate::state::occurrences::Occurrences;
 use crate::state::timeline::changes::BrokerChange;
-use crate::util::name::Name;
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
 
@@ -222,13 +221,4 @@ pub(crate) struct LogReader {
     pub(crate) first: PduId,
     /// The time of that response.
     pub(crate) began: Timestamp,
-}
-
-/// The placeholders for the unknown cluster of a broker's heartbeats. There is one for each connection.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::state) struct PlaceholderClusters {
-    /// The placeholder of the connection that carried the latest heartbeat.
-    pub(crate) newest: Name,
-    /// Whether all heartbeats of this broker id have had the same placeholder.
-    pub(crate) is_only: bool,
 }

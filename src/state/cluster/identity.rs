@@ -1,104 +1,156 @@
-//! Decides which cluster a message belongs to. Many messages have no cluster id, so a placeholder stands in for it until
-//! it is known.
+//! Decides which cluster a message or a server belongs to.
+//!
+//! The state of brokers and quorums is stored under the cluster id that their messages claim, or under a placeholder. All
+//! names of one cluster have the same [`ClusterKey`]. A message without an id belongs to the cluster of its server, or else
+//! to that of the [related hosts](crate::state::endpoint::hosts).
 
+use foldhash::HashSet;
+
+use super::key::{ClusterKey, NodeId};
+use super::quorum::Quorum;
+use crate::facts::client::raft_node_id;
+use crate::facts::message::Facts;
 use crate::state::State;
-use crate::state::connection::parties::Requester;
-use crate::util::name::{Name, NameKind};
-use crate::util::pdu::ConnectionId;
+use crate::state::endpoint::hosts::HostSet;
+use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::pdu::{ConnectionId, PduId};
 
+/// The keys of clusters.
 impl State {
-    /// The placeholder for a cluster whose id is not known yet.
-    pub fn unknown_cluster(&self) -> Name {
-        self.names.intern(NameKind::Cluster, b"")
+    /// The key of a cluster id or a placeholder.
+    pub(crate) fn cluster_key(&self, cluster: Name) -> ClusterKey {
+        let known = self.cluster.keys.by_name.get(&cluster);
+        known.copied().unwrap_or(ClusterKey(cluster))
     }
 
-    /// Whether `cluster` is a placeholder from [`State::unknown_cluster`] or [`State::cluster_of_heartbeats`].
-    pub(super) fn is_placeholder(&self, cluster: Name) -> bool {
-        matches!(*self.names.bytes(cluster), [] | [0xff, ..])
+    /// The node with this `node.id` in a cluster whose name may be a placeholder.
+    pub(crate) fn node_in(&self, cluster: Name, id: i32) -> NodeId {
+        self.cluster_key(cluster).node(id)
     }
 
-    /// Returns `cluster` if it is a real cluster id, or `None` if it is a placeholder.
+    /// The name under which the quorum and the metadata log of a cluster are stored: its id, or else a placeholder.
+    pub(crate) fn cluster_name(&self, key: ClusterKey) -> Name {
+        self.cluster.keys.ids.get(&key).copied().unwrap_or(key.0)
+    }
+
+    /// The broker ids that several clusters use.
+    pub(crate) fn shared_node_ids(&self) -> HashSet<i32> {
+        let mut seen = HashSet::default();
+        let ids = self.cluster.life_cycles.iter().map(|(node, _)| node.id);
+        ids.filter(|id| !seen.insert(*id)).collect()
+    }
+
+    /// The id of a cluster, if it is known, and is needed to tell the nodes of several clusters apart.
+    pub(crate) fn distinct_cluster_id(&self, key: ClusterKey) -> Option<Name> {
+        if self.cluster.keys.ids.len() < 2 {
+            return None;
+        }
+        self.known_cluster_id(self.cluster_name(key))
+    }
+
+    /// Returns `cluster` if it is a real cluster id, or `None` if it is a placeholder or empty.
     pub(crate) fn known_cluster_id(&self, cluster: Name) -> Option<Name> {
-        if self.is_placeholder(cluster) {
+        if ClusterKey(cluster).is_host() || matches!(*self.names.bytes(cluster), [] | [0xff, ..]) {
             None
         } else {
             Some(cluster)
         }
     }
 
-    /// Returns `cluster` if it is a real cluster id, and is needed to tell the brokers of several clusters apart.
-    pub(crate) fn distinct_cluster(&self, cluster: Name) -> Option<Name> {
-        if self.has_several_clusters() {
-            self.known_cluster_id(cluster)
+    /// Stands for a cluster if nothing tells which one is meant.
+    pub(crate) fn unknown_cluster(&self) -> ClusterKey {
+        ClusterKey(self.names.intern(NameKind::Cluster, b""))
+    }
+
+    /// A host that is related to the nodes of a cluster. Returns `None` for the [unknown cluster](State::unknown_cluster).
+    pub(in crate::state) fn host_in(&self, cluster: ClusterKey) -> Option<Name> {
+        if cluster.is_host() {
+            return Some(cluster.0);
+        }
+        self.cluster.keys.hosts.get(&cluster).copied()
+    }
+
+    /// The state of a cluster's quorum, or `None` if no message was about it.
+    pub(crate) fn quorum_of(&self, cluster: ClusterKey) -> Option<&Quorum> {
+        self.cluster.quorums.get(self.cluster_name(cluster))
+    }
+}
+
+/// The clusters of servers and connections.
+impl State {
+    /// The cluster of a server. If no message shows its id, this is the cluster of the related hosts.
+    pub(crate) fn cluster_at(&self, server: Endpoint) -> ClusterKey {
+        if let Some(id) = self.endpoints.cluster_of_server(server) {
+            return self.key_for_id(id, server.host);
+        }
+        if let Some(cluster) = self.host_facts(server.host).cluster {
+            return cluster;
+        }
+        match self.host_set(server.host) {
+            HostSet::Other(host) => ClusterKey(host),
+            HostSet::Loopback => ClusterKey(self.names.intern(NameKind::Host, b"localhost")),
+        }
+    }
+
+    /// The cluster that a client wants to reach at a server. If nothing ties that to Kafka, it is the client's own.
+    pub(crate) fn cluster_on_path(&self, client_host: Name, server: Endpoint) -> ClusterKey {
+        if self.host_facts(server.host).has_requests {
+            self.cluster_at(server)
+        } else {
+            self.cluster_at(Endpoint::host_only(client_host))
+        }
+    }
+
+    /// The key of a cluster id that is seen at a host. A new id takes over the placeholder that the related hosts have used.
+    fn key_for_id(&self, id: Name, host: Name) -> ClusterKey {
+        let keys = &self.cluster.keys;
+        if let Some(key) = keys.by_name.get(&id) {
+            return *key;
+        }
+        match self.host_facts(host).cluster {
+            Some(key) if key.is_host() && !keys.ids.contains_key(&key) => key,
+            _ => ClusterKey(id),
+        }
+    }
+
+    /// The cluster of a registration or a heartbeat without a cluster id: that of an earlier message on the connection, or
+    /// else that of the server. Returns `None` if the server has several, or if its cluster has accepted no registration
+    /// during the capture.
+    pub(crate) fn cluster_of(&self, id: ConnectionId) -> Option<Name> {
+        let connection = self.connection(id);
+        if connection.session.cluster.is_some() {
+            return connection.session.cluster;
+        }
+        let cluster = self.cluster_of_log(id);
+        let has_accepted = self.cluster.registrations.get(&cluster)?.has_accepted;
+        let is_ambiguous = self.endpoints.servers.get(connection.server()?).has_several_clusters;
+        if has_accepted && !is_ambiguous {
+            Some(cluster)
         } else {
             None
         }
     }
 
-    /// Whether two different cluster names may mean the same cluster, because one of them is a placeholder.
-    pub(super) fn may_be_same_cluster(&self, one: Name, other: Name) -> bool {
-        self.is_placeholder(one) || self.is_placeholder(other)
-    }
-
-    /// Whether `cluster` certainly differs from `own`, which is `None` if it is unknown.
-    pub(crate) fn is_other_cluster(&self, cluster: Name, own: Option<Name>) -> bool {
-        own.is_some_and(|own| own != cluster && !self.may_be_same_cluster(cluster, own))
-    }
-
-    /// Whether the nodes in the capture use more than one cluster id.
-    pub(crate) fn has_several_clusters(&self) -> bool {
-        let of_brokers = self.cluster.processes.first_clusters.iter().copied();
-        let of_quorums = self
-            .cluster
-            .quorums
-            .clusters()
-            .filter_map(|(cluster, _)| self.known_cluster_id(cluster));
-        let mut ids = of_brokers.chain(of_quorums);
-        let Some(first) = ids.next() else { return false };
-        ids.any(|other| other != first)
-    }
-
-    /// The cluster under which the quorum of a broker in `cluster` is stored: `cluster` itself, or else the only
-    /// cluster with a quorum if the two may be the same. Returns `None` if there is no such quorum.
-    pub(crate) fn quorum_of(&self, cluster: Name) -> Option<Name> {
-        if self.cluster.quorums.get(cluster).is_some() {
-            return Some(cluster);
-        }
-        self.cluster
-            .quorums
-            .only_cluster()
-            .filter(|only| self.may_be_same_cluster(cluster, *only))
-    }
-
-    /// The cluster id of a broker or quorum node, or `None` if it is not known.
-    pub(crate) fn cluster_of_client(&self, client: Requester) -> Option<Name> {
-        match client {
-            Requester::Broker(process) => self.cluster.processes.get(process)?.cluster,
-            Requester::Node(node) => self.known_cluster_id(self.cluster.quorum_nodes.get(node)?.cluster),
-        }
-    }
-
-    /// The cluster of a message without a cluster id: that of an earlier message on the connection, or else the only one
-    /// of its hosts, or of all registrations so far. Returns `None` if there were no registrations, or if that is ambiguous.
-    pub(crate) fn cluster_of(&self, connection: ConnectionId) -> Option<Name> {
-        if let Some(cluster) = self.connection(connection).session.cluster {
-            return Some(cluster);
-        }
-        let registered = self.cluster.last_registered?;
-        let of_hosts = self
-            .host_facts(self.connection(connection).endpoints[0].host)
-            .only_cluster();
-        if self.cluster.registrations.len() == 1 {
-            of_hosts.or(Some(registered))
-        } else {
-            of_hosts
-        }
-    }
-
-    /// The cluster whose metadata log is fetched on a connection. If no cluster id is known, all connections count as
-    /// the same cluster, because most captures contain only one.
+    /// The cluster of a quorum message without a cluster id: that of an earlier message on the connection, or else that of
+    /// the server. The name may be a placeholder.
     pub fn cluster_of_log(&self, connection: ConnectionId) -> Name {
-        self.cluster_of(connection).unwrap_or_else(|| self.unknown_cluster())
+        let connection = self.connection(connection);
+        let server = connection.endpoints[connection.likely_client().other() as usize];
+        let of_server = || self.cluster_name(self.cluster_at(server));
+        connection.session.cluster.unwrap_or_else(of_server)
+    }
+
+    /// The cluster of a message between a node and a controller. The name may be a placeholder. Returns `None` for other
+    /// messages.
+    pub(crate) fn cluster_of_node(&self, message: &Facts) -> Option<Name> {
+        if let Some((cluster, _)) = message.broker() {
+            return Some(cluster);
+        }
+        if let Some((_, cluster)) = message.quorum_message {
+            return Some(cluster);
+        }
+        raft_node_id(&self.names.bytes(message.client.id?))?;
+        Some(self.cluster_of_log(message.connection))
     }
 
     /// The cluster of the heartbeats on a connection.
@@ -112,5 +164,64 @@ impl State {
         let mut placeholder = [0xff; 5];
         placeholder[1..].copy_from_slice(&connection.0.to_be_bytes());
         self.names.intern(NameKind::Cluster, &placeholder)
+    }
+}
+
+/// The updates.
+impl State {
+    /// Gives the cluster of a node's message its key, before anything is stored under that. `cluster` is the id that the node
+    /// claims, which may be wrong, or a placeholder.
+    pub(crate) fn record_claimed_cluster(&mut self, cluster: Name, server: Endpoint) {
+        let key = match self.cluster.keys.by_name.get(&cluster) {
+            Some(key) => *key,
+            None => self.add_cluster_name(cluster, server),
+        };
+        self.host_facts_mut(server.host).cluster.get_or_insert(key);
+    }
+
+    /// Records that a server has accepted the cluster id in the request of a node. `evidence` is a PDU of that exchange.
+    pub(super) fn record_accepted_cluster(&mut self, id: Name, address: Endpoint, evidence: PduId) {
+        let server = self.endpoints.servers.all.entry(address);
+        let previous = server.cluster.replace((id, evidence));
+        server.has_several_clusters |= previous.is_some_and(|(previous, _)| previous != id);
+        self.record_confirmed_cluster(id, address);
+    }
+
+    /// Records a cluster id that a server has given or accepted.
+    pub(in crate::state) fn record_confirmed_cluster(&mut self, id: Name, server: Endpoint) {
+        let key = self.key_for_id(id, server.host);
+        self.cluster.keys.hosts.entry(key).or_insert(server.host);
+        self.host_facts_mut(server.host).cluster = Some(key);
+    }
+
+    fn add_cluster_name(&mut self, cluster: Name, server: Endpoint) -> ClusterKey {
+        let id = self.known_cluster_id(cluster);
+        let key = match id {
+            Some(id) => self.key_for_id(id, server.host),
+            None => self.cluster_at(server),
+        };
+        let keys = &mut self.cluster.keys;
+        keys.by_name.insert(cluster, key);
+        keys.by_name.insert(key.0, key);
+        keys.hosts.entry(key).or_insert(server.host);
+        if let Some(id) = id.or(self.known_cluster_id(key.0)) {
+            self.name_cluster(key, id);
+        }
+        key
+    }
+
+    /// Records the id of a cluster, and moves there what is stored under its placeholder.
+    fn name_cluster(&mut self, key: ClusterKey, id: Name) {
+        let all = &mut self.cluster;
+        all.keys.ids.insert(key, id);
+        if !key.is_host() {
+            return;
+        }
+        if all.quorums.rename_cluster(key.0, id) {
+            all.quorum_nodes.rename_cluster(key.0, id);
+        }
+        if let Some(log) = all.logs.remove(&key.0) {
+            all.logs.insert(id, log);
+        }
     }
 }

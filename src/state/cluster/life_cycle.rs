@@ -6,9 +6,9 @@
 use smallvec::SmallVec;
 
 use super::broker::BrokerStatus;
+use crate::state::cluster::key::NodeId;
 use crate::thresholds::FAILED_START;
 use crate::util::bounded::BoundedMap;
-use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
 
@@ -20,8 +20,8 @@ const MAX_INCARNATIONS: usize = 4;
 /// The number of planned restarts that are remembered for each broker. An upgrade takes two or three.
 const MAX_RESTARTS: usize = 8;
 
-/// The life cycle of each broker, by `State::distinct_cluster` and broker id.
-pub(crate) type LifeCycles = BoundedMap<(Option<Name>, i32), LifeCycle, MAX_LIFE_CYCLES>;
+/// The life cycle of each broker.
+pub(crate) type LifeCycles = BoundedMap<NodeId, LifeCycle, MAX_LIFE_CYCLES>;
 
 /// The unfencing of a broker.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -61,8 +61,6 @@ pub(crate) struct LifeCycleSteps {
 /// The life cycle of one broker.
 #[derive(Debug)]
 pub(crate) struct LifeCycle {
-    /// The cluster in which the broker was first seen. The name may be a placeholder.
-    pub(crate) cluster: Name,
     /// The status. A broker that is catching up counts as fenced.
     pub(crate) status: BrokerStatus,
     /// The first PDU that shows the status.
@@ -86,9 +84,8 @@ pub(crate) struct LifeCycle {
 
 impl LifeCycle {
     /// Starts the life cycle of a broker that is first seen in this PDU.
-    pub(in crate::state) fn new(cluster: Name, at: PduRef) -> LifeCycle {
+    pub(in crate::state) fn new(at: PduRef) -> LifeCycle {
         LifeCycle {
-            cluster,
             status: BrokerStatus::Unknown,
             since: at,
             confirmed: at,

@@ -3,6 +3,7 @@
 pub(crate) mod broker;
 pub(crate) mod heartbeat;
 mod identity;
+pub(crate) mod key;
 pub(crate) mod life_cycle;
 pub(crate) mod log;
 pub(crate) mod process;
@@ -19,8 +20,9 @@ use smallvec::SmallVec;
 
 use self::broker::BrokerStatus;
 use crate::net::snapshots::SnapshotReassembler;
-use crate::state::cluster::broker::{Broker, LogReader, PlaceholderClusters};
+use crate::state::cluster::broker::{Broker, LogReader};
 use crate::state::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
+use crate::state::cluster::key::{ClusterKey, ClusterKeys, NodeId};
 use crate::state::cluster::life_cycle::{LifeCycle, LifeCycleSteps, LifeCycles};
 use crate::state::cluster::log::MetadataLog;
 use crate::state::cluster::process::BrokerProcesses;
@@ -53,6 +55,8 @@ pub(crate) const DEFAULT_SESSION_TIMEOUT: TimeDelta = TimeDelta::from_secs(9);
 pub struct ClusterState {
     /// The `broker.session.timeout.ms` that the user has configured, if any. The capture may show another one.
     pub assumed_timeout: Option<TimeDelta>,
+    /// The key of each cluster.
+    keys: ClusterKeys,
     /// The metadata snapshots that are being fetched.
     pub(crate) snapshots: SnapshotReassembler,
     /// The broker processes.
@@ -61,11 +65,10 @@ pub struct ClusterState {
     pub brokers: BoundedMap<(Name, i32), Broker, MAX_BROKERS>,
     /// The life cycle of each broker id.
     pub(crate) life_cycles: LifeCycles,
-    /// The placeholder clusters of brokers whose heartbeats do not reveal their cluster, by broker id.
-    pub(super) placeholders: BoundedMap<i32, PlaceholderClusters, MAX_BROKERS>,
-    /// The nodes that fetch the metadata log, by `node.id`. The value is `None` once a node is known to be a broker or
-    /// a controller.
-    pub(super) log_readers: BoundedMap<i32, Option<LogReader>, MAX_BROKERS>,
+    /// For a broker whose heartbeats do not reveal its cluster, the placeholder of the connection with the latest one.
+    pub(super) placeholders: BoundedMap<NodeId, Name, MAX_BROKERS>,
+    /// The nodes that fetch the metadata log. The value is `None` once a node is known to be a broker or a controller.
+    pub(super) log_readers: BoundedMap<NodeId, Option<LogReader>, MAX_BROKERS>,
     /// The voters and observers of all quorums.
     pub(crate) quorum_nodes: QuorumNodes,
     /// The quorum of each cluster.
@@ -75,11 +78,9 @@ pub struct ClusterState {
     /// For each cluster, the controllers that respond to registrations and heartbeats.
     pub(crate) controllers: BoundedMap<Name, Controllers, MAX_CLUSTERS>,
     /// For each cluster, the bounds that the capture puts on the session timeout.
-    pub(super) timeouts: BoundedMap<Name, SessionTimeoutBounds, MAX_CLUSTERS>,
+    pub(super) timeouts: BoundedMap<ClusterKey, SessionTimeoutBounds, MAX_CLUSTERS>,
     /// The metadata log of each cluster.
     pub(super) logs: BoundedMap<Name, MetadataLog, MAX_CLUSTERS>,
-    /// The cluster of the most recent registration that a controller has accepted.
-    pub(super) last_registered: Option<Name>,
 }
 
 impl ClusterState {
@@ -113,6 +114,8 @@ impl ClusterState {
 /// Facts from the registrations of all brokers of a cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cluster {
+    /// Whether the capture has a response that accepts a registration.
+    pub(super) has_accepted: bool,
     /// The last broker that registered with a rack, and its request.
     pub(crate) with_rack: Option<(i32, PduId)>,
     /// The broker that owns each log directory, and the registration that proves it. The key is the directory id as a
@@ -182,44 +185,28 @@ impl State {
         self.cluster.brokers.get(&(cluster, id))
     }
 
-    /// Like [`State::broker`], but if `cluster` is a placeholder, returns the state on the broker's latest connection.
-    pub(crate) fn latest_broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
-        match self.cluster.placeholders.get(&id) {
-            Some(placeholders) if self.is_placeholder(cluster) => self.broker(placeholders.newest, id),
-            _ => self.broker(cluster, id),
-        }
+    /// The state of a broker under its cluster id, or else that on the latest connection of its heartbeats.
+    pub(crate) fn latest_broker(&self, node: NodeId) -> Option<&Broker> {
+        let by_id = self.broker(self.cluster_name(node.cluster), node.id);
+        by_id.or_else(|| self.broker(*self.cluster.placeholders.get(&node)?, node.id))
     }
 
     /// The key in [`ClusterState::brokers`] of the broker that a record in the metadata log of `cluster` names.
     ///
-    /// Heartbeats of an unknown cluster are assumed to belong to the only quorum, if there is only one. Returns `None`
-    /// if no matching broker has sent a registration or heartbeat.
+    /// Returns `None` if no matching broker has sent a registration or heartbeat.
     pub(crate) fn broker_key_for_log(&self, cluster: Name, id: i32) -> Option<(Name, i32)> {
-        if self.broker(cluster, id).is_some() {
-            return Some((cluster, id));
+        let by_id = self.broker(cluster, id);
+        // Another process may have tried to register, while the one that runs is only known by its heartbeats.
+        let has_run = by_id.is_some_and(|broker| broker.accepted.is_some() || broker.heartbeat.is_some());
+        match self.cluster.placeholders.get(&self.node_in(cluster, id)) {
+            Some(placeholder) if !has_run => Some((*placeholder, id)),
+            _ => by_id.and(Some((cluster, id))),
         }
-        let placeholders = self.cluster.placeholders.get(&id)?;
-        if placeholders.is_only && self.cluster.quorums.only_cluster().is_some() {
-            return Some((placeholders.newest, id));
-        }
-        None
-    }
-
-    /// The life cycles of the brokers with this id that may be in `cluster`, which is `None` if it is unknown.
-    pub(crate) fn life_cycles_of(&self, cluster: Option<Name>, id: i32) -> impl Iterator<Item = &LifeCycle> {
-        let with_id = self
-            .cluster
-            .life_cycles
-            .iter()
-            .filter(move |((_, broker), _)| *broker == id);
-        with_id
-            .map(|(_, life)| life)
-            .filter(move |life| !self.is_other_cluster(life.cluster, cluster))
     }
 
     /// The message that shows the end of a broker's controlled shutdown, unless another process has registered since.
     pub(crate) fn completed_shutdown(&self, cluster: Name, id: i32) -> Option<PduId> {
-        let life = self.cluster.life_cycles.get(&(self.distinct_cluster(cluster), id))?;
+        let life = self.cluster.life_cycles.get(&self.node_in(cluster, id))?;
         if life.status == BrokerStatus::Gone {
             Some(life.since.pdu)
         } else {
@@ -235,28 +222,15 @@ impl State {
         at: PduRef,
         update: impl FnOnce(&mut LifeCycle) -> Option<LifeCycleSteps>,
     ) {
-        let key = (self.distinct_cluster(cluster), id);
-        if self.cluster.processes.first_clusters.first() == Some(&cluster) && key != (None, id) {
-            // The life cycle may have begun while this was the only cluster.
-            let life_cycles = &mut self.cluster.life_cycles;
-            if life_cycles.get(&key).is_none() {
-                if let Some(life) = life_cycles.remove(&(None, id)) {
-                    life_cycles.insert(key, life);
-                }
-            }
-        }
-        let steps = update(
-            self.cluster
-                .life_cycles
-                .get_or_insert_with(key, || LifeCycle::new(cluster, at)),
-        );
+        let node = self.node_in(cluster, id);
+        let steps = update(self.cluster.life_cycles.get_or_insert_with(node, || LifeCycle::new(at)));
         if let Some(restart) = steps.and_then(|steps| steps.restart) {
             let downtime = restart.ended - restart.began;
             let change = Change::Broker(id, BrokerChange::Restarted { downtime });
             self.timeline.changes.record(at.pdu, change);
         }
         if let Some(steps) = steps.filter(|steps| *steps != LifeCycleSteps::default()) {
-            self.transitions.push(Transition::Broker(cluster, id, steps));
+            self.transitions.push(Transition::Broker(node, steps));
         }
     }
 
@@ -265,16 +239,10 @@ impl State {
         self.timeout_bounds(cluster).estimate(self.assumed_session_timeout())
     }
 
-    /// The bounds on a cluster's session timeout. A cluster without bounds of its own uses those of the only cluster
-    /// that has some, if the two may be the same.
+    /// The bounds on a cluster's session timeout.
     pub(crate) fn timeout_bounds(&self, cluster: Name) -> SessionTimeoutBounds {
-        if let Some(bounds) = self.cluster.timeouts.get(&cluster) {
-            return *bounds;
-        }
-        match self.cluster.timeouts.single_entry() {
-            Some((only, bounds)) if self.may_be_same_cluster(cluster, only) => *bounds,
-            _ => SessionTimeoutBounds::default(),
-        }
+        let bounds = self.cluster.timeouts.get(&self.cluster_key(cluster));
+        bounds.copied().unwrap_or_default()
     }
 
     /// Why the session of a broker in `cluster` has ended by now. Returns `None` if the capture does not show that.
@@ -293,31 +261,27 @@ impl State {
 
     /// Updates the bounds on a cluster's session timeout.
     fn update_timeout_bounds(&mut self, cluster: Name, update: impl FnOnce(&mut SessionTimeoutBounds)) {
-        let mut bounds = self.timeout_bounds(cluster);
-        update(&mut bounds);
-        *self.cluster.timeouts.entry(cluster) = bounds;
+        let key = self.cluster_key(cluster);
+        update(self.cluster.timeouts.entry(key));
     }
 
-    /// Whether the node with this `node.id` is known to be a broker or a controller.
-    pub(crate) fn is_identified(&self, node: i32) -> bool {
+    /// Whether a node is known to be a broker or a controller.
+    pub(crate) fn is_identified(&self, node: NodeId) -> bool {
         matches!(self.cluster.log_readers.get(&node), Some(None))
     }
 
-    /// Whether the node with this `node.id` may be a broker. A node whose fetch was rejected is taken for one, unless it
-    /// turns out to be a controller.
-    pub(crate) fn may_be_broker(&self, cluster: Option<Name>, node: i32) -> bool {
-        let id = self
-            .cluster
-            .processes
-            .of_broker(cluster, node, self.capture.pdus.next_id());
+    /// Whether a node may be a broker. One whose fetch was rejected is taken for one, unless it turns out to be a
+    /// controller.
+    pub(crate) fn may_be_broker(&self, node: NodeId) -> bool {
+        let id = self.cluster.processes.of_broker(node, self.capture.pdus.next_id());
         id.and_then(|id| self.cluster.processes.get(id))
             .is_some_and(|process| self.is_broker(process))
     }
 
     /// A node that fetches the metadata log, or `None` if its messages or the log show what kind of node it is.
-    pub(crate) fn unidentified_log_reader(&self, node: i32) -> Option<LogReader> {
+    pub(crate) fn unidentified_log_reader(&self, node: NodeId) -> Option<LogReader> {
         let reader = (*self.cluster.log_readers.get(&node)?)?;
-        let is_registered = self.cluster.logs.values().any(|log| log.brokers.get(&node).is_some());
+        let is_registered = self.logged_status(node).is_some();
         if is_registered { None } else { Some(reader) }
     }
 }
@@ -326,11 +290,17 @@ impl State {
 impl State {
     /// The last known leader of a cluster's quorum, or `None` if there was none or the quorum has no leader now.
     pub(crate) fn last_leader(&self, cluster: Name) -> Option<Leader> {
-        let quorum = self.cluster.quorums.get(self.quorum_of(cluster)?)?;
+        let quorum = self.quorum_of(self.cluster_key(cluster))?;
         if quorum.leaderless().is_some() {
             return None;
         }
         quorum.leader()
+    }
+
+    /// The status of a broker in the metadata log, or `None` if the captured part does not register it.
+    fn logged_status(&self, node: NodeId) -> Option<BrokerStatus> {
+        let log = self.log(self.cluster_name(node.cluster))?;
+        Some(log.brokers.get(&node.id)?.status())
     }
 
     /// The metadata log of a cluster, or `None` if none of it was captured.

@@ -4,6 +4,7 @@
 use smallvec::SmallVec;
 
 use crate::schema::error_codes;
+use crate::state::cluster::key::NodeId;
 use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::PduId;
@@ -33,10 +34,9 @@ pub(crate) enum RegistrationStatus {
 /// One run of a broker, from its start to its end.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BrokerProcess {
-    /// The cluster id, if it is known.
+    pub(crate) node: NodeId,
+    /// The cluster id, if the messages of the process or the metadata log show it.
     pub(crate) cluster: Option<Name>,
-    /// The broker id.
-    pub(crate) broker: i32,
     /// The incarnation id, if the registration request or its metadata record was captured.
     pub(crate) incarnation: Option<[u8; 16]>,
     /// The last known broker epoch.
@@ -48,6 +48,8 @@ pub(crate) struct BrokerProcess {
     /// Whether the process has sent a registration or a heartbeat. Otherwise, it is only known from metadata records,
     /// or from its fetches of the metadata log.
     has_sent_request: bool,
+    /// The controller that has rejected its fetch of the metadata log, before it has sent a registration.
+    pub(super) rejected_by: Option<Endpoint>,
     /// The first PDU that shows the process.
     first_pdu: PduId,
     /// The first response that accepted the registration, and the broker epoch in it.
@@ -62,16 +64,12 @@ impl BrokerProcess {
 }
 
 /// All broker processes.
-///
-/// The methods take the cluster as an `Option`. An unknown cluster matches any cluster.
 #[derive(Debug, Default)]
 pub(crate) struct BrokerProcesses {
     all: BoundedMap<ProcessId, BrokerProcess, MAX_PROCESSES>,
-    /// The recent processes of each broker id, oldest first.
-    by_broker: Cache<i32, SmallVec<[ProcessId; 2]>, MAX_PROCESSES>,
+    /// The recent processes of each broker, oldest first.
+    by_broker: Cache<NodeId, SmallVec<[ProcessId; 2]>, MAX_PROCESSES>,
     next_id: u32,
-    /// The first two distinct cluster ids of new processes.
-    pub(in crate::state) first_clusters: SmallVec<[Name; 2]>,
 }
 
 /// Whether an error in a registration response is final. If the controller was busy or is not the active one, the
@@ -99,9 +97,15 @@ impl BrokerProcesses {
         })
     }
 
+    /// The newest process of a broker.
+    pub(crate) fn newest_of(&self, node: NodeId) -> Option<ProcessId> {
+        let (id, _) = self.candidates(node).next()?;
+        Some(id)
+    }
+
     /// Whether the newest process of a broker has sent a registration that was neither accepted nor rejected.
-    pub(crate) fn is_registering(&self, cluster: Name, broker: i32) -> bool {
-        let newest = self.candidates(Some(cluster), broker).next();
+    pub(crate) fn is_registering(&self, node: NodeId) -> bool {
+        let newest = self.candidates(node).next();
         newest.is_some_and(|(_, process)| process.registration == RegistrationStatus::Requested)
     }
 
@@ -113,67 +117,52 @@ impl BrokerProcesses {
     /// The process of a broker that was accepted last, or else its newest process; `None` if it has none.
     ///
     /// Only PDUs up to `pdu` count, so that the result is the same in every pass.
-    pub(crate) fn of_broker(&self, cluster: Option<Name>, broker: i32, pdu: PduId) -> Option<ProcessId> {
+    pub(crate) fn of_broker(&self, node: NodeId, pdu: PduId) -> Option<ProcessId> {
         let acceptance = |process: &BrokerProcess| process.accepted.filter(|(response, _)| *response <= pdu);
         let (id, _) = self
-            .candidates(cluster, broker)
+            .candidates(node)
             .filter(|(_, process)| process.first_pdu <= pdu)
             .max_by_key(|(id, process)| (acceptance(process), id.0))?;
         Some(id)
     }
 
-    /// The processes that may belong to a broker, newest first.
-    fn candidates(&self, cluster: Option<Name>, broker: i32) -> impl Iterator<Item = (ProcessId, &BrokerProcess)> {
-        let ids: &[ProcessId] = match self.by_broker.get(&broker) {
+    /// The processes of a broker, newest first.
+    fn candidates(&self, node: NodeId) -> impl Iterator<Item = (ProcessId, &BrokerProcess)> {
+        let ids: &[ProcessId] = match self.by_broker.get(&node) {
             Some(ids) => ids,
             None => &[],
         };
-        ids.iter()
-            .rev()
-            .filter_map(|id| Some((*id, self.get(*id)?)))
-            .filter(move |(_, process)| process.cluster.is_none() || cluster.is_none() || process.cluster == cluster)
+        ids.iter().rev().filter_map(|id| Some((*id, self.get(*id)?)))
     }
 
     /// The newest process of a broker that satisfies `predicate`.
-    fn find(
-        &self,
-        cluster: Option<Name>,
-        broker: i32,
-        predicate: impl Fn(&BrokerProcess) -> bool,
-    ) -> Option<ProcessId> {
-        let (id, _) = self
-            .candidates(cluster, broker)
-            .find(|(_, process)| predicate(process))?;
+    fn find(&self, node: NodeId, predicate: impl Fn(&BrokerProcess) -> bool) -> Option<ProcessId> {
+        let (id, _) = self.candidates(node).find(|(_, process)| predicate(process))?;
         Some(id)
     }
 
-    fn add(&mut self, cluster: Option<Name>, broker: i32, first_pdu: PduId) -> ProcessId {
+    fn add(&mut self, node: NodeId, cluster: Option<Name>, first_pdu: PduId) -> ProcessId {
         let id = ProcessId(self.next_id);
         self.next_id += 1;
 
         let process = BrokerProcess {
+            node,
             cluster,
-            broker,
             incarnation: None,
             epoch: None,
             listener: Endpoint::UNKNOWN,
             registration: RegistrationStatus::NotCaptured,
             has_sent_request: false,
+            rejected_by: None,
             first_pdu,
             accepted: None,
         };
         self.all.insert(id, process);
-        let candidates = self.by_broker.entry(broker);
+        let candidates = self.by_broker.entry(node);
         if candidates.len() == MAX_CANDIDATES {
             candidates.remove(0);
         }
         candidates.push(id);
-
-        if let Some(cluster) = cluster {
-            if self.first_clusters.len() < 2 && !self.first_clusters.contains(&cluster) {
-                self.first_clusters.push(cluster);
-            }
-        }
         id
     }
 
@@ -182,8 +171,8 @@ impl BrokerProcesses {
     /// `incarnation` is `None` if too little of the request was captured.
     pub(crate) fn record_registration(
         &mut self,
+        node: NodeId,
         cluster: Option<Name>,
-        broker: i32,
         incarnation: Option<[u8; 16]>,
         listener: Endpoint,
         request: PduId,
@@ -191,13 +180,13 @@ impl BrokerProcesses {
         // A process that is only known from the metadata log or from a rejected fetch becomes the first process that
         // registers.
         let existing = self
-            .find(cluster, broker, |process| {
+            .find(node, |process| {
                 process.has_sent_request && process.incarnation == incarnation
             })
-            .or_else(|| self.find(cluster, broker, |process| !process.has_sent_request));
+            .or_else(|| self.find(node, |process| !process.has_sent_request));
         let id = match existing {
             Some(id) => id,
-            None => self.add(cluster, broker, request),
+            None => self.add(node, cluster, request),
         };
 
         let process = self.all.get_mut(&id)?;
@@ -230,22 +219,18 @@ impl BrokerProcesses {
     /// Records a heartbeat with this broker epoch, and returns the process that sent it.
     pub(crate) fn record_heartbeat(
         &mut self,
+        node: NodeId,
         cluster: Option<Name>,
-        broker: i32,
         epoch: i64,
         request: PduId,
     ) -> Option<ProcessId> {
         let existing = self
-            .find(cluster, broker, |process| process.epoch == Some(epoch))
-            .or_else(|| {
-                self.find(cluster, broker, |process| {
-                    process.registration == RegistrationStatus::Accepted
-                })
-            })
-            .or_else(|| self.find(cluster, broker, |process| !process.has_sent_request));
+            .find(node, |process| process.epoch == Some(epoch))
+            .or_else(|| self.find(node, |process| process.registration == RegistrationStatus::Accepted))
+            .or_else(|| self.find(node, |process| !process.has_sent_request));
         let id = match existing {
             Some(id) => id,
-            None => self.add(cluster, broker, request),
+            None => self.add(node, cluster, request),
         };
 
         let process = self.all.get_mut(&id)?;
@@ -265,16 +250,16 @@ impl BrokerProcesses {
     /// Records a registration record of the metadata log. It only fills in a process whose request was not captured.
     pub(crate) fn record_logged_registration(
         &mut self,
+        node: NodeId,
         cluster: Option<Name>,
-        broker: i32,
         incarnation: [u8; 16],
         epoch: i64,
         listener: Endpoint,
         pdu: PduId,
     ) {
-        let id = self.newest_or_add(cluster, broker, pdu);
+        let id = self.newest_or_add(node, cluster, pdu);
         let is_known = self
-            .find(cluster, broker, |process| process.incarnation == Some(incarnation))
+            .find(node, |process| process.incarnation == Some(incarnation))
             .is_some();
         let Some(process) = self.all.get_mut(&id) else { return };
 
@@ -287,21 +272,27 @@ impl BrokerProcesses {
     }
 
     /// Returns the newest process of a broker that `pdu` names, and adds one if the broker has none.
-    pub(crate) fn newest_or_add(&mut self, cluster: Option<Name>, broker: i32, pdu: PduId) -> ProcessId {
-        let newest = self.candidates(cluster, broker).next().map(|(id, _)| id);
-        match newest {
+    pub(crate) fn newest_or_add(&mut self, node: NodeId, cluster: Option<Name>, pdu: PduId) -> ProcessId {
+        match self.newest_of(node) {
             Some(id) => id,
-            None => self.add(cluster, broker, pdu),
+            None => self.add(node, cluster, pdu),
         }
     }
 
     /// Records that a controller does not let a broker fetch the metadata log. A process that has sent a registration
     /// or a heartbeat keeps its status.
-    pub(crate) fn record_rejected_fetch(&mut self, cluster: Option<Name>, broker: i32, response: PduId) {
-        let id = self.newest_or_add(cluster, broker, response);
+    pub(crate) fn record_rejected_fetch(
+        &mut self,
+        node: NodeId,
+        cluster: Option<Name>,
+        server: Endpoint,
+        response: PduId,
+    ) {
+        let id = self.newest_or_add(node, cluster, response);
         let Some(process) = self.all.get_mut(&id) else { return };
         if !process.has_sent_request {
             process.registration = RegistrationStatus::Rejected;
+            process.rejected_by = Some(server);
         }
     }
 }
@@ -309,13 +300,16 @@ impl BrokerProcesses {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::cluster::key::ClusterKey;
 
     const CLUSTER: Option<Name> = Some(Name::cluster(7));
+    const BROKER: NodeId = ClusterKey(Name::cluster(7)).node(1);
     const ONE: [u8; 16] = [1; 16];
     const TWO: [u8; 16] = [2; 16];
 
     fn register(processes: &mut BrokerProcesses, incarnation: [u8; 16], request: u32) -> ProcessId {
-        let process = processes.record_registration(CLUSTER, 1, Some(incarnation), Endpoint::UNKNOWN, PduId(request));
+        let process =
+            processes.record_registration(BROKER, CLUSTER, Some(incarnation), Endpoint::UNKNOWN, PduId(request));
         process.expect("the process is not evicted")
     }
 
@@ -351,16 +345,16 @@ mod tests {
         let [one, two] = [(ONE, 1), (TWO, 2)].map(|(id, request)| register(&mut processes, id, request));
         processes.record_registration_result(one, Ok(6), PduId(3));
         processes.record_registration_result(two, Ok(9), PduId(4));
-        let mut heartbeat = |epoch| processes.record_heartbeat(None, 1, epoch, PduId(5));
+        let mut heartbeat = |epoch| processes.record_heartbeat(BROKER, None, epoch, PduId(5));
         assert_eq!([heartbeat(6), heartbeat(9)], [Some(one), Some(two)]);
         assert_eq!(
-            processes.of_broker(None, 1, PduId(3)),
+            processes.of_broker(BROKER, PduId(3)),
             Some(one),
             "the other one was not accepted yet"
         );
-        assert_eq!(processes.of_broker(None, 1, PduId(4)), Some(two));
+        assert_eq!(processes.of_broker(BROKER, PduId(4)), Some(two));
         assert_eq!(
-            processes.of_broker(Some(Name::cluster(8)), 1, PduId(9)),
+            processes.of_broker(ClusterKey(Name::cluster(8)).node(1), PduId(9)),
             None,
             "that is another cluster"
         );
@@ -371,7 +365,7 @@ mod tests {
         let mut processes = BrokerProcesses::default();
         let mut heartbeat = |epoch| {
             processes
-                .record_heartbeat(None, 1, epoch, PduId(epoch as u32))
+                .record_heartbeat(BROKER, None, epoch, PduId(epoch as u32))
                 .map(|id| id.0)
         };
         assert_eq!(
@@ -383,8 +377,8 @@ mod tests {
     #[test]
     fn a_broker_that_the_log_names_becomes_the_first_process_that_registers() {
         let mut processes = BrokerProcesses::default();
-        processes.record_logged_registration(None, 1, ONE, 7, Endpoint::UNKNOWN, PduId(1));
-        let logged = processes.of_broker(None, 1, PduId(1)).expect("it is known");
+        processes.record_logged_registration(BROKER, None, ONE, 7, Endpoint::UNKNOWN, PduId(1));
+        let logged = processes.of_broker(BROKER, PduId(1)).expect("it is known");
         assert_eq!(processes.get(logged).and_then(|process| process.incarnation), Some(ONE));
         assert_eq!(register(&mut processes, TWO, 2), logged);
         assert_eq!(processes.get(logged).and_then(|process| process.incarnation), Some(TWO));
@@ -395,7 +389,7 @@ mod tests {
     fn processes_have_a_limit() {
         let mut processes = BrokerProcesses::default();
         for id in 0..MAX_PROCESSES as i32 + 5 {
-            processes.record_heartbeat(None, id, 7, PduId(0));
+            processes.record_heartbeat(BROKER.cluster.node(id), None, 7, PduId(0));
         }
         assert_eq!((processes.all.len(), processes.evicted()), (MAX_PROCESSES, 5));
     }

@@ -29,8 +29,6 @@ const MAX_NODES: usize = 100_000;
 const MAX_LEADERS: usize = 64;
 /// The maximum number of voters per cluster.
 const MAX_VOTERS: usize = 64;
-/// The maximum number of clusters whose voters are searched. Real captures have one or two.
-const MAX_SEARCHED_CLUSTERS: usize = 8;
 
 /// The leader of an epoch, and the message that names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -676,38 +674,25 @@ impl Quorums {
     }
 
     /// All quorums with their clusters, in no particular order.
-    pub(crate) fn clusters(&self) -> impl Iterator<Item = (Name, &Quorum)> {
+    pub fn clusters(&self) -> impl Iterator<Item = (Name, &Quorum)> {
         self.quorums.iter()
     }
 
-    /// The cluster, if exactly one is known.
-    pub fn only_cluster(&self) -> Option<Name> {
-        let (cluster, _) = self.quorums.single_entry()?;
-        Some(cluster)
-    }
-
-    /// Moves everything that is stored under `placeholder` to `cluster`, if that is the first cluster id in the
-    /// capture. Returns whether it was.
-    pub(crate) fn assign_cluster_id(&mut self, placeholder: Name, cluster: Name) -> bool {
-        if self.only_cluster() != Some(placeholder) || cluster == placeholder || !cluster.is_known() {
+    /// Moves everything that is stored under `placeholder` to the id that its cluster has got. Returns whether there was
+    /// anything.
+    pub(super) fn rename_cluster(&mut self, placeholder: Name, id: Name) -> bool {
+        let Some(quorum) = self.quorums.remove(&placeholder) else {
             return false;
-        }
-        self.quorums.map_keys(|_| cluster);
-        self.nodes.map_keys(|(_, id)| (cluster, id));
+        };
+        self.quorums.insert(id, quorum);
+        let renamed = |(cluster, node)| (if cluster == placeholder { id } else { cluster }, node);
+        self.nodes.merge_keys(renamed, |_, _| {});
         true
     }
 
-    /// Whether a voter may still be starting: one has not been seen yet, or the voters are unknown. Also true if there
-    /// are too many clusters to search. If the `own` cluster has a known quorum, the others do not count.
-    pub(crate) fn awaits_voter(&self, own: Option<Name>) -> bool {
-        if self.quorums.len() > MAX_SEARCHED_CLUSTERS {
-            return true;
-        }
-        let own = own.filter(|own| self.get(*own).is_some());
-        let mut quorums = self
-            .clusters()
-            .filter(|(cluster, _)| own.is_none_or(|own| own == *cluster));
-        quorums.any(|(cluster, quorum)| {
+    /// Whether a voter of a known quorum may still be starting: one has not been seen yet, or the voters are unknown.
+    pub(crate) fn awaits_voter(&self, cluster: Name) -> bool {
+        self.get(cluster).is_some_and(|quorum| {
             quorum.voters.is_empty() || quorum.voters.iter().any(|voter| self.node(cluster, *voter).is_none())
         })
     }
@@ -1097,19 +1082,15 @@ mod tests {
     }
 
     #[test]
-    fn the_first_named_cluster_gets_earlier_facts() {
+    fn a_cluster_that_gets_its_id_keeps_its_facts() {
         let mut quorums = Quorums::default();
         let placeholder = Name::cluster(3);
         quorums.get_or_insert(placeholder).record_leader(leader(3, 1));
         quorums.record_message(placeholder, 1, PduId(0), Timestamp(0));
-        quorums.assign_cluster_id(placeholder, CLUSTER);
+        assert!(quorums.rename_cluster(placeholder, CLUSTER));
         assert_eq!(quorums.get(CLUSTER).and_then(Quorum::leader), Some(leader(3, 1)));
-        assert_eq!(
-            (quorums.node(CLUSTER, 1).is_some(), quorums.only_cluster()),
-            (true, Some(CLUSTER))
-        );
-        quorums.assign_cluster_id(placeholder, Name::cluster(4));
-        assert_eq!(quorums.only_cluster(), Some(CLUSTER), "it has a name");
+        assert!(quorums.node(CLUSTER, 1).is_some());
+        assert!(!quorums.rename_cluster(placeholder, Name::cluster(4)), "it has its id");
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub(crate) struct QuorumNodeId(pub(crate) u32);
 /// A process that takes part in the quorum of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct QuorumNode {
-    /// The cluster id, which is empty as long as none is known.
+    /// The cluster id, or a placeholder as long as that is unknown.
     pub(crate) cluster: Name,
     /// The `node.id`.
     pub(crate) node: i32,
@@ -117,14 +117,16 @@ impl QuorumNodes {
         self.ids.get(&QuorumNode::original(cluster, node)).copied()
     }
 
-    /// Moves all nodes to `cluster`. Called when the first cluster id becomes known.
-    pub(crate) fn set_cluster(&mut self, cluster: Name) {
-        for (_, id) in self.ids.iter() {
-            if let Some(entry) = self.all.get_mut(id) {
-                entry.node.cluster = cluster;
-            }
+    /// Moves the nodes under `placeholder` to the id that their cluster has got.
+    pub(super) fn rename_cluster(&mut self, placeholder: Name, id: Name) {
+        let renamed = |node: QuorumNode| QuorumNode {
+            cluster: if node.cluster == placeholder { id } else { node.cluster },
+            ..node
+        };
+        for entry in self.all.peek_all_mut() {
+            entry.node = renamed(entry.node);
         }
-        self.ids.map_keys(|node| QuorumNode { cluster, ..node });
+        self.ids.merge_keys(renamed, |_, _| {});
     }
 
     /// Records a Fetch request of a node.
@@ -174,7 +176,7 @@ mod tests {
         let cluster = Name::cluster(7);
         let ids = [1, 2].map(|node| nodes.get_or_insert(QuorumNode::original(placeholder, node)));
 
-        nodes.set_cluster(cluster);
+        nodes.rename_cluster(placeholder, cluster);
         assert_eq!(
             [1, 2].map(|node| nodes.get_or_insert(QuorumNode::original(cluster, node))),
             ids

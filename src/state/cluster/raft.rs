@@ -22,17 +22,10 @@ pub(crate) const MANY_REGISTRATION_ATTEMPTS: u32 = 4;
 
 /// The cluster that a message is about: the one that it names, or else the best guess from the state.
 pub(crate) fn cluster_of_message(message: &QuorumMessage, connection: ConnectionId, state: &State) -> Name {
-    if let Some(id) = message.cluster {
-        return state.names.intern(NameKind::Cluster, id);
+    match message.cluster {
+        Some(id) => state.names.intern(NameKind::Cluster, id),
+        None => state.cluster_of_log(connection),
     }
-    if let Some(cluster) = state.connection(connection).session.cluster {
-        return cluster;
-    }
-    state
-        .cluster
-        .quorums
-        .only_cluster()
-        .unwrap_or_else(|| state.cluster_of_log(connection))
 }
 
 /// The leader that a message names, or `None` if its sender knows no leader.

@@ -7,12 +7,13 @@ use foldhash::HashSet;
 
 use super::broker::{Broker, BrokerStatus};
 use super::heartbeat::SessionEnd;
+use super::key::{ClusterKey, NodeId};
 use super::process::{BrokerProcess, ProcessId, RegistrationStatus};
 use super::quorum::{NodeState, QuorumRole};
 use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
 use crate::state::State;
 use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};
-use crate::util::name::Name;
+use crate::util::name::{Name, NameKind};
 use crate::util::pdu::PduId;
 use crate::util::time::Timestamp;
 
@@ -55,11 +56,15 @@ impl State {
 
     /// The status of a process according to the registrations and heartbeats of its broker id, if they show one.
     fn status_from_requests(&self, process: &BrokerProcess) -> Option<ProcessStatus> {
-        let cluster = self.stored_cluster(process.cluster, process.broker)?;
-        let broker = self.broker(cluster, process.broker)?;
-        if is_replaced(process, broker) {
+        // The heartbeats of a process that was running before the capture are stored apart from later registrations.
+        if self
+            .latest_broker(process.node)
+            .is_some_and(|broker| is_replaced(process, broker))
+        {
             return Some(ProcessStatus::Known(BrokerStatus::Gone));
         }
+        let cluster = self.stored_cluster(process)?;
+        let broker = self.broker(cluster, process.node.id)?;
         if broker.status == BrokerStatus::Unknown {
             return None;
         }
@@ -68,13 +73,9 @@ impl State {
 
     /// The status of a process according to the metadata log, if the log has its broker id.
     fn status_from_log(&self, process: &BrokerProcess) -> Option<BrokerStatus> {
-        let cluster = process.cluster.or_else(|| self.cluster.quorums.only_cluster())?;
-        if let Some(logged) = self.log(cluster)?.brokers.get(&process.broker) {
-            return Some(logged.status());
-        }
-        // The broker has registered before the captured part of the log.
-        let key = (self.distinct_cluster(cluster), process.broker);
-        Some(self.cluster.life_cycles.get(&key)?.status)
+        // The broker may have registered before the captured part of the log.
+        let of_life_cycle = || Some(self.cluster.life_cycles.get(&process.node)?.status);
+        self.logged_status(process.node).or_else(of_life_cycle)
     }
 
     /// Brings the last reported status of a broker up to date with the end of the capture.
@@ -111,9 +112,7 @@ impl State {
             return None;
         }
 
-        let quorum = self
-            .quorum_of(cluster)
-            .and_then(|cluster| self.cluster.quorums.get(cluster));
+        let quorum = self.quorum_of(self.cluster_key(cluster));
         let has_no_leader = quorum.is_some_and(|quorum| quorum.leaderless().is_some());
         let cut_off_at = broker.client.and_then(|client| self.host_facts(client.host).cut_off_at);
         let is_cut_off = cut_off_at > Some(response_at);
@@ -124,29 +123,22 @@ impl State {
         }
     }
 
-    /// Whether a broker with this id has announced its shutdown or was unregistered, and has not come back. If its `cluster` is
-    /// unknown, a broker of any cluster counts.
-    pub(crate) fn has_announced_shutdown(&self, cluster: Option<Name>, id: i32) -> bool {
-        let is_own = |other| !self.is_other_cluster(other, cluster);
-        let logs = self.cluster.logs.iter().filter(|(other, _)| is_own(*other));
-        let mut in_logs = logs.filter_map(|(_, log)| log.brokers.get(&id));
-        let is_restarting = self.life_cycles_of(cluster, id).any(|life| life.shutdown_at.is_some());
-        if is_restarting || in_logs.any(|logged| logged.status().is_stopping()) {
+    /// Whether a broker has announced its shutdown or was unregistered, and has not come back.
+    pub(crate) fn has_announced_shutdown(&self, node: NodeId) -> bool {
+        let life = self.cluster.life_cycles.get(&node);
+        let is_restarting = life.is_some_and(|life| life.shutdown_at.is_some());
+        if is_restarting || self.logged_status(node).is_some_and(BrokerStatus::is_stopping) {
             return true;
         }
-        let processes = self.cluster.processes.newest();
-        let mut own = processes.filter(|(_, process)| process.broker == id && process.cluster.is_none_or(is_own));
-        own.any(
-            |(process, _)| matches!(self.process_status(process), ProcessStatus::Known(status) if status.is_stopping()),
-        )
+        let status = self.cluster.processes.newest_of(node).map(|id| self.process_status(id));
+        matches!(status, Some(ProcessStatus::Known(status)) if status.is_stopping())
     }
 
-    /// Whether any broker was last seen fenced, starting or stopping.
-    pub(crate) fn has_stopped_broker(&self) -> bool {
-        self.cluster
-            .life_cycles
-            .values()
-            .any(|life| life.status != BrokerStatus::Running)
+    /// The clusters in which a broker was last seen fenced, starting or stopping.
+    pub(crate) fn clusters_with_stopped_broker(&self) -> HashSet<ClusterKey> {
+        let all = self.cluster.life_cycles.iter();
+        let stopped = all.filter(|(_, life)| life.status != BrokerStatus::Running);
+        stopped.map(|(node, _)| node.cluster).collect()
     }
 
     /// The time of the first attempt, if a broker has tried to register several times without a decision and is still
@@ -159,7 +151,7 @@ impl State {
         // capture may have accepted the broker.
         let is_still_trying = self.now - attempt.time <= tried_for * 2;
 
-        if is_stuck && is_still_trying && self.cluster.processes.is_registering(cluster, id) {
+        if is_stuck && is_still_trying && self.cluster.processes.is_registering(self.node_in(cluster, id)) {
             Some(attempt.first_time)
         } else {
             None
@@ -169,9 +161,9 @@ impl State {
     /// For a broker whose heartbeats do not reveal its cluster: its status on its latest connection.
     ///
     /// Returns `None` unless the last heartbeat on that connection had this broker epoch.
-    pub(crate) fn status_in_placeholder_cluster(&self, id: i32, epoch: i64) -> Option<BrokerStatus> {
-        let placeholder = self.cluster.placeholders.get(&id)?.newest;
-        let broker = self.broker(placeholder, id)?;
+    pub(crate) fn status_in_placeholder_cluster(&self, node: NodeId, epoch: i64) -> Option<BrokerStatus> {
+        let placeholder = *self.cluster.placeholders.get(&node)?;
+        let broker = self.broker(placeholder, node.id)?;
         if broker.heartbeat?.history.last.epoch == epoch {
             Some(broker.status)
         } else {
@@ -182,16 +174,18 @@ impl State {
     /// The cluster under which a broker is stored, which is a placeholder if its heartbeats do not reveal the cluster.
     ///
     /// Returns `None` if the broker has sent neither a registration nor a heartbeat.
-    pub(crate) fn stored_cluster(&self, cluster: Option<Name>, id: i32) -> Option<Name> {
-        if let Some(cluster) = cluster {
+    pub(crate) fn stored_cluster(&self, process: &BrokerProcess) -> Option<Name> {
+        let id = process.node.id;
+        if let Some(cluster) = process.cluster {
             let (stored, _) = self.broker_key_for_log(cluster, id)?;
             return Some(stored);
         }
-        let unknown = self.unknown_cluster();
-        if self.broker(unknown, id).is_some() {
-            return Some(unknown);
+        // A registration may have an empty cluster id.
+        let empty = self.names.intern(NameKind::Cluster, b"");
+        if self.broker(empty, id).is_some() {
+            return Some(empty);
         }
-        Some(self.cluster.placeholders.get(&id)?.newest)
+        self.cluster.placeholders.get(&process.node).copied()
     }
 
     /// The status of a quorum node at the end of the capture.
@@ -243,12 +237,19 @@ impl State {
     /// Whether a process belongs to a broker. One that is only known from a rejected fetch of the metadata log may be a
     /// controller.
     pub(crate) fn is_broker(&self, process: &BrokerProcess) -> bool {
-        let is_in_quorum = self
-            .cluster
-            .quorums
-            .clusters()
-            .any(|(_, quorum)| quorum.is_controller(process.broker));
-        !process.is_only_known_by_fetch() || !(is_in_quorum || self.is_identified(process.broker))
+        if !process.is_only_known_by_fetch() {
+            return true;
+        }
+        // A controller with a wrong cluster id is a voter in the cluster that rejects it.
+        let rejecting = process.rejected_by.map(|server| self.cluster_at(server));
+        let mut clusters = rejecting.into_iter().chain([process.node.cluster]);
+        !clusters.any(|cluster| {
+            let node = cluster.node(process.node.id);
+            self.is_identified(node)
+                || self
+                    .quorum_of(cluster)
+                    .is_some_and(|quorum| quorum.is_controller(node.id))
+        })
     }
 
     /// The number of controllers: those of each quorum, or else the hosts that have responded as controllers.
@@ -290,7 +291,7 @@ mod tests {
     };
     use super::*;
     use crate::facts::client::ClientKey;
-    use crate::util::name::{Endpoint, NameKind};
+    use crate::util::name::Endpoint;
     use crate::util::time::TimeDelta;
 
     fn at(second: i64) -> Timestamp {
@@ -298,11 +299,13 @@ mod tests {
     }
 
     /// The status of broker 1 at the end of the capture.
-    fn final_status(state: &mut State, cluster: Option<Name>) -> ProcessStatus {
+    fn final_status(state: &mut State, cluster: Name) -> ProcessStatus {
+        let node = state.node_in(cluster, 1);
+        let cluster = state.known_cluster_id(cluster);
         let process = state
             .cluster
             .processes
-            .record_heartbeat(cluster, 1, 7, PduId(0))
+            .record_heartbeat(node, cluster, 7, PduId(0))
             .expect("the process is not evicted");
         state.process_status(process)
     }
@@ -344,7 +347,7 @@ mod tests {
             timeout.record_fenced_after(TimeDelta::from_secs(6));
         });
         state.now = at(30);
-        let statuses = clusters.map(|cluster| final_status(&mut state, Some(cluster)));
+        let statuses = clusters.map(|cluster| final_status(&mut state, cluster));
         let over = ProcessStatus::SessionEnded(PduId(20), SessionEnd::TimedOut(TimeDelta::from_secs(6)));
         assert_eq!(statuses, [ProcessStatus::Known(BrokerStatus::Running), over]);
     }
@@ -354,7 +357,7 @@ mod tests {
         let mut state = State::default();
         let cluster = state.names.intern(NameKind::Cluster, b"a");
         add_running_broker(&mut state, cluster);
-        let final_status = |state: &mut State| final_status(state, Some(cluster));
+        let final_status = |state: &mut State| final_status(state, cluster);
         let host = state.names.intern(NameKind::Host, b"10.0.0.1");
         state.cluster.brokers.entry((cluster, 1)).client = Some(ClientKey { host, id: None });
         state.host_facts_mut(host).cut_off_at = Some(at(21));
@@ -379,26 +382,22 @@ mod tests {
         for _ in 0..2 {
             let connection = state.add_connection(None);
             let cluster = state.cluster_of_heartbeats(connection);
-            state.cluster.placeholders.insert(
-                1,
-                broker::PlaceholderClusters {
-                    newest: cluster,
-                    is_only: connection.0 == 0,
-                },
-            );
+            state.record_claimed_cluster(cluster, Endpoint::UNKNOWN);
+            let node = state.node_in(cluster, 1);
+            state.cluster.placeholders.insert(node, cluster);
             assert_eq!(
-                state.status_in_placeholder_cluster(1, 7),
+                state.status_in_placeholder_cluster(node, 7),
                 None,
                 "no heartbeat on this connection yet"
             );
             add_running_broker(&mut state, cluster);
             state.now = at(21);
             assert_eq!(
-                final_status(&mut state, None),
+                final_status(&mut state, cluster),
                 ProcessStatus::Known(BrokerStatus::Running)
             );
             assert_eq!(
-                [7, 8].map(|epoch| state.status_in_placeholder_cluster(1, epoch)),
+                [7, 8].map(|epoch| state.status_in_placeholder_cluster(node, epoch)),
                 [Some(BrokerStatus::Running), None]
             );
         }
@@ -414,7 +413,7 @@ mod tests {
             state
                 .cluster
                 .processes
-                .record_heartbeat(Some(cluster), 1, epoch, PduId(0))
+                .record_heartbeat(ClusterKey(cluster).node(1), Some(cluster), epoch, PduId(0))
                 .expect("the process is not evicted")
         };
         let [before, now] = [heartbeat(5), heartbeat(7)];
@@ -433,11 +432,13 @@ mod tests {
         let mut state = State::default();
         let cluster = state.names.intern(NameKind::Cluster, b"a");
         add_running_broker(&mut state, cluster);
-        let process =
-            state
-                .cluster
-                .processes
-                .record_registration(Some(cluster), 1, Some([2; 16]), Endpoint::UNKNOWN, PduId(30));
+        let process = state.cluster.processes.record_registration(
+            ClusterKey(cluster).node(1),
+            Some(cluster),
+            Some([2; 16]),
+            Endpoint::UNKNOWN,
+            PduId(30),
+        );
         let process = process.expect("the process is not evicted");
         assert_eq!(state.process_status(process), ProcessStatus::Registering);
         state

@@ -1,8 +1,6 @@
 //! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
-use super::broker::{
-    AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, PlaceholderClusters, RegistrationAttempt,
-};
+use super::broker::{AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt};
 use super::heartbeat::{Heartbeat, HeartbeatHistory};
 use super::process::{ProcessId, is_final_error};
 use super::starts::StartSeries;
@@ -13,6 +11,7 @@ use crate::schema;
 use crate::schema::error_codes::code;
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE;
 use crate::state::State;
+use crate::state::cluster::key::NodeId;
 use crate::state::connection::parties::Requester;
 use crate::state::occurrences::Occurrences;
 use crate::state::timeline::changes::{BrokerChange, Change};
@@ -29,12 +28,7 @@ const DUPLICATE_BROKER_REGISTRATION: i64 = code("DUPLICATE_BROKER_REGISTRATION")
 pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
     let broker_id = match registration {
         Some(registration) => {
-            let session = &mut state.connection_mut(facts.connection).session;
-            if session.cluster.replace(registration.cluster) != Some(registration.cluster) {
-                state
-                    .host_facts_mut(facts.server.host)
-                    .record_cluster(registration.cluster);
-            }
+            state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
             let broker = state.cluster.brokers.entry((registration.cluster, registration.broker));
             record_attempt(facts, registration, broker);
             Some(registration.broker)
@@ -46,19 +40,19 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
     let cluster = state
         .cluster_of(facts.connection)
         .and_then(|cluster| state.known_cluster_id(cluster));
+    let node = state.node_in(state.cluster_of_log(facts.connection), broker_id);
     let listener = registration.map_or(Endpoint::UNKNOWN, |registration| registration.origin.listener);
     let incarnation = registration.map(|registration| registration.incarnation);
-    if let Some(process) =
-        state
-            .cluster
-            .processes
-            .record_registration(cluster, broker_id, incarnation, listener, facts.id)
+    if let Some(process) = state
+        .cluster
+        .processes
+        .record_registration(node, cluster, incarnation, listener, facts.id)
     {
         state
             .timeline
             .changes
             .record(facts.id, Change::RegistrationRequested(process));
-        set_requester(facts, broker_id, process, state);
+        set_requester(facts, node, process, state);
     }
 }
 
@@ -94,11 +88,11 @@ fn record_attempt(facts: &Facts, registration: &Registration, broker: &mut Broke
 }
 
 /// Records which process sends the requests on the connection, and that its node is a broker.
-fn set_requester(facts: &Facts, broker_id: i32, process: ProcessId, state: &mut State) {
+fn set_requester(facts: &Facts, node: NodeId, process: ProcessId, state: &mut State) {
     let connection = state.connection_mut(facts.connection);
     let has_changed = connection.parties.requesters.set(facts.id, Requester::Broker(process));
-    if has_changed && broker_id >= 0 {
-        *state.cluster.log_readers.entry(broker_id) = None;
+    if has_changed && node.id >= 0 {
+        *state.cluster.log_readers.entry(node) = None;
     }
 }
 
@@ -140,7 +134,7 @@ pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
             epoch,
             origin: registration.origin,
         };
-        state.endpoints.servers.all.entry(facts.server).cluster = Some((registration.cluster, accepted.request));
+        state.record_accepted_cluster(registration.cluster, facts.server, accepted.request);
         record_acceptance(registration, accepted, facts.pdu_ref(), state);
     }
 }
@@ -207,9 +201,9 @@ fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration
     state.update_life_cycle(registration.cluster, registration.broker, response, |life| {
         life.on_registration(registration.incarnation, response)
     });
-    state.cluster.last_registered = Some(registration.cluster);
 
     let cluster = state.cluster.registrations.entry(registration.cluster);
+    cluster.has_accepted = true;
     for dropped in previous_directories
         .iter()
         .filter(|id| !registration.directories.contains(id))
@@ -270,12 +264,13 @@ fn infer_session_timeout(facts: &Facts, registration: &Registration, state: &mut
 pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, state: &mut State) {
     let cluster = request.cluster;
     let id = request.broker;
+    let node = state.node_in(cluster, id);
 
     // Without a cluster id, each connection has a broker entry of its own, which inherits the previous one's status.
     let mut inherited_status = None;
     if state.cluster_of(facts.connection).is_none() {
-        inherited_status = state.status_in_placeholder_cluster(id, request.epoch);
-        record_placeholder(id, cluster, state);
+        inherited_status = state.status_in_placeholder_cluster(node, request.epoch);
+        state.cluster.placeholders.insert(node, cluster);
     }
 
     let mut bounds = state.timeout_bounds(cluster);
@@ -311,15 +306,15 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     if request.wants_shutdown {
         on_shutdown_request(cluster, id, facts.pdu_ref(), state);
     }
-    *state.cluster.timeouts.entry(cluster) = bounds;
+    *state.cluster.timeouts.entry(node.cluster) = bounds;
 
     let cluster_id = state.known_cluster_id(cluster);
     if let Some(process) = state
         .cluster
         .processes
-        .record_heartbeat(cluster_id, id, request.epoch, facts.id)
+        .record_heartbeat(node, cluster_id, request.epoch, facts.id)
     {
-        set_requester(facts, id, process, state);
+        set_requester(facts, node, process, state);
     }
 }
 
@@ -369,19 +364,6 @@ fn evenly_late_heartbeats(
     };
     series.record(facts.pdu_ref());
     Some(series)
-}
-
-/// Records the placeholder cluster of a broker's latest heartbeat.
-fn record_placeholder(broker_id: i32, placeholder: Name, state: &mut State) {
-    let first = PlaceholderClusters {
-        newest: placeholder,
-        is_only: true,
-    };
-    let placeholders = state.cluster.placeholders.get_or_insert_with(broker_id, || first);
-    if placeholders.newest != placeholder {
-        placeholders.newest = placeholder;
-        placeholders.is_only = false;
-    }
 }
 
 /// Applies a BrokerHeartbeat response, which says whether the broker is fenced and whether it may shut down.

@@ -10,10 +10,9 @@ use crate::facts::replicas::IsrUpdate;
 use crate::schema::MessageSpec;
 use crate::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
 use crate::state::State;
-use crate::state::partition::replicas::IsrSource;
+use crate::state::partition::replicas::{IsrReport, IsrSource};
 use crate::state::timeline::changes::{BrokerChange, Change};
 use crate::util::name::Name;
-use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
 
 /// Applies the part of the metadata log that a message contains, if any.
@@ -155,6 +154,7 @@ fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_fro
 
 /// Makes sure that the broker in a record has a process, and applies a registration record to that process.
 fn update_process(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut State) {
+    let key = state.cluster_key(cluster);
     let cluster = state.known_cluster_id(cluster);
     match entry.record {
         LogRecord::Registered {
@@ -164,13 +164,20 @@ fn update_process(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut St
             listener,
             ..
         } => {
+            state.cluster.processes.record_logged_registration(
+                key.node(broker),
+                cluster,
+                incarnation,
+                epoch,
+                listener,
+                facts.id,
+            );
+        }
+        LogRecord::Fenced { broker, .. } | LogRecord::ShuttingDown { broker } | LogRecord::Unregistered { broker } => {
             state
                 .cluster
                 .processes
-                .record_logged_registration(cluster, broker, incarnation, epoch, listener, facts.id);
-        }
-        LogRecord::Fenced { broker, .. } | LogRecord::ShuttingDown { broker } | LogRecord::Unregistered { broker } => {
-            state.cluster.processes.newest_or_add(cluster, broker, facts.id);
+                .newest_or_add(key.node(broker), cluster, facts.id);
         }
         _ => {}
     }
@@ -191,16 +198,15 @@ fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: Name, state: 
     let Some(key) = state.broker_key_for_log(cluster, id) else {
         return;
     };
-    let (stored_cluster, _) = key;
 
-    let mut bounds = state.timeout_bounds(stored_cluster);
+    let mut bounds = state.timeout_bounds(cluster);
     let Some(broker) = state.cluster.brokers.get_mut(&key) else {
         return;
     };
     let Some(heartbeat) = &mut broker.heartbeat else { return };
     let fenced_at = entry.written_at(heartbeat.history.last.time, facts.now);
     heartbeat.history.record_fencing(entry.offset, fenced_at, &mut bounds);
-    *state.cluster.timeouts.entry(stored_cluster) = bounds;
+    state.update_timeout_bounds(cluster, |known| *known = bounds);
 }
 
 /// Applies the changes of partitions, topics, configs and ACLs in `batches` of the metadata log.
@@ -208,11 +214,12 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
     if batches.is_empty() {
         return;
     }
+    let report = IsrReport::new(IsrSource::Log, facts, state.host_facts(facts.server.host));
     let log = state.cluster.logs.entry(cluster);
     let live_from = log.live_from.unwrap_or(i64::MAX);
     let mut from = log.next_change_offset;
     // Older changes could only show which replicas are out of sync.
-    if !state.partitions.replicas.knows_replicas {
+    if !report.knows_replicas {
         from = from.max(live_from);
     }
 
@@ -232,7 +239,7 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
                 Some((record, view)) if record.id != PARTITION_CHANGE_RECORD.id => {
                     admin::add_logged(record, &view, &state.names, &mut changes);
                 }
-                Some((_, view)) => apply_partition_change(&view, is_live, is_during_shutdown, facts.pdu_ref(), state),
+                Some((_, view)) => apply_partition_change(&view, is_live, is_during_shutdown, report, state),
                 None => {}
             }
             true
@@ -244,18 +251,21 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
 }
 
 /// Applies a PartitionChangeRecord. Unless it `is_live`, it was written before the capture.
-fn apply_partition_change(record: &StructView, is_live: bool, is_during_shutdown: bool, at: PduRef, state: &mut State) {
+fn apply_partition_change(
+    record: &StructView,
+    is_live: bool,
+    is_during_shutdown: bool,
+    report: IsrReport,
+    state: &mut State,
+) {
     let Some(update) = IsrUpdate::from_record(record) else {
         return;
     };
     if !is_live {
-        state.partitions.replicas.apply(&update, IsrSource::Log, at, |_| false);
+        state.partitions.replicas.apply(&update, report, |_| false);
         return;
     }
-    let mut change = state
-        .partitions
-        .replicas
-        .apply_change(update, IsrSource::Log, at, &state.names);
+    let mut change = state.partitions.replicas.apply_change(update, report, &state.names);
     change.is_during_shutdown = is_during_shutdown;
-    state.record_partition_change(change, at);
+    state.record_partition_change(change, report.at);
 }

@@ -97,7 +97,7 @@ impl QuorumUpdater<'_> {
 
         if let Some(cluster) = request.cluster {
             if CLUSTER_ID_ACCEPTED.contains(&self.message.error) {
-                self.state.endpoints.servers.all.entry(facts.server).cluster = Some((cluster, facts.id));
+                self.state.record_accepted_cluster(cluster, facts.server, facts.id);
             }
         }
         if let Some(leader) = self.message.leader_id() {
@@ -118,24 +118,18 @@ impl QuorumUpdater<'_> {
                 began: facts.now,
             })
         };
+        let node = self.state.node_in(self.cluster, node);
         self.state.cluster.log_readers.get_or_insert_with(node, || reader);
     }
 
     /// Records that a node is a controller, and so is not expected to register as a broker.
     fn mark_as_controller(&mut self, node: i32) {
+        let node = self.state.node_in(self.cluster, node);
         *self.state.cluster.log_readers.entry(node) = None;
     }
 
     /// Applies the message to the quorum, its nodes and the connection.
     fn apply(&mut self) {
-        if self.message.cluster.is_some() {
-            let placeholder = self.state.unknown_cluster();
-            let is_first_cluster_id = self.state.cluster.quorums.assign_cluster_id(placeholder, self.cluster);
-            if is_first_cluster_id {
-                self.state.cluster.quorum_nodes.set_cluster(self.cluster);
-            }
-        }
-
         if let Some((id, requester)) = self.identify_requester() {
             if matches!(self.message.content, QuorumContent::FetchRequest { .. }) {
                 if let Some(fetch) = log_fetch(self.facts) {
@@ -227,13 +221,19 @@ impl QuorumUpdater<'_> {
     /// Marks a broker process as rejected if a Fetch response does not let it read the metadata log.
     fn record_if_rejected(&mut self, node: i32) {
         let is_rejection = self.facts.kind.id == FETCH_RESPONSE.id && self.message.rejects_node();
-        // A controller has no broker process.
-        if is_rejection && !self.state.is_identified(node) {
+        if !is_rejection {
+            return;
+        }
+        // A controller has no broker process, even if it has a wrong cluster id.
+        let server = self.facts.server;
+        let node_in_own = self.state.node_in(self.cluster, node);
+        let node_in_rejecting = self.state.cluster_at(server).node(node);
+        if !self.state.is_identified(node_in_own) && !self.state.is_identified(node_in_rejecting) {
             let cluster = self.state.known_cluster_id(self.cluster);
             self.state
                 .cluster
                 .processes
-                .record_rejected_fetch(cluster, node, self.facts.id);
+                .record_rejected_fetch(node_in_own, cluster, server, self.facts.id);
         }
     }
 
@@ -279,11 +279,8 @@ impl QuorumUpdater<'_> {
         {
             session.replica = Some(replica);
         }
-        if self.message.cluster.is_some() && session.cluster.is_none() {
-            session.cluster = Some(self.cluster);
-            self.state
-                .host_facts_mut(facts.server.host)
-                .record_cluster(self.cluster);
+        if self.message.cluster.is_some() {
+            session.cluster.get_or_insert(self.cluster);
         }
     }
 

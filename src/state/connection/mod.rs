@@ -6,7 +6,7 @@ pub(crate) mod parties;
 pub(crate) mod request_ids;
 pub mod session;
 mod tls;
-mod transport;
+pub mod transport;
 pub(crate) mod update_role;
 pub(super) mod update_session;
 pub(crate) mod usage;
@@ -284,8 +284,8 @@ impl Connection {
     }
 
     /// Records that a side has closed the connection (FIN or RST). Only the first side to close is remembered.
-    pub fn close(&mut self, by: Side, frame: u32) {
-        self.transport.closing.get_or_insert(Closing { by, frame });
+    pub fn close(&mut self, closing: Closing) {
+        self.transport.closing.get_or_insert(closing);
         self.exchanges.shrink();
         self.latency.wire.shrink();
     }
@@ -315,11 +315,21 @@ impl Connection {
     /// The frame after which a side reads nothing: its own FIN, or a reset by either side. Only the first close is known.
     pub(crate) fn closing_frame_of(&self, side: Side) -> Option<u32> {
         let closing = self.transport.closing?;
-        if closing.by == side || self.transport.is_reset {
+        if closing.by == side || closing.is_reset {
             Some(closing.frame)
         } else {
             None
         }
+    }
+
+    /// Whether the connection is closed, and the server has got all requests on it. One may cross the server's FIN, or get
+    /// a reset because the server has closed before the capture.
+    pub(crate) fn is_closed_after_requests(&self) -> bool {
+        let Some(closing) = self.transport.closing else {
+            return false;
+        };
+        let is_in_order = self.is_closed_by_client() || closing.has_received_all;
+        is_in_order && self.transport.retransmitted_at.is_none() && self.is_complete()
     }
 
     /// Whether the client has closed the connection, and has done so first.
@@ -382,7 +392,12 @@ impl Connections {
 impl Default for Connections {
     fn default() -> Connections {
         let mut evicted = Connection::new([Endpoint::UNKNOWN; 2], false);
-        evicted.close(Side::A, 0);
+        evicted.close(Closing {
+            by: Side::A,
+            frame: 0,
+            is_reset: false,
+            has_received_all: false,
+        });
         Connections {
             all: NumberedList::default(),
             evicted,

@@ -56,6 +56,11 @@ impl Parties {
         self.clusters.last().map(ClusterEvidence::id)
     }
 
+    /// Whether a response has shown the cluster of the server.
+    pub(crate) fn has_confirmed_cluster(&self) -> bool {
+        matches!(self.clusters.last(), Some(ClusterEvidence::Confirmed(_)))
+    }
+
     /// Evicts the values that had already been replaced at `oldest`.
     pub(super) fn evict_before(&mut self, oldest: PduId) {
         self.client_ids.evict_before(oldest);

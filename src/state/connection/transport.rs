@@ -25,10 +25,6 @@ pub(crate) struct TransportState {
     pub(crate) retransmitted_at: Option<Timestamp>,
     /// The first FIN or RST; `None` while the connection is open.
     pub(super) closing: Option<Closing>,
-    /// Whether that packet is an RST.
-    pub(crate) is_reset: bool,
-    /// Whether its sender may not have received all data of its peer.
-    pub(crate) may_have_unread_data: bool,
     /// Whether any data from the server was captured.
     pub(crate) has_server_data: bool,
 }
@@ -47,7 +43,13 @@ impl TransportState {
 
 /// The packet that has closed a connection.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Closing {
-    pub(super) by: Side,
-    pub(super) frame: u32,
+pub struct Closing {
+    /// The sender of the packet.
+    pub by: Side,
+    /// The frame number.
+    pub frame: u32,
+    /// Whether the packet is an RST, and not a FIN.
+    pub is_reset: bool,
+    /// Whether its sender has acknowledged all data of its peer. `false` if that is unknown.
+    pub has_received_all: bool,
 }

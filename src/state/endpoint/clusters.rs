@@ -137,6 +137,7 @@ impl State {
             .set(response.pdu, ClusterEvidence::Confirmed(cluster));
         self.confirm_names(server, cluster, response);
         self.endpoints.servers.all.entry(server).metadata_cluster = Some(cluster);
+        self.record_confirmed_cluster(cluster, server);
 
         let is_local = is_loopback(&self.names.bytes(server.host));
         let mut is_listed = false;
@@ -183,7 +184,7 @@ impl State {
             return;
         };
         let sender = Senders::Host(connection.endpoints[side as usize].host);
-        if !matches!(connection.parties.clusters.last(), Some(ClusterEvidence::Confirmed(_))) {
+        if !connection.parties.has_confirmed_cluster() {
             if let Some(evidence) = self.find_cluster(connection.client_key(side, request), server) {
                 self.connection_mut(id).parties.clusters.set(request, evidence);
             }

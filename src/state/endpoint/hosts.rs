@@ -8,8 +8,10 @@ use std::net::IpAddr;
 use foldhash::HashMap;
 
 use crate::state::State;
+use crate::state::cluster::key::ClusterKey;
 use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
 use crate::util::name::{Endpoint, Name, is_loopback};
+use crate::util::pdu::FrameRef;
 use crate::util::time::Timestamp;
 
 /// Identifies a set of related hosts by one of them, until the next message.
@@ -33,6 +35,8 @@ pub(crate) struct HostFacts {
     pub(crate) has_failed_connection: bool,
     /// Whether a client has got beyond bootstrapping, and so has found a broker.
     pub(crate) has_bootstrapped: bool,
+    /// Whether a Metadata or AlterPartition response has reported the ISR of a partition with several replicas.
+    pub(in crate::state) knows_replicas: bool,
     /// The number of hosts that fetch as followers.
     pub(crate) follower_hosts: u32,
     /// The time of the first response to an API that only controllers support.
@@ -44,25 +48,16 @@ pub(crate) struct HostFacts {
     pub(crate) cut_off_at: Option<Timestamp>,
     /// The time at which a controller last responded to a quorum request.
     pub(crate) last_quorum_response_at: Option<Timestamp>,
-    /// The lowest and the highest cluster id in Metadata responses, registrations and quorum requests.
-    clusters: Option<[Name; 2]>,
+    /// The frame that shows the last gap in a connection that a node may have opened.
+    pub(in crate::state) node_gap: Option<FrameRef>,
+    /// The cluster of the servers that show no cluster id: the last one that another server has confirmed, or else the first
+    /// in the message of a node.
+    pub(in crate::state) cluster: Option<ClusterKey>,
     /// The number of hosts other than the one that identifies the set.
     others: u32,
 }
 
 impl HostFacts {
-    /// The cluster id that the hosts use. Returns `None` if they use none, or several.
-    pub(crate) fn only_cluster(&self) -> Option<Name> {
-        let [lowest, highest] = self.clusters?;
-        if lowest == highest { Some(lowest) } else { None }
-    }
-
-    /// Records the cluster id in a message.
-    pub(crate) fn record_cluster(&mut self, id: Name) {
-        let [lowest, highest] = self.clusters.unwrap_or([id; 2]);
-        self.clusters = Some([lowest.min(id), highest.max(id)]);
-    }
-
     /// Whether any server has responded as a controller.
     pub(crate) const fn has_controllers(&self) -> bool {
         self.controllers_since.is_some()
@@ -86,10 +81,10 @@ impl HostFacts {
     }
 
     /// The facts about two different sets together.
-    fn union(mut self, other: HostFacts) -> HostFacts {
-        for id in other.clusters.into_iter().flatten() {
-            self.record_cluster(id);
-        }
+    fn union(self, other: HostFacts) -> HostFacts {
+        // Nodes may have state under a placeholder, which the id then takes over.
+        let clusters = [other.cluster, self.cluster].into_iter().flatten();
+        let cluster = clusters.min_by_key(|cluster| !cluster.is_host());
         let mut controllers = [self.recent_controllers, other.recent_controllers];
         let controllers = controllers.as_flattened_mut();
         controllers.sort_by_key(|controller| controller.map(|(_, time)| time));
@@ -99,12 +94,18 @@ impl HostFacts {
             has_advertised: self.has_advertised || other.has_advertised,
             has_failed_connection: self.has_failed_connection || other.has_failed_connection,
             has_bootstrapped: self.has_bootstrapped || other.has_bootstrapped,
+            knows_replicas: self.knows_replicas || other.knows_replicas,
             follower_hosts: self.follower_hosts + other.follower_hosts,
             controllers_since: self.controllers_since.into_iter().chain(other.controllers_since).min(),
             recent_controllers: [controllers[3], controllers[2]],
             cut_off_at: self.cut_off_at.max(other.cut_off_at),
             last_quorum_response_at: self.last_quorum_response_at.max(other.last_quorum_response_at),
-            clusters: self.clusters,
+            node_gap: self
+                .node_gap
+                .into_iter()
+                .chain(other.node_gap)
+                .max_by_key(|gap| gap.frame),
+            cluster,
             others: self.others + other.others + 1,
         }
     }

@@ -47,6 +47,8 @@ pub(crate) struct Server {
     pub(crate) accepts_proxy_header: bool,
     /// The last cluster id that the server accepted in a quorum request, and the response.
     pub(crate) cluster: Option<(Name, PduId)>,
+    /// Whether the server has also accepted another cluster id, as a proxy for several clusters does.
+    pub(crate) has_several_clusters: bool,
     /// The cluster id in the server's last Metadata response.
     pub(crate) metadata_cluster: Option<Name>,
     /// The quorum node that last responded from this address.

@@ -1,7 +1,8 @@
-//! The commits that each coordinator has accepted.
+//! The commits that each coordinator has accepted while its cluster was unknown.
 //!
 //! If a group or a topic turns out to be [mixed](crate::util::name::namespace), its state starts anew in each cluster. Most of
-//! it comes back with the next messages, but the commits of a consumer that is stuck by then do not.
+//! it comes back with the next messages, but the commits of a consumer that is stuck by then do not. The group
+//! itself cannot keep them, because those of the other cluster replace them there.
 
 use super::CommittedOffset;
 use crate::facts::errors::TopicPartition;

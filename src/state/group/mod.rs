@@ -52,7 +52,7 @@ pub(crate) struct Groups {
     partition_count: Rc<Cell<usize>>,
     /// The number of times that there was no room for a group or partition that only monitoring shows.
     rejected: u64,
-    /// The recent commits at each coordinator.
+    /// The recent commits at each coordinator whose cluster is not known yet.
     pub(crate) coordinator_commits: CoordinatorCommits,
     /// The rebalances of all groups.
     pub(crate) rebalances: Rebalances,

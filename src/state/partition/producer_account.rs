@@ -143,12 +143,7 @@ impl ProducerAccount {
             return None;
         }
         let has_producer_id = sent.first_batch().and_then(|header| header.producer_id()).is_some();
-        let connection = connections.get(earlier.connection);
-        // A request may cross the broker's FIN, or get a reset because the broker has closed before the capture.
-        let is_closed_after_it =
-            connection.is_closed_by_client() || (connection.is_closed() && !connection.transport.may_have_unread_data);
-        let has_arrived =
-            is_closed_after_it && connection.transport.retransmitted_at.is_none() && connection.is_complete();
+        let has_arrived = connections.get(earlier.connection).is_closed_after_requests();
         if earlier.rejection.is_some() || has_producer_id || !(earlier.is_acknowledged || has_arrived) {
             return None;
         }

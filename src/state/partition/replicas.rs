@@ -3,10 +3,12 @@
 use std::ops::Range;
 
 use crate::facts::errors::TopicPartition;
+use crate::facts::message::Facts;
 use crate::facts::replicas::{BrokerIds, IsrUpdate, NO_LEADER};
+use crate::state::endpoint::hosts::HostFacts;
 use crate::state::occurrences::Occurrences;
 use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Name, NameTable};
+use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
 
@@ -29,6 +31,28 @@ pub(crate) enum IsrSource {
     /// An AlterPartition response, in which the controller confirms a change that the partition leader has requested.
     /// A leader only removes a follower that has not caught up for `replica.lag.time.max.ms`.
     AlterPartition,
+}
+
+/// A message that reports ISRs.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct IsrReport {
+    source: IsrSource,
+    pub(in crate::state) at: PduRef,
+    server: Endpoint,
+    /// Whether its cluster has a source other than the metadata log, whose changes do not say which replicas there should be.
+    pub(in crate::state) knows_replicas: bool,
+}
+
+impl IsrReport {
+    /// Describes a response. `hosts` are the facts about its server.
+    pub(in crate::state) fn new(source: IsrSource, response: &Facts, hosts: HostFacts) -> IsrReport {
+        IsrReport {
+            source,
+            at: response.pdu_ref(),
+            server: response.server,
+            knows_replicas: source != IsrSource::Log || hosts.knows_replicas,
+        }
+    }
 }
 
 /// A replica that is not in the ISR.
@@ -82,6 +106,8 @@ impl OutOfSyncReplica {
 pub(crate) struct PartitionReplicas {
     /// The name of the topic, if a Metadata response has listed the partition.
     pub(crate) topic: Option<Name>,
+    /// The server that has last reported the ISR, which tells the cluster.
+    pub(crate) server: Option<Endpoint>,
     replicas: BrokerIds,
     isr: BrokerIds,
     /// Whether the capture has the ISR changes themselves. A Metadata response may then be older than this state.
@@ -98,6 +124,8 @@ pub(crate) struct PartitionReplicas {
 pub(crate) struct ShrunkIsr {
     /// The partition.
     pub(crate) target: TopicPartition,
+    /// The server that has reported the change, which tells the cluster.
+    pub(crate) server: Endpoint,
     /// The number of replicas that remain.
     pub(crate) size: usize,
     /// The first message with the change.
@@ -163,8 +191,6 @@ pub(crate) struct PartitionChange {
 pub(crate) struct ReplicaSets {
     /// The partitions, by topic id and partition index.
     all: BoundedMap<([u8; 16], i32), PartitionReplicas, MAX_PARTITIONS>,
-    /// Whether there is a source other than the metadata log, whose changes do not say which replicas there should be.
-    pub(in crate::state) knows_replicas: bool,
     /// The last unclean election of each partition.
     pub(crate) elections: BoundedMap<TopicPartition, UncleanElection, MAX_ELECTIONS>,
     /// The ISRs whose last change has shrunk them, by topic id and partition index.
@@ -180,8 +206,7 @@ impl ReplicaSets {
     pub(crate) fn apply(
         &mut self,
         update: &IsrUpdate,
-        source: IsrSource,
-        pdu: PduRef,
+        report: IsrReport,
         is_down: impl Fn(i32) -> bool,
     ) -> Option<&mut PartitionReplicas> {
         let key = (update.topic, update.partition);
@@ -191,12 +216,12 @@ impl ReplicaSets {
         }
 
         let partition = self.all.entry(key);
-        if source == IsrSource::Metadata && partition.has_change_feed {
+        if report.source == IsrSource::Metadata && partition.has_change_feed {
             return None;
         }
-        self.knows_replicas |= source != IsrSource::Log;
-        if self.knows_replicas {
-            partition.apply(update, source, pdu, is_down);
+        if report.knows_replicas {
+            partition.server = Some(report.server);
+            partition.apply(update, report.source, report.at, is_down);
         } else if let Some(isr) = &update.isr {
             partition.isr.clone_from(isr);
         }
@@ -207,8 +232,7 @@ impl ReplicaSets {
     pub(in crate::state) fn apply_change(
         &mut self,
         update: IsrUpdate,
-        source: IsrSource,
-        at: PduRef,
+        report: IsrReport,
         names: &NameTable,
     ) -> PartitionChange {
         let partition = self.all.entry((update.topic, update.partition));
@@ -222,9 +246,9 @@ impl ReplicaSets {
             BrokerIds::new()
         };
         partition.has_isr_changed |= update.isr.is_some();
-        self.apply(&update, source, at, |_| false);
+        self.apply(&update, report, |_| false);
 
-        self.update_shrunk(&update, &previous_isr, target, source, at);
+        self.update_shrunk(&update, &previous_isr, target, report);
 
         let isr = update.isr.as_deref().unwrap_or_default();
         let mut returned = BrokerIds::new();
@@ -234,7 +258,7 @@ impl ReplicaSets {
 
         if let Some(leader) = update.leader.filter(|leader| *leader != NO_LEADER) {
             if update.is_unclean {
-                let frames = at.frame..u32::MAX;
+                let frames = report.at.frame..u32::MAX;
                 self.elections.insert(
                     target,
                     UncleanElection {
@@ -248,7 +272,7 @@ impl ReplicaSets {
                 .get_mut(&target)
                 .filter(|election| election.leader != leader)
             {
-                election.frames.end = election.frames.end.min(at.frame);
+                election.frames.end = election.frames.end.min(report.at.frame);
             }
         }
         PartitionChange {
@@ -260,16 +284,9 @@ impl ReplicaSets {
     }
 
     /// Records whether a change leaves the ISR shorter than it was. `previous_isr` is empty if it is unknown.
-    fn update_shrunk(
-        &mut self,
-        update: &IsrUpdate,
-        previous_isr: &[i32],
-        target: TopicPartition,
-        source: IsrSource,
-        at: PduRef,
-    ) {
+    fn update_shrunk(&mut self, update: &IsrUpdate, previous_isr: &[i32], target: TopicPartition, report: IsrReport) {
         let key = (update.topic, update.partition);
-        let is_requested = source == IsrSource::AlterPartition;
+        let is_requested = report.source == IsrSource::AlterPartition;
         // A reassignment removes replicas on purpose, and an unclean election has its own symptom.
         if update.replicas.is_some() || update.is_unclean {
             self.shrunk.remove(&key);
@@ -286,8 +303,9 @@ impl ReplicaSets {
         } else if has_lost_followers || isr.len() < previous_isr.len() {
             let shrunk = ShrunkIsr {
                 target,
+                server: report.server,
                 size: isr.len(),
-                at,
+                at: report.at,
                 is_requested,
             };
             self.shrunk.insert(key, shrunk);

@@ -332,14 +332,12 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
     if is_from_tool(facts, pending, state) {
         record_offset_resets(facts, commit.group, accepted.iter().copied(), state);
     }
-    let commits = &mut state.groups.coordinator_commits;
-    for (target, offset) in accepted.clone() {
-        commits.record(
-            facts.server,
-            commit.group,
-            target,
-            CommittedOffset { offset, by, response },
-        );
+    if !state.connection(facts.connection).parties.has_confirmed_cluster() {
+        let commits = &mut state.groups.coordinator_commits;
+        for &(target, offset) in &accepted {
+            let committed = CommittedOffset { offset, by, response };
+            commits.record(facts.server, commit.group, target, committed);
+        }
     }
 
     let group = state.groups.entry(commit.group);

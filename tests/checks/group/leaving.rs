@@ -69,17 +69,25 @@ pub const PAIRS: &[Pair] = &[
     },
     Pair {
         rule: "member_exited",
-        triggers: |scenario| close_and_replace_member(scenario, Side::A),
-        does_not_trigger: |scenario| close_and_replace_member(scenario, Side::B),
+        triggers: |scenario| replace_member(scenario, Some(Side::A)),
+        does_not_trigger: |scenario| replace_member(scenario, Some(Side::B)),
         field: "",
         evidence_frame: Some(1),
         text: "Consumer worker-2 exited without leaving group billing, so its partitions waited for the session timeout (10 s). If it was not stopped on purpose, check its log",
     },
     Pair {
         rule: "member_session_expired",
+        triggers: |scenario| replace_member(scenario, None),
+        does_not_trigger: |scenario| replace_member(scenario, Some(Side::A)),
+        field: "",
+        evidence_frame: None,
+        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
+    },
+    Pair {
+        rule: "member_session_expired",
         triggers: |scenario| rejoin_with_members(scenario, &["b"]),
         // A member whose connection the server has closed may have gone on at another coordinator.
-        does_not_trigger: |scenario| close_and_replace_member(scenario, Side::B),
+        does_not_trigger: |scenario| replace_member(scenario, Some(Side::B)),
         field: "",
         evidence_frame: None,
         text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
@@ -178,10 +186,12 @@ fn commit_after_leave(scenario: &mut Scenario, milliseconds: i64) {
     commit_as_unknown_member(scenario, connection, "a");
 }
 
-/// `closed_by` closes the connection of a member. The next member that joins is alone in the group.
-fn close_and_replace_member(scenario: &mut Scenario, closed_by: Side) {
+/// A member falls silent, and a side may close its connection. The next member that joins is alone in the group.
+fn replace_member(scenario: &mut Scenario, closed_by: Option<Side>) {
     let connection = join_group(scenario, "a", 0);
-    scenario.close(connection, closed_by);
+    if let Some(side) = closed_by {
+        scenario.close(connection, side);
+    }
     scenario.pause(10_000);
     join_group(scenario, "b", 0);
 }

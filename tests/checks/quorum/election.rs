@@ -7,6 +7,7 @@ use crate::checks::pair::Pair;
 use crate::support::reports::report;
 use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 use crate::support::scenes::progress::{NOTHING, reported_rules};
+use crate::support::scenes::quorum::only_cluster;
 use crate::support::scenes::quorum::{
     begin_epoch, begin_epoch_request, count_findings, exchange_vote, fetch_from_non_leader, fetch_log, log_election,
     log_fetch_request, log_fetch_response, repeat_pre_vote, resign, run_scenario, stop_two_voters, vote_request,
@@ -309,9 +310,7 @@ fn old_leaders_are_not_new_leaders() {
     });
     assert_eq!(count_findings(&scenario, "leader_changed"), 0);
     let quorums = &scenario.analysis.state.cluster.quorums;
-    let quorum = quorums
-        .get(quorums.only_cluster().expect("there should be exactly one cluster"))
-        .expect("the quorum should be known");
+    let quorum = quorums.get(only_cluster(quorums)).expect("the quorum should be known");
     let leaders: Vec<(i32, i32)> = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
     assert_eq!((leaders, quorum.voters().0), (vec![(7, 1), (9, 2)], &[1, 2, 3][..]));
 }

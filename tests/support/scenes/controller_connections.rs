@@ -54,7 +54,9 @@ impl OneClient {
     /// Adds a quorum of which a voter has not been seen yet.
     pub fn awaiting_voter(mut self) -> OneClient {
         let state = &mut self.analysis.state;
-        state.cluster.quorums.get_or_insert(state.unknown_cluster());
+        let connection = state.add_connection(Some(socket_addresses(FIRST)));
+        state.relate_hosts(socket_addresses(FIRST).map(|address| state.names.endpoint(address)));
+        state.cluster.quorums.get_or_insert(state.cluster_of_log(connection));
         self
     }
 

@@ -9,6 +9,8 @@ use kafka_protocol::messages::{
     end_quorum_epoch_request, vote_request, vote_response,
 };
 use kafka_protocol::protocol::StrBytes;
+use kraft::internals::state::cluster::quorum::Quorums;
+use kraft::internals::util::name::Name;
 
 use super::messages::CLUSTER;
 use crate::support::batches::{METADATA_TOPIC, leader_change_batch};
@@ -222,4 +224,11 @@ pub fn run_scenario(steps: impl Fn(&mut Scenario)) -> Scenario {
     let mut scenario = Scenario::new();
     steps(&mut scenario);
     scenario
+}
+
+/// The cluster of the only quorum.
+pub fn only_cluster(quorums: &Quorums) -> Name {
+    let clusters: Vec<Name> = quorums.clusters().map(|(cluster, _)| cluster).collect();
+    assert_eq!(clusters.len(), 1, "there should be exactly one cluster");
+    clusters[0]
 }

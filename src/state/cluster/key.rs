@@ -1,0 +1,41 @@
+//! The identity of a cluster and of its nodes. A `node.id` is only unique within its cluster, and many messages of nodes
+//! have no cluster id, so a placeholder stands for the cluster until a message names it.
+
+use foldhash::HashMap;
+
+use crate::util::name::{Name, NameKind};
+
+/// Identifies a cluster for the whole capture: by its id, or by one of its hosts if its nodes were seen before that id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct ClusterKey(pub(super) Name);
+
+impl ClusterKey {
+    /// The node with this `node.id` in the cluster.
+    pub(crate) const fn node(self, id: i32) -> NodeId {
+        NodeId { id, cluster: self }
+    }
+
+    /// Whether the key is a host, which stands for the cluster of the hosts that are related to it.
+    pub(crate) fn is_host(self) -> bool {
+        self.0.kind() == NameKind::Host
+    }
+}
+
+/// A broker or a controller, across its processes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct NodeId {
+    /// The `node.id`.
+    pub(crate) id: i32,
+    pub(crate) cluster: ClusterKey,
+}
+
+/// The keys of all clusters. No entry ever changes. The name table bounds their number, so none is evicted.
+#[derive(Debug, Default)]
+pub(super) struct ClusterKeys {
+    /// The key of each cluster id and placeholder in the messages of nodes.
+    pub(super) by_name: HashMap<Name, ClusterKey>,
+    /// The cluster id of each key, as far as those messages have one.
+    pub(super) ids: HashMap<ClusterKey, Name>,
+    /// The host of the first server of each cluster.
+    pub(super) hosts: HashMap<ClusterKey, Name>,
+}
