@@ -59,8 +59,7 @@ pub(super) fn on_leave(context: &Context, name: Name, member: &GroupMember, out:
     );
     let remedy = "Each one makes the group rebalance. Find out what stops or restarts them: see the end of their logs, and their liveness probes";
 
-    let has_backlog = group.lag().is_some_and(|lag| lag > 0);
-    let progress_at = if has_backlog {
+    let progress_at = if group.has_lag() {
         group.advanced_at
     } else {
         Some(context.now)

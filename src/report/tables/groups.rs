@@ -20,7 +20,7 @@ use crate::report::rows::{
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::state::State;
-use crate::state::group::{ConsumerGroup, GroupDescription, GroupState};
+use crate::state::group::{ConsumerGroup, GroupDescription, GroupState, total_lag};
 use crate::util::name::{Name, NameKind};
 
 #[derive(Debug)]
@@ -117,11 +117,11 @@ impl GroupRow {
         }
     }
 
-    /// The sum of the known lags. It is only 0 if all are known, because that would say that the group has caught up.
+    /// The [total](total_lag) of the known lags.
     fn lag(&self) -> Option<i64> {
         let sum = sum_of(self.lags.iter().map(|lag| lag.records.try_into().ok()))?;
         let is_complete = self.partitions == self.lags.len().try_into().ok();
-        if sum > 0 || is_complete { Some(sum) } else { None }
+        total_lag(sum, is_complete)
     }
 
     /// The state and the number of members: from their own requests, or else from a description of the group.

@@ -110,24 +110,27 @@ pub(super) fn largest_lags(groups: impl Iterator<Item = Name>, grid: TimeGrid, s
     lags
 }
 
-/// The lag of a group over time, which ends with the value in the groups table. Returns `None` if it is unknown.
+/// The lag of a group over time, until its last fetch or commit. Returns `None` if it was never known.
 fn group_lag(name: Name, grid: TimeGrid, state: &State) -> Option<GroupLag> {
     let group = state.groups.all.get(&name)?;
     let history = group.history.as_ref()?;
     let mut series = history.lags.clone();
-    series.add(history.last_consumed_at?, LagValue(group.lag()?));
+    series.add(
+        history.last_consumed_at?,
+        LagValue(group.lag(&state.partitions.topic_sizes)),
+    );
 
-    let mut lag: Vec<Option<i64>> = series
-        .resample(grid)
-        .into_iter()
-        .map(|sample| sample.map(|lag| lag.0))
-        .collect();
-    // Between two samples, the lag keeps its previous value.
-    let last_sample = lag.iter().rposition(Option::is_some)?;
+    let mut samples = series.resample(grid);
+    // Between two samples, the lag keeps its previous value, or stays unknown.
+    let last_sample = samples.iter().rposition(Option::is_some)?;
     for index in 1..last_sample {
-        if lag[index].is_none() {
-            lag[index] = lag[index - 1];
+        if samples[index].is_none() {
+            samples[index] = samples[index - 1];
         }
+    }
+    let lag: Vec<Option<i64>> = samples.into_iter().map(|sample| sample?.0).collect();
+    if lag.iter().all(Option::is_none) {
+        return None;
     }
     Some(GroupLag {
         group: build_text(|out| state.names.write(name, out)),

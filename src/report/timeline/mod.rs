@@ -123,7 +123,7 @@ pub struct GroupLag {
     /// The group id.
     pub group: RedactableText,
     /// The lag in records for each interval, as far as fetches and commits show it. `None` before the group's first
-    /// fetch or commit, and after its last.
+    /// fetch or commit, after its last, and while it is unknown.
     pub lag: Vec<Option<i64>>,
 }
 

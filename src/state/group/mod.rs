@@ -23,6 +23,7 @@ use crate::state::group::coordinator_commits::CoordinatorCommits;
 use crate::state::group::rebalance::Rebalances;
 use crate::state::occurrences::{Occurrences, RepeatedOffset};
 use crate::state::partition::log_end::LogEnd;
+use crate::state::partition::topic::TopicSizes;
 use crate::thresholds::{
     ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG_WAIT, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, REPEATED, STALE,
 };
@@ -830,9 +831,10 @@ pub(crate) struct GroupDescription {
     pub(crate) members: u32,
 }
 
-/// The lag of a group in a time series, in records. Of two values in one interval, the later one is kept.
+/// The lag of a group in a time series, in records; `None` if it is unknown. Of two values in one interval, the later
+/// one is kept.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LagValue(pub(crate) i64);
+pub(crate) struct LagValue(pub(crate) Option<i64>);
 
 impl Mergeable for LagValue {
     fn merge(self, later: LagValue) -> LagValue {
@@ -978,13 +980,29 @@ impl ConsumerGroup {
         lags.peek().is_some() && lags.all(|lag| lag == 0)
     }
 
-    /// The sum of the [lags](GroupProgress::lag) that are known, in records; `None` if none is.
-    pub(crate) fn lag(&self) -> Option<i64> {
-        if self.partitions.known_lags == 0 || self.has_moved() {
+    /// Whether the group is known to lag in any partition.
+    pub(crate) const fn has_lag(&self) -> bool {
+        self.partitions.total_lag > 0 && !self.has_moved()
+    }
+
+    /// The [total](total_lag) of the [lags](GroupProgress::lag) that are known, in records; `None` if the group has moved.
+    pub(crate) fn lag(&self, sizes: &TopicSizes) -> Option<i64> {
+        let partitions = &self.partitions;
+        if partitions.known_lags == 0 || self.has_moved() {
             return None;
         }
-        Some(self.partitions.total_lag.try_into().unwrap_or(i64::MAX))
+        let topics: HashSet<Name> = partitions.by_partition.iter().map(|(target, _)| target.topic).collect();
+        let sizes = topics.iter().filter_map(|topic| sizes.get(topic));
+        let in_topics: usize = sizes.filter_map(|size| usize::try_from(size.partitions).ok()).sum();
+        let is_complete = partitions.known_lags >= in_topics.max(partitions.by_partition.len());
+        total_lag(partitions.total_lag.try_into().unwrap_or(i64::MAX), is_complete)
     }
+}
+
+/// The lag of a group from the `sum` of those that are known. It is only 0 if that sum `is_complete`, because it would say
+/// that the group has caught up.
+pub(crate) const fn total_lag(sum: i64, is_complete: bool) -> Option<i64> {
+    if sum > 0 || is_complete { Some(sum) } else { None }
 }
 
 /// Adds the state of a group to its history, after a message of a member.
@@ -1006,16 +1024,18 @@ pub(crate) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
 }
 
 /// Adds the lag of a group to its history, after a fetch or a commit.
-pub(crate) fn record_lag(groups: &mut Groups, name: Name, now: Timestamp) {
-    let Some(group) = group_with_history(groups, name) else {
+pub(crate) fn record_lag(name: Name, now: Timestamp, state: &mut State) {
+    let Some(group) = group_with_history(&mut state.groups, name) else {
         return;
     };
-    let lag = group.lag();
+    let is_due = group
+        .history
+        .as_ref()
+        .is_some_and(|history| !history.lags.has_value_at(now));
+    let lag = is_due.then(|| group.lag(&state.partitions.topic_sizes));
     let Some(history) = &mut group.history else { return };
     if let Some(lag) = lag {
-        if !history.lags.has_value_at(now) {
-            history.lags.add(now, LagValue(lag));
-        }
+        history.lags.add(now, LagValue(lag));
     }
     history.last_consumed_at = Some(now);
 }

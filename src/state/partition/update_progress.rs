@@ -102,7 +102,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         }
     }
     if let Some(group) = last_group {
-        record_lag(&mut state.groups, group, facts.now);
+        record_lag(group, facts.now, state);
     }
 }
 
@@ -380,7 +380,7 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
     if commit.is_transactional || facts.version < 10 {
         infer_topic_names(facts.client, &advanced, state);
     }
-    record_lag(&mut state.groups, commit.group, facts.now);
+    record_lag(commit.group, facts.now, state);
     state.connection_mut(facts.connection).latency.outcome.commit = Some(total);
 }
 
