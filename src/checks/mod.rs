@@ -141,6 +141,7 @@ fn check_end(state: &State, out: &mut Recorder) {
     group::at_end(state, out);
     delivery::at_end(state, out);
     latency::at_end(state, out);
+    request::errors::drop_resolved_damage(out);
     out.retract_mixed();
     protocol::at_end(out);
     planned::at_end(state, out);

@@ -103,7 +103,8 @@ pub(crate) struct Failure {
     pub(crate) is_setback: bool,
     /// Whether the episode is only worth a note once it lies long in the past, like slowness or a retriable error.
     pub(crate) fades: bool,
-    /// Whether each attempt sends the client elsewhere, so that it only fails if it keeps coming back.
+    /// Whether the client goes on at another broker, so that it only fails if it keeps coming back: each attempt is
+    /// redirected, or its group has moved since.
     pub(crate) is_redirect: bool,
     /// Set if each attempt is a normal step, so that only a loop of them counts.
     pub(super) repeat: Option<Box<Repeat>>,
@@ -296,6 +297,12 @@ impl Failure {
         self.persistence == Persistence::Transient && now - self.last.at.time > limit
     }
 
+    /// Whether two failures have different error codes, or different outcomes.
+    fn differs_from(&self, other: &Failure) -> bool {
+        let outcomes = self.outcome.zip(other.outcome);
+        self.involved.error != other.involved.error || outcomes.is_some_and(|(own, other)| own != other)
+    }
+
     /// Keeps only what the repeats of this failure have in common with those of an `earlier` one.
     fn after(mut self, earlier: &Failure) -> Failure {
         if let (Some(repeat), Some(earlier)) = (&mut self.repeat, &earlier.repeat) {
@@ -363,7 +370,7 @@ pub(crate) struct Episode {
     pub(super) earlier_clients: Vec<ClientKey>,
     /// The number of attempts that have had an outcome.
     pub(crate) failed_connections: u32,
-    /// Whether earlier attempts have had another error code than the latest.
+    /// Whether earlier attempts have had another error code or another outcome than the latest.
     pub(crate) has_mixed_errors: bool,
     /// `None` while the episode is open.
     pub(super) past: Option<Box<PastEpisodes>>,
@@ -418,6 +425,16 @@ impl Episode {
         self.involved.cluster_of(self.component, state)
     }
 
+    /// The place where the component worked again. `None` if the episode is open, or if no further attempt was made.
+    pub(crate) fn recovered_at(&self) -> Option<Location> {
+        self.past.as_ref()?.recovered_at
+    }
+
+    /// Whether each attempt of the episode is also one of another.
+    pub(crate) fn is_part_of(&self, other: &Episode) -> bool {
+        self.frames.is_subset_of(&other.frames)
+    }
+
     /// Whether the episode has not ended.
     pub(crate) const fn is_open(&self) -> bool {
         self.past.is_none()
@@ -440,7 +457,7 @@ impl Episode {
             self.frames.extend(&failure.frames());
         }
         self.failed_connections += u32::from(failure.outcome.is_some());
-        self.has_mixed_errors |= failure.involved.error != self.involved.error;
+        self.has_mixed_errors |= failure.differs_from(self);
         let is_alike = failure.outcome.is_none_or(|outcome| Some(outcome) == self.outcome)
             && failure.involved.error == self.involved.error;
         if !is_alike || failure.last.at.time - self.last.at.time > failure.max_pause {
@@ -481,7 +498,7 @@ impl Episode {
     pub(super) fn merge(&mut self, earlier: &Episode) {
         self.failure.first = std::cmp::min_by_key(self.first, earlier.first, |first| first.at.frame);
         self.failure.attempts = self.attempts.saturating_add(earlier.attempts);
-        self.has_mixed_errors |= earlier.has_mixed_errors || earlier.involved.error != self.involved.error;
+        self.has_mixed_errors |= earlier.has_mixed_errors || earlier.differs_from(self);
         self.frames.extend(&earlier.frames);
         for cause in &earlier.causes {
             self.add_cause(*cause);
@@ -525,7 +542,7 @@ impl Episode {
         past.recovered_at = recovery;
 
         let Some(next) = next else { return };
-        self.has_mixed_errors |= next.has_mixed_errors || next.involved.error != self.involved.error;
+        self.has_mixed_errors |= next.has_mixed_errors || next.failure.differs_from(&self.failure);
         self.failure = Failure {
             first: self.first,
             attempts: self.attempts.saturating_add(next.attempts),

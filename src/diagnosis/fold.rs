@@ -337,19 +337,25 @@ impl<'a> TimedEntry<'a> {
         let overlaps = other.frames.start() <= self.frames.end() && self.frames.start() <= other.frames.end();
         // What goes on must not be hidden under what is long over.
         let outlasts = !self.is_over && other.is_over && self.last_seen > other.last_seen + STALE;
-        let is_independent = other.group.main().is_outage() && self.is_independent_of_outage(other.first_seen);
+        let culprit = other.group.main();
+        let is_delay = culprit.is_outage() || culprit.episode.symptom.is_consequence;
+        let is_independent =
+            (is_delay && self.is_rejection()) || (culprit.is_outage() && self.has_stopped_before(other.first_seen));
         overlaps && !outlasts && !is_independent && !self.group.is_peer_of(&other.group)
     }
 
-    /// Whether an outage that began at this time cannot explain the entry: its failures had stopped before, or a server has
-    /// rejected a client for a proven reason of its own.
-    fn is_independent_of_outage(&self, began: Timestamp) -> bool {
+    /// Whether the failures of the entry had stopped well before an outage began.
+    fn has_stopped_before(&self, began: Timestamp) -> bool {
         let main = self.group.main();
         let is_held = main.is_ongoing && main.episode.persistence == Persistence::Held;
-        let has_stopped = !is_held && !main.is_outage() && self.last_seen + STALE < began;
-        let is_rejected =
-            main.component.client().is_some() && main.episode.involved.error.is_some_and(|code| !is_unavailable(code));
-        has_stopped || (is_rejected && main.headline.certainty() == Certainty::Proven)
+        !is_held && !main.is_outage() && self.last_seen + STALE < began
+    }
+
+    /// Whether a server has rejected a client for a proven reason of its own, which no outage or slowness explains.
+    fn is_rejection(&self) -> bool {
+        let main = self.group.main();
+        let is_rejected = main.episode.involved.error.is_some_and(|code| !is_unavailable(code));
+        is_rejected && main.component.client().is_some() && main.headline.certainty() == Certainty::Proven
     }
 
     /// Folds another entry under this one.

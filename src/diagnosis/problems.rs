@@ -89,7 +89,7 @@ impl Diagnosed {
         if self.is_ongoing {
             None
         } else {
-            self.episode.past.as_ref()?.recovered_at
+            self.episode.recovered_at()
         }
     }
 
@@ -138,6 +138,8 @@ pub(crate) struct FailedConnections {
     pub(crate) episode: Rc<Episode>,
     /// The best cause, or else the symptom.
     pub(crate) headline: Rc<LoggedFinding>,
+    /// Whether the failures lie in the past, as their entry would say.
+    pub(crate) is_over: bool,
 }
 
 /// The episodes of a capture, judged as if it ended now.
@@ -194,12 +196,17 @@ impl<'a> JudgedCapture<'a> {
         judged
     }
 
-    /// Adds the problems of all episodes with the key of `episode`.
-    fn add(&mut self, episode: &Episode, open: Option<&Rc<Episode>>) {
+    /// Judges all episodes with the key of `episode`. Returns `None` if they were normal steps.
+    fn judge(&self, episode: &Episode) -> Option<Judgment> {
+        let open = self.engine.open.get(episode.component, episode);
         let past = self.engine.past.get(episode.component, episode);
         let has_worked = self.engine.has_worked(episode.component);
-        let judgment = judge(open, past, has_worked, self.state.now, &self.state.capture.clock);
-        match &judgment {
+        judge(open, past, has_worked, self.state.now, &self.state.capture.clock)
+    }
+
+    /// Adds the problems of all episodes with the key of `episode`.
+    fn add(&mut self, episode: &Episode, open: Option<&Rc<Episode>>) {
+        match &self.judge(episode) {
             Some(judgment) if judgment.is_notable() => self.add_judged(judgment),
             Some(blip) => self.blips.push((self.latest_component(episode), blip.status)),
             None => {}
@@ -210,6 +217,7 @@ impl<'a> JudgedCapture<'a> {
         let Some(open) = open.filter(|open| open.words.is_some() && !open.is_redirect) else {
             return;
         };
+        let is_stale = open.is_stale(self.state.now);
         let causes = self.all_causes(open);
         let best = causes.iter().find(|cause| fits(cause, open));
         for cause in &causes {
@@ -221,8 +229,8 @@ impl<'a> JudgedCapture<'a> {
                     component: self.latest_component(open),
                     episode: Rc::clone(open),
                     status: Status::Unsure,
-                    is_ongoing: true,
-                    is_over: open.is_stale(self.state.now),
+                    is_ongoing: !is_stale,
+                    is_over: is_stale,
                     symptom: None,
                     headline: Rc::clone(cause),
                     follows_from: None,
@@ -287,10 +295,14 @@ impl<'a> JudgedCapture<'a> {
         };
         let cause = self.ranked_causes(episode).into_iter().next();
         if let Some(headline) = cause.or_else(|| self.describe(&unjudged)) {
+            let is_ongoing = self
+                .judge(episode)
+                .map_or(episode.is_open(), |judgment| judgment.is_ongoing);
             self.failed_connections.push(FailedConnections {
                 server,
                 episode: unjudged.episode,
                 headline,
+                is_over: !is_ongoing,
             });
         }
     }

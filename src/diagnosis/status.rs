@@ -8,8 +8,7 @@ use super::repeat::Repeat;
 use super::rule::RuleRole;
 use super::sentence::{Argument, Extent, measured, say, seconds};
 use crate::net::clock::CaptureClock;
-use crate::thresholds::LONG_AGO;
-use crate::thresholds::{BRIEF, LATE_RESPONSE, LONG, REPEATED};
+use crate::thresholds::{BRIEF, LATE_RESPONSE, LONG, LONG_AGO, PATIENCE, REPEATED};
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// The status of a component with regard to one symptom, and the numbers behind it.
@@ -122,13 +121,12 @@ pub(super) fn judge(
     if let RuleRole::Symptom(ceiling) = worst.episode.symptom.role {
         worst.status = worst.status.max(ceiling);
     }
+    if has_stopped(&worst.episode, now) {
+        worst.status = worst.status.max(Status::Degraded);
+        worst.is_ongoing = false;
+    }
     if worst.status <= Status::Degraded && has_faded(&worst.episode, has_worked, now) {
-        let has_recovered = worst
-            .episode
-            .past
-            .as_ref()
-            .is_some_and(|past| past.recovered_at.is_some());
-        worst.status = if has_recovered {
+        worst.status = if worst.episode.recovered_at().is_some() {
             Status::Recovered
         } else {
             Status::Unsure
@@ -174,6 +172,11 @@ fn status_over_time(total: &Failure, past: &PastEpisodes, now: Timestamp) -> Sta
 /// Whether episodes have come back until the end of the capture, so that the next one was not due yet.
 fn keeps_recurring(total: &Failure, past: &PastEpisodes, now: Timestamp) -> bool {
     past.count >= REPEATED && now - total.last.at.time < total.seen().duration() / i64::from(past.count - 1)
+}
+
+/// Whether slowness has had no evidence for a while. A client that has moved to another broker never shows its end.
+fn has_stopped(episode: &Failure, now: Timestamp) -> bool {
+    episode.fades && episode.persistence == Persistence::Final && now - episode.last.at.time > PATIENCE
 }
 
 /// Whether a failure that passes by itself has stopped long ago. For a sender that has never worked, it has not passed.
@@ -257,6 +260,16 @@ mod tests {
     fn what_may_be_intended_is_never_failing() {
         let paused = attempt(0).lasting(Persistence::Held).may_be_intended(true);
         assert_eq!(status_after(&[(vec![paused], None)], true, 600), Some(Status::Degraded));
+    }
+
+    #[test]
+    fn slowness_without_further_evidence_becomes_a_warning_and_then_a_note() {
+        let slow = attempt(0).lasting(Persistence::Final).fading();
+        let at = |now| status_after(&[(vec![slow.clone()], None)], true, now);
+        assert_eq!(
+            [at(30), at(31), at(61)],
+            [Status::Failing, Status::Degraded, Status::Unsure].map(Some)
+        );
     }
 
     #[test]

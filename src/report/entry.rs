@@ -247,14 +247,8 @@ impl<'a> EntryBuilder<'a> {
         let listed = room.take(groups);
         let with_related = |group: &EntryGroup| {
             let mut entry = self.entry(group);
-            // Between two failures, something works for a moment, too.
-            let has_ended = |member: &&Diagnosed| {
-                let has_lasted = self.state.now - member.episode.last.at.time >= STALE;
-                member.recovery().is_some() && has_lasted && !member.headline.rule.is_only_in_report()
-            };
-            if group.main().status == Status::Degraded && !group.has_later_outage && group.members.iter().all(has_ended)
-            {
-                say!("It works again at the end of the capture").write_next(&self.state.names, &mut entry.text);
+            if let Some(outcome) = self.outcome(group) {
+                outcome.write_next(&self.state.names, &mut entry.text);
             }
             entry.related = room
                 .take(&group.related)
@@ -266,12 +260,46 @@ impl<'a> EntryBuilder<'a> {
         listed.iter().map(with_related).collect()
     }
 
+    /// The outcome of an entry that is over, if the capture tells. The past tense alone does not claim a recovery.
+    fn outcome(&self, group: &EntryGroup) -> Option<Sentence> {
+        // Between two failures, something works for a moment, too.
+        let has_ended = |member: &&Diagnosed| {
+            let has_lasted = self.state.now - member.episode.last.at.time >= STALE;
+            member.recovery().is_some() && has_lasted && !member.headline.rule.is_only_in_report()
+        };
+        if group.main().status == Status::Degraded && !group.has_later_outage && group.members.iter().all(has_ended) {
+            return Some(say!("It works again at the end of the capture"));
+        }
+        self.lasting_outage(group)
+    }
+
+    /// The sentence for an outage whose clients have stopped trying, and whose server was not seen again.
+    fn lasting_outage(&self, group: &EntryGroup) -> Option<Sentence> {
+        let is_last_contact = |member: &&Diagnosed| {
+            let Component::Endpoint { server, .. } = member.component else {
+                return false;
+            };
+            let server = self.state.endpoints.servers.get(server);
+            let failed_in = member.episode.last.at.frame;
+            member.recovery().is_none()
+                && server.accepted_frame < failed_in
+                && server.has_been_unreachable_since(failed_in)
+        };
+        if group.is_over() && group.members.iter().all(is_last_contact) {
+            let server = group.main().episode.server()?;
+            return Some(say!("No later connection to {server} succeeds in the capture", server));
+        }
+        None
+    }
+
     /// An entry that is folded under another one. One fault has one piece of advice, so it has none.
     fn consequence(&self, group: &EntryGroup) -> Entry {
-        Entry {
-            remedy: RedactableText::default(),
-            ..self.entry(group)
+        let mut entry = self.entry(group);
+        entry.remedy = RedactableText::default();
+        if let Some(outage) = self.lasting_outage(group) {
+            outage.write_next(&self.state.names, &mut entry.text);
         }
+        entry
     }
 
     /// The entry for the problems of a group, without its evidence and without related entries.

@@ -4,13 +4,16 @@ use std::time::Duration;
 
 use kraft::{Importance, Report, Verdict};
 
+use crate::support::consumer::Consumer;
 use crate::support::frames::frames_in;
-use crate::support::recordings::{only_alarm, read_capture, report_of_frames};
+use crate::support::recordings::{
+    only_alarm, problem_rules, read_capture, relocated, report_of_frames, report_of_sorted,
+};
 use crate::support::reports::report;
 use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 use crate::support::scenes::clients::{exchange_produce, produce_request, produce_response};
 use crate::support::scenes::messages::{accepted, heartbeat, incarnation, registration, rejected, unfenced};
-use crate::support::sections::ReportSection::{Resolved, Warnings};
+use crate::support::sections::ReportSection::{Problems, Resolved, Warnings};
 use crate::support::sections::listed_rules;
 
 const LEADER_NOT_AVAILABLE: i16 = 5;
@@ -201,4 +204,43 @@ fn an_earlier_fault_of_a_client_is_not_folded_under_an_outage() {
     let report = report_until("fenced-before-outage", 300);
     let rules: Vec<_> = report.problems.iter().map(|entry| entry.rule.to_string()).collect();
     assert_eq!(rules, ["broker_hangs", "producer_fenced"]);
+}
+
+#[test]
+fn a_wrong_password_is_not_folded_under_the_slowness_of_its_client() {
+    let mut frames = relocated("slow-packet-loss", 0);
+    for (time, bytes) in relocated("clients-wrong-scram-password", 1) {
+        frames.push((time + Duration::from_secs(9), bytes));
+    }
+    let report = report_of_sorted(frames);
+    assert_eq!(problem_rules(&report), ["sasl_failed", "packet_loss"]);
+}
+
+#[test]
+fn an_error_that_has_done_damage_is_not_also_resolved() {
+    const INVALID_PRODUCER_EPOCH: i16 = 47;
+
+    let mut scenario = Scenario::new();
+    scenario.client_id = "shop";
+    let connection = scenario.connect(HOST_2);
+    for error in [0, INVALID_PRODUCER_EPOCH, 0, 0] {
+        exchange_produce(&mut scenario, connection, error, None, 0);
+        scenario.pause(1000);
+    }
+    assert_eq!(listed_rules(&report(&scenario)), [(Problems, "irreversible_error")]);
+}
+
+#[test]
+fn a_consumer_may_rejoin_when_a_broker_leaves_or_returns() {
+    let report_with = |brokers: fn(i64) -> i32| {
+        let mut scenario = Scenario::new();
+        let mut consumer = Consumer::join(&mut scenario, 1);
+        consumer.discover_brokers(3).repeat(4, 15, |consumer, round| {
+            consumer.discover_brokers(brokers(round)).rejoin(1).commit(round)
+        });
+        report(&scenario)
+    };
+    assert_eq!(only_alarm(&report_with(|_| 3)).rule, "unprompted_rejoin");
+    let restarted = report_with(|round| if round % 2 == 0 { 2 } else { 3 });
+    assert_eq!(listed_rules(&restarted), []);
 }

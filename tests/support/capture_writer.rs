@@ -121,14 +121,25 @@ impl CaptureWriter {
 
     /// Writes a refused connection attempt: a SYN, followed by an RST from the server.
     pub fn refuse(&mut self, client: u16, server: u16) {
+        self.refuse_between(DEFAULT_HOSTS, client, server);
+    }
+
+    /// Like [`CaptureWriter::refuse`], between the hosts whose addresses end with these bytes.
+    pub fn refuse_between(&mut self, hosts: [u8; 2], client: u16, server: u16) {
+        let connection = self.syn_between(hosts, client, server);
+        self.write_packet(&connection, End::Server, 0, &[], Flag::Rst);
+    }
+
+    /// Sends only a SYN. Another one with the same ports is a retransmission.
+    pub fn syn_between(&mut self, hosts: [u8; 2], client: u16, server: u16) -> Connection {
         let mut connection = Connection {
-            hosts: DEFAULT_HOSTS,
+            hosts,
             ports: [client, server],
             next_seq: [0, 0],
         };
         self.write_packet(&connection, End::Client, 0, &[], Flag::Syn);
         connection.next_seq[End::Client as usize] = 1;
-        self.write_packet(&connection, End::Server, 0, &[], Flag::Rst);
+        connection
     }
 
     /// Advances the clock.

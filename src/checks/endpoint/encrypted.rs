@@ -142,7 +142,7 @@ pub(super) fn replaced_connection<'a>(context: &EventContext<'a>) -> Option<&'a 
     let is_answered = old
         .undecrypted()
         .is_some_and(|session| session.pending_request.is_none());
-    let was_down = context.known_server().unreachable_frame >= since.frame;
+    let was_down = context.known_server().has_been_unreachable_since(since.frame);
     if is_answered || was_down { None } else { Some(old) }
 }
 

@@ -126,6 +126,7 @@ pub(super) fn on_event(context: &EventContext, violation: Option<FindingId>, out
 /// Adds the missing responses, and judges the episodes by what else the capture shows.
 pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
     setup::at_end(state, out);
+    step::at_end(out);
     path::at_end(state, out);
     churn::at_end(out);
     closed::at_end(state, out);

@@ -265,6 +265,12 @@ fn lost_call<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingReque
         .filter(|call| call.request == *request && !context.known_server().is_controller)
 }
 
+/// Whether a new connection to the server has failed since a request was sent. That outage explains the loss of the request.
+fn is_lost_in_outage(request: &Exchange<PendingRequest>, context: &EventContext) -> bool {
+    let sent_in = context.state.capture.pdus.frame(request.request);
+    sent_in.is_some_and(|frame| context.known_server().has_been_unreachable_since(frame))
+}
+
 /// How a request on an idle connection is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum IdleLoss {
@@ -277,17 +283,15 @@ enum IdleLoss {
 /// Detects the event that shows that a request was lost on a connection that had been idle.
 fn idle_loss(context: &EventContext) -> Option<IdleLoss> {
     // If a new connection works, something in between has forgotten the old one.
-    let is_replaced = context.after(TcpEvent::Accepted).is_some() && lost_call(context).is_some();
+    let is_replaced = context.after(TcpEvent::Accepted).is_some()
+        && lost_call(context).is_some_and(|request| !is_lost_in_outage(request, context));
     if is_replaced || encrypted::replaced_connection(context).is_some() {
         return Some(IdleLoss::GivenUp);
     }
     let tcp = context.after(TcpEvent::Closed)?;
-    if context
-        .connection?
-        .exchanges
-        .idle_time_before(request_of_client(context)?)
-        < IDLE_THRESHOLD
-    {
+    let request = request_of_client(context)?;
+    let was_idle = context.connection?.exchanges.idle_time_before(request) >= IDLE_THRESHOLD;
+    if !was_idle || is_lost_in_outage(request, context) {
         return None;
     }
     if tcp.sender != context.side && tcp.has(seen::RST) && !tcp.has(seen::FIN) {

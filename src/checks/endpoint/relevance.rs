@@ -1,6 +1,8 @@
 //! Decides at the end which of the failing endpoints are Kafka's, and how much their failures matter.
 
-use foldhash::HashSet;
+use std::cmp::Reverse;
+
+use foldhash::{HashMap, HashSet};
 
 use super::connect::is_like_node;
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
@@ -18,8 +20,10 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
 use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use crate::state::State;
+use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, REPEATED};
 use crate::util::name::{Endpoint, Name, is_loopback};
+use crate::util::pdu::FrameRef;
 use crate::util::time::TimeDelta;
 
 /// The symptoms that are recorded for any server that may be Kafka's.
@@ -38,6 +42,7 @@ static OF_ANY_SERVER: [&Rule; 9] = [
 /// Drops the endpoints that may not be Kafka's, and judges the others by what else their hosts have reached.
 pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
     drop_one_way(state, out);
+    end_shared_outages(out);
 
     out.revise(&OF_ANY_SERVER, |episode, _| match episode.component {
         Component::Endpoint { client_host, server } if episode.is_open() => {
@@ -68,6 +73,34 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
             mark_given_up(&mut episode.failure);
         }
         true
+    });
+}
+
+/// Ends the failures of the hosts that have not tried again, if another host has failed in the same way from their start,
+/// and has got through since. The success of just any host would prove nothing, because a firewall may block a single one.
+fn end_shared_outages(out: &mut Recorder) {
+    /// The maximum number of ended outages of a server with which each open one is compared.
+    const MAX_COMPARED: usize = 64;
+
+    let symptoms = [&CANNOT_CONNECT, &NO_FIRST_RESPONSE];
+    let mut ended: HashMap<_, Vec<(Occurrences, FrameRef)>> = HashMap::default();
+    for episode in out.episodes().filter(|episode| symptoms.contains(&episode.symptom)) {
+        if let Some(recovery) = episode.recovered_at() {
+            let outages = ended.entry((episode.server(), episode.symptom.name)).or_default();
+            outages.push((episode.seen(), recovery.at));
+        }
+    }
+    for outages in ended.values_mut() {
+        outages.sort_by_key(|(failures, _)| (Reverse(failures.duration()), failures.first.frame));
+        outages.truncate(MAX_COMPARED);
+    }
+    out.resolve(&symptoms, |episode, _| {
+        let own = episode.seen();
+        let outages = ended.get(&(episode.server(), episode.symptom.name));
+        outages.into_iter().flatten().any(|(other, recovery)| {
+            let began_together = other.first.time <= own.first.time + BRIEF && own.first.frame < other.last.frame;
+            began_together && own.last.frame < recovery.frame
+        })
     });
 }
 

@@ -1,7 +1,9 @@
 //! The steps from a server's address to the first request that it serves, and the words for one that fails.
 
 use crate::checks::words::NO_RESPONSE_OUTCOME;
+use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::Failure;
+use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::{Rule, rules};
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, api_name, say};
 use crate::net::dns::DnsKind;
@@ -91,6 +93,22 @@ impl Ending {
 pub(super) struct FailedStep {
     pub(super) step: Step,
     pub(super) ending: Ending,
+}
+
+/// Words the episodes in which some connections were refused, and others got no response. Neither was as frequent as both.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.revise(&[&CANNOT_CONNECT], |episode, _| {
+        if let (Component::Endpoint { client_host, server }, true) = (episode.component, episode.has_mixed_errors) {
+            let text = say!(
+                "{host} failed to connect to {server} {often}, with a reset or without a response",
+                host = Argument::Party(client_host),
+                server,
+                often = Extent::HowOften
+            );
+            episode.failure.words = episode.words.as_ref().map(|(_, remedy)| (text, *remedy));
+        }
+        true
+    });
 }
 
 impl FailedStep {

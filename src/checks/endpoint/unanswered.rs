@@ -1,5 +1,7 @@
 //! A server responds late or not at all, or its client does not wait for the response.
 
+use foldhash::HashMap;
+
 use super::connect::CONTROLLER_UNREACHABLE;
 use super::encrypted;
 use super::path::{MTU_BLACK_HOLE, REQUEST_LOST};
@@ -156,11 +158,28 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
     }
 }
 
-/// Adds the requests that have no response.
+/// Adds the requests that have no response, and judges the abandoned ones.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for connection in state.connections() {
         missing_response(connection, state, out);
     }
+    fade_abandoned(state, out);
+}
+
+/// Lets an abandoned request fade like a late one if its server has worked since. The client may never repeat it there.
+fn fade_abandoned(state: &State, out: &mut Recorder) {
+    let mut last_exchanges: HashMap<Endpoint, u32> = HashMap::default();
+    for (key, breakdown) in state.latency.breakdowns.iter() {
+        if breakdown.has_worked {
+            let last = last_exchanges.entry(key.server).or_default();
+            *last = breakdown.exchanges.last.frame.max(*last);
+        }
+    }
+    out.revise(&[&SLOW_RESPONSES], |episode, _| {
+        let last_exchange = episode.server().and_then(|server| last_exchanges.get(&server));
+        episode.failure.fades |= last_exchange.is_some_and(|frame| *frame > episode.last.at.frame);
+        true
+    });
 }
 
 /// The API key and the failure of a request that its client gives up on a connection that has worked.

@@ -20,6 +20,7 @@ use crate::schema::messages::JOIN_GROUP_REQUEST;
 use crate::state::State;
 use crate::state::client::Membership;
 use crate::state::group::GroupMember;
+use crate::thresholds::STALE;
 use crate::util::name::{Name, NameKind};
 use crate::util::pdu::FindingId;
 use crate::util::time::TimeDelta;
@@ -89,7 +90,8 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
     let is_consumer = context.kind.id != JOIN_GROUP_REQUEST.id || request.subscription().is_some();
     // A member is prompted by the response to its last request.
     let member = context.state.member(group, MemberId::of(request.member_id));
-    let is_unprompted = was_settled && member.is_none_or(|member| context.state.would_show_requests_of(member));
+    let would_show_prompt = member.is_none_or(|member| context.state.would_show_requests_of(member));
+    let is_unprompted = was_settled && would_show_prompt && !has_seen_brokers_change(context);
     if (is_unprompted || has_left) && is_consumer && connection.is_complete() {
         let text = say!(
             "{who} rejoined group {group} unprompted {often}",
@@ -111,6 +113,14 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
             );
         }
     }
+}
+
+/// Whether the client has just learned that a broker has left or returned. That changes the racks of the replicas, so the
+/// leader of a group starts a rebalance (KIP-881).
+fn has_seen_brokers_change(context: &Context) -> bool {
+    let client = context.state.clients.get(context.client);
+    let changed_at = client.and_then(|client| client.brokers_changed_at);
+    changed_at.is_some_and(|changed_at| context.now - changed_at <= STALE)
 }
 
 /// A member that was removed learns it from its next request. The leader of the group gets a list without it. Returns

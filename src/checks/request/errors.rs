@@ -310,6 +310,17 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
     });
 }
 
+/// Drops the past episodes whose errors have all done damage, which no later success has resolved. Other checks need their
+/// causes first.
+pub(in crate::checks) fn drop_resolved_damage(out: &mut Recorder) {
+    out.revise(&[&REQUESTS_REJECTED, &REQUESTS_RETRIED], |episode, engine| {
+        let Some(damage) = engine.current(episode.component, &irreversible::IRREVERSIBLE_ERROR) else {
+            return true;
+        };
+        episode.is_open() || episode.involved.error != damage.involved.error || !episode.is_part_of(damage)
+    });
+}
+
 /// Whether the group of a member has left the capture after its errors, so that no success could end them.
 fn has_group_moved_since(episode: &Episode, state: &State) -> bool {
     let Component::Client(_, Some(api)) = episode.component else {

@@ -10,7 +10,7 @@ use foldhash::HashSet;
 use super::counters::Period;
 use crate::analysis::Analysis;
 use crate::bytes::expert::ExpertGroup;
-use crate::diagnosis::finding::LoggedFinding;
+use crate::diagnosis::finding::{Finding, LoggedFinding};
 use crate::diagnosis::problems::FailedConnections;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
@@ -24,6 +24,8 @@ struct FailureRow {
     server: Endpoint,
     outcome: Option<&'static str>,
     headline: Rc<LoggedFinding>,
+    /// Whether all its failures lie in the past.
+    is_over: bool,
     attempts: u32,
     period: Period,
 }
@@ -44,7 +46,9 @@ impl Row for FailureRow {
             write_server_filter(row.server, analysis, out);
         }),
         text("Finding", |row, analysis, out| {
-            row.headline.write(&analysis.state.names, out);
+            let mut finding = Finding::clone(&row.headline);
+            finding.text = finding.text.in_past(row.is_over);
+            finding.write(&analysis.state.names, out);
             let _ = write!(out.text, " (frame {})", row.headline.occasion.location.at.frame);
         }),
     ];
@@ -66,12 +70,14 @@ pub(crate) fn section(context: &TableContext) -> TableSection {
         server,
         episode,
         headline,
+        is_over,
     } in &context.failed_connections
     {
         let failure = FailureRow {
             server: *server,
             outcome: episode.outcome,
             headline: Rc::clone(headline),
+            is_over: *is_over,
             attempts: episode.failed_connections,
             period: Period {
                 first: episode.first.at.time,
@@ -92,6 +98,7 @@ pub(crate) fn section(context: &TableContext) -> TableSection {
             continue;
         };
         row.attempts = row.attempts.saturating_add(failure.attempts);
+        row.is_over &= failure.is_over;
         row.period = row.period.including(Some(failure.period));
         let rank = |finding: &LoggedFinding| (!finding.rule.is_only_in_report(), finding.rule.severity);
         if rank(&row.headline) <= rank(headline) {

@@ -110,7 +110,15 @@ fn count_bootstrap_attempt(facts: &Facts, state: &mut State) {
 /// Records the broker list and the cluster id of a Metadata response.
 fn record_cluster(facts: &Facts, state: &mut State) {
     let client = state.clients.all.entry(facts.client);
-    client.brokers = Some(BrokerList::read(&facts.message, &state.names));
+    let brokers = BrokerList::read(&facts.message, &state.names);
+    if client
+        .brokers
+        .as_ref()
+        .is_some_and(|known| known.count != brokers.count)
+    {
+        client.brokers_changed_at = Some(facts.now);
+    }
+    client.brokers = Some(brokers);
 
     let Some(cluster) = metadata::cluster_id(&facts.message, &state.names) else {
         return;

@@ -63,6 +63,11 @@ impl Server {
         self.down_since
             .is_some_and(|down| down.frame > event.frame && down.time - event.time <= BRIEF)
     }
+
+    /// Whether a new connection has failed in this frame or later.
+    pub(crate) fn has_been_unreachable_since(&self, frame: u32) -> bool {
+        self.unreachable_frame >= frame
+    }
 }
 
 /// The evidence that a server may be a controller.

@@ -6,6 +6,7 @@ mod closed;
 mod connect;
 mod encrypted;
 mod foreign;
+mod outages;
 mod path;
 mod setup;
 mod tls;

@@ -102,6 +102,27 @@ fn a_retransmit_after_an_idle_period_is_attributed_to_a_middlebox() {
 }
 
 #[test]
+fn a_request_that_is_lost_in_an_outage_is_not_attributed_to_a_middlebox() {
+    let is_attributed = |is_down: bool| {
+        let rules = rules(|scenario| {
+            let connection = connect_to_kafka_4(scenario);
+            scenario.pause(60_000);
+            scenario.request(connection, 9, &MetadataRequest::default());
+            scenario.pause(3000);
+            scenario.tcp_frame_with_loss(connection, OPEN, CLIENT, 50, [50, 0]);
+            if is_down {
+                let refused = scenario.connect(HOST_1);
+                scenario.tcp_frame(refused, seen::SYN | seen::RST, SERVER, 0);
+            }
+            let new = scenario.connect(HOST_1);
+            scenario.tcp_frame(new, seen::SYN | seen::SYN_ACK, SERVER, 0);
+        });
+        rules.contains(&"idle_connection_dropped")
+    };
+    assert_eq!([false, true].map(is_attributed), [true, false]);
+}
+
+#[test]
 fn a_lost_request_is_not_a_problem_if_it_succeeds_on_a_new_connection() {
     assert_eq!(report_of_file("lost-then-written.pcap").verdict, Verdict::Ok);
 }
