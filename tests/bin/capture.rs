@@ -7,9 +7,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use kraft::{Report, Verdict};
+
 use crate::support::command::{Outcome, read_line, send_signal, wait_for};
 
 const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/faults/problem-duplicate-id.pcap");
+const HEALTHY_CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/runs/checkout-2.pcapng");
 const PROBLEM_TEXT: &str = "Two brokers have node.id 1";
 /// A stand-in for dumpcap. Like the real one, it writes the last packets when it is stopped.
 const DUMPCAP: &str =
@@ -182,15 +185,34 @@ fn the_capture_is_kept_if_the_program_does_not_start() {
 
 #[test]
 fn an_early_exit_of_dumpcap_is_reported_and_its_packets_are_read() {
-    let dumpcap = r#"echo $$ >../pid; cat "$CAPTURE"; echo interface is gone >&2"#;
+    let dumpcap = format!(r#"echo $$ >../pid; cat "{HEALTHY_CAPTURE}"; echo interface is gone >&2"#);
     // The program runs until dumpcap has exited, which leaves a zombie until kraftshark waits for it.
     let app = r#"until grep -q '^State:.Z' "/proc/$(cat ../pid)/status"; do sleep 0.05; done"#;
-    let sandbox = Sandbox::new("early").with("dumpcap", dumpcap).with("app", app);
-    let Outcome { stdout, stderr, .. } = sandbox.run(&[]);
-    assert!(
-        stdout.contains(PROBLEM_TEXT) && stderr.contains("lacks the end") && stderr.contains("interface is gone"),
-        "{stdout}{stderr}"
-    );
+    let sandbox = Sandbox::new("early").with("dumpcap", &dumpcap).with("app", app);
+    let Outcome { status, stdout, stderr } = sandbox.run(&["--check", "--json"]);
+    let report = Report::from_json(stdout.as_bytes()).expect("the output should be a report");
+    assert_eq!((status, report.verdict), (3, Verdict::Incomplete), "{stdout}{stderr}");
+    assert!(report.capture.messages > 0);
+    let entry = &report.not_read[0];
+    assert!(entry.text.contains("lacks the end") && entry.text.contains("interface is gone"));
+    assert!(stderr.contains(&*entry.text), "{stderr}");
+}
+
+#[test]
+fn a_program_that_fails_or_crashes_fails_the_check() {
+    for (name, app, expected, message) in [
+        ("succeeds", "exit 0", 1, "Keep out secret"),
+        ("fails", "exit 7", 4, "The program exited with status 7"),
+        ("crashes", "kill -KILL $$", 4, "The program was ended by SIGKILL"),
+    ] {
+        let sandbox = Sandbox::new(name).with("dumpcap", DUMPCAP).with("app", app);
+        let Outcome { status, stdout, stderr } = sandbox.run(&["--check"]);
+        assert_eq!(status, expected, "{name}: {stderr}");
+        assert!(
+            stdout.contains(PROBLEM_TEXT) && stderr.contains(message),
+            "{stdout}{stderr}"
+        );
+    }
 }
 
 #[test]

@@ -83,7 +83,8 @@ fn the_pytest_example_of_a_regression_fails_for_a_changed_release() {
 #[test]
 fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_changed() {
     // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
-    const WRITE_DUMPCAP: &str = r#"printf '#!/bin/sh\nexec cat "%s"\n' "$0" >dumpcap && chmod +x dumpcap"#;
+    // Like the real one, this dumpcap runs until it is stopped.
+    const WRITE_DUMPCAP: &str = r#"printf '#!/bin/sh\ncat "%s"\nexec sleep 60\n' "$0" >dumpcap && chmod +x dumpcap"#;
     let mut steps = example(REGRESSIONS, "yaml").lines();
     let last_step = steps.rfind(|line| line.contains("- run: "));
     let (_, command) = last_step
@@ -92,7 +93,7 @@ fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_change
 
     for (capture, program, status, expected) in [
         ("runs/checkout-2.pcapng", "true", 0, "No problems detected"),
-        ("runs/checkout-2.pcapng", "false", 1, "No problems detected"),
+        ("runs/checkout-2.pcapng", "false", 4, "No problems detected"),
         ("runs/checkout-changed.pcapng", "true", 1, "+client checkout: acks 1"),
         (
             "faults/problem-duplicate-id.pcap",

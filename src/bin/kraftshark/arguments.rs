@@ -88,7 +88,8 @@ Exit status:
   1  With --check: there is a problem. With --check=strict: or a warning
   2  Wrong usage, a name matches nothing, a file cannot be read, or the capture
      cannot start
-  3  With --check: some traffic could not be read, or there is no Kafka traffic";
+  3  With --check: some traffic could not be read, or there is no Kafka traffic
+  4  With capture --check: the program has failed, or has died of a signal";
 
 /// Diagnoses Kafka from a capture of its traffic
 ///
@@ -159,7 +160,8 @@ pub enum Action {
     ///
     /// Starts dumpcap, runs PROGRAM with the settings that make Python and Node log their TLS keys, adds the keys to
     /// FILE, and prints the report. Ctrl+C stops the program, and a second Ctrl+C kills it. With --json, --html,
-    /// --table or --mask, the output of the program goes to standard error. Its exit status is not passed on.
+    /// --table or --mask, the output of the program goes to standard error. With --check, the exit status is 4 if
+    /// the program fails or dies of a signal.
     #[command(override_usage = "kraftshark capture [OPTIONS] FILE -- PROGRAM...")]
     Capture(CaptureArguments),
 

@@ -40,6 +40,9 @@ const EXIT_FAILURE: u8 = 2;
 /// The exit status with `--check` if some traffic could not be read, or there is no Kafka traffic. Also that
 /// of the exports in these cases, and of `decode` if some bytes could not be checked.
 const EXIT_INCOMPLETE: u8 = 3;
+/// The exit status of `capture --check` if the program has not succeeded, whatever the report says.
+#[cfg(target_os = "linux")]
+const EXIT_PROGRAM_FAILED: u8 = 4;
 
 fn main() -> ExitCode {
     match run(CommandLine::parse().into_action()) {
@@ -52,18 +55,20 @@ fn main() -> ExitCode {
 }
 
 fn run(action: Action) -> io::Result<ExitCode> {
-    let arguments = match action {
-        Action::Report(arguments) => arguments,
-        Action::Records(arguments) => return records::run(&arguments),
-        Action::Messages(arguments) => return export::run_messages(&arguments),
-        Action::Baseline(input) => return export::run_baseline(&input),
-        Action::Extract(arguments) => return extract::run(&arguments),
-        Action::Capture(arguments) => run_capture(arguments)?,
-        Action::Decode(arguments) => return decode::run(&arguments),
-    };
-    let report = report::build(&arguments)?.report;
+    match action {
+        Action::Report(arguments) => print_and_check(&report::build(&arguments)?.report, &arguments),
+        Action::Records(arguments) => records::run(&arguments),
+        Action::Messages(arguments) => export::run_messages(&arguments),
+        Action::Baseline(input) => export::run_baseline(&input),
+        Action::Extract(arguments) => extract::run(&arguments),
+        Action::Capture(arguments) => run_capture(arguments),
+        Action::Decode(arguments) => decode::run(&arguments),
+    }
+}
 
-    if let Err(error) = print_report(&report, &arguments) {
+/// Prints a report, and returns the exit status for it.
+fn print_and_check(report: &Report, arguments: &ReportArguments) -> io::Result<ExitCode> {
+    if let Err(error) = print_report(report, arguments) {
         // A reader that closes the pipe, such as `head`, has all that it wants.
         if error.kind() != ErrorKind::BrokenPipe {
             return Err(io::Error::other(format!("The report cannot be written: {error}")));
@@ -71,7 +76,7 @@ fn run(action: Action) -> io::Result<ExitCode> {
     }
 
     Ok(match arguments.options.check {
-        Some(level) => check(&report, level, &arguments.options.allow),
+        Some(level) => check(report, level, &arguments.options.allow),
         None => ExitCode::SUCCESS,
     })
 }
@@ -103,20 +108,30 @@ fn check(report: &Report, level: CheckLevel, allowed: &[RuleName]) -> ExitCode {
     }
 }
 
-/// Captures the traffic of the user's program, and returns the arguments for the report of that capture.
+/// Captures the traffic of the user's program, and prints the report of that capture.
 #[cfg(target_os = "linux")]
-fn run_capture(arguments: CaptureArguments) -> io::Result<ReportArguments> {
-    let keys = capture::run(&arguments)?;
-    Ok(ReportArguments {
+fn run_capture(arguments: CaptureArguments) -> io::Result<ExitCode> {
+    let outcome = capture::run(&arguments)?;
+    let arguments = ReportArguments {
         files: vec![arguments.file],
         options: arguments.options,
         follow: false,
-        keys,
-    })
+        keys: outcome.separate_keys,
+    };
+    let mut report = report::build(&arguments)?.report;
+    if let Some(entry) = outcome.early_end {
+        report.add_not_read(entry);
+    }
+
+    let status = print_and_check(&report, &arguments)?;
+    if outcome.has_program_failed && arguments.options.check.is_some() {
+        return Ok(ExitCode::from(EXIT_PROGRAM_FAILED));
+    }
+    Ok(status)
 }
 
 #[cfg(not(target_os = "linux"))]
-fn run_capture(_: CaptureArguments) -> io::Result<ReportArguments> {
+fn run_capture(_: CaptureArguments) -> io::Result<ExitCode> {
     Err(io::Error::other(
         "kraftshark capture works only on Linux. Capture with Wireshark, and log the keys as described in docs/tls.md",
     ))

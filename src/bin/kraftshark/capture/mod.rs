@@ -9,7 +9,12 @@ mod program;
 mod system;
 
 use std::io;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
+
+use kraft::{NotRead, NotReadReason};
+use nix::sys::signal::Signal;
 
 use self::dumpcap::Dumpcap;
 use self::key_log::KeyLog;
@@ -22,11 +27,21 @@ use crate::messages::print_message;
 const NO_KEYS: &str = "The program logged no TLS keys. If it used TLS: Java needs --java-agent, kafka-python needs an \
     ssl_context, and Go and librdkafka (kcat, confluent-kafka) need a recipe from docs/tls.md";
 
-/// Runs the program and captures its traffic. Returns the path of the key log if the keys could not be added to the file.
+/// The result of a capture, apart from its file.
+pub struct Outcome {
+    /// The path of the key log, if the keys could not be added to the file.
+    pub separate_keys: Option<PathBuf>,
+    /// The entry for the report, if dumpcap has ended before the program.
+    pub early_end: Option<NotRead>,
+    /// Whether the program has failed, has died of a signal, or was left running.
+    pub has_program_failed: bool,
+}
+
+/// Runs the program and captures its traffic.
 ///
 /// # Errors
 /// If dumpcap or the program cannot be started, or the files cannot be created.
-pub fn run(arguments: &CaptureArguments) -> io::Result<Option<PathBuf>> {
+pub fn run(arguments: &CaptureArguments) -> io::Result<Outcome> {
     let file = &arguments.file;
     let name = file.display();
     let keys = KeyLog::new()?;
@@ -45,13 +60,12 @@ pub fn run(arguments: &CaptureArguments) -> io::Result<Option<PathBuf>> {
     ));
     let (status, saved) = dumpcap.save_during(capture, || interrupts.run(&mut command));
 
-    if let Err(error) = saved {
-        print_message(format_args!("{name} lacks the end of the capture: {error}"));
+    let early_end = saved.err().map(|error| describe_early_end(&error));
+    if let Some(entry) = &early_end {
+        print_message(entry);
     }
-    if let Ok(Some(status)) = &status {
-        if let Some(code @ 1..) = status.code() {
-            print_message(format_args!("The program exited with status {code}"));
-        }
+    if let Ok(Some(status)) = status {
+        print_failure(status);
     }
     let separate_keys = add_keys(file, &keys, status.is_ok());
     print_message(format_args!(
@@ -59,8 +73,32 @@ pub fn run(arguments: &CaptureArguments) -> io::Result<Option<PathBuf>> {
     ));
 
     interrupts.release()?;
-    status?;
-    Ok(separate_keys)
+    Ok(Outcome {
+        separate_keys,
+        early_end,
+        has_program_failed: !status?.is_some_and(|status| status.success()),
+    })
+}
+
+fn describe_early_end(error: &io::Error) -> NotRead {
+    NotRead {
+        reason: NotReadReason::PacketsMissing,
+        text: format!("The capture lacks the end of the run: {error}").into(),
+        remedy: "Check the network interfaces and the free disk space, and capture again".to_owned(),
+        count: 1,
+    }
+}
+
+/// Says how the program has ended, unless it has succeeded.
+fn print_failure(status: ExitStatus) {
+    if let Some(code @ 1..) = status.code() {
+        print_message(format_args!("The program exited with status {code}"));
+    } else if let Some(number) = status.signal() {
+        match Signal::try_from(number) {
+            Ok(signal) => print_message(format_args!("The program was ended by {signal}")),
+            Err(_) => print_message(format_args!("The program was ended by signal {number}")),
+        }
+    }
 }
 
 /// Moves the keys from the key log into the capture. If that fails, keeps the key log and returns its path.
