@@ -7,7 +7,7 @@
 /// The short options that take a value.
 const WITH_VALUE: &str = "aAbBcCdeEfFHijJkKMNoOrRsStTuUwWXyYz";
 /// The short options that read at most the columns and the fields that they name, and need no other handling.
-const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilnNopqQrstuwyY";
+const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilMnNopqQrstuwyY";
 /// The long options that read nothing of a packet.
 const PLAIN_LONG_OPTIONS: [&str; 4] = [
     "disable-heuristic",
@@ -25,8 +25,6 @@ pub(super) struct TsharkOptions {
     pub(super) read_filter: String,
     /// The protocols after `-O`, `-j` and `-J`, whose details are printed.
     pub(super) detailed_protocols: Vec<String>,
-    /// Whether `-M` is given.
-    pub(super) resets_session: bool,
     /// Whether `-2` is given, or the arguments are unknown.
     pub(super) has_two_passes: bool,
     /// Whether an option may read more than columns and the values of named fields, as `-V`, `-z` and `-X` do.
@@ -71,7 +69,6 @@ impl TsharkOptions {
     fn add_short_option(&mut self, letter: char, value: String) {
         match letter {
             'R' => self.read_filter = value,
-            'M' => self.resets_session = true,
             '2' => self.has_two_passes = true,
             'T' => self.may_read_everything |= value != "fields",
             'O' | 'j' | 'J' => {

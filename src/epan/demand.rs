@@ -5,12 +5,11 @@
 
 use std::env;
 use std::ffi::{CStr, CString, c_char, c_int};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Once};
 
 use super::command_line::TsharkOptions;
 use super::panics::catch_panic;
-use super::plugin::with_plugin;
+use super::plugin::{closed_sessions, with_plugin};
 use super::registry::{HeaderField, registry};
 use super::sys;
 use crate::schema::generated::MARK_FIELDS;
@@ -40,14 +39,10 @@ static PRINTED_FIELDS: LazyLock<Vec<c_int>> = LazyLock::new(|| {
         .collect()
 });
 
-/// Counts a new session of epan, and returns the number of earlier ones that tshark's option `-M` has ended.
-pub(super) fn count_session() -> u64 {
-    static SESSIONS: AtomicU64 = AtomicU64::new(0);
-    if TSHARK.as_ref().is_some_and(|options| options.resets_session) {
-        SESSIONS.fetch_add(1, Ordering::Relaxed)
-    } else {
-        0
-    }
+/// The number of times that tshark has discarded the analysis of earlier frames: at each new file of a ring buffer
+/// (`-b`), and with `-M`. Wireshark only does so for another capture, which is no loss.
+pub(super) fn session_resets() -> u64 {
+    if TSHARK.is_some() { closed_sessions() } else { 0 }
 }
 
 /// Whether this process is tshark, and prints no fields with `-e`.

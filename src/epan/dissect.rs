@@ -35,7 +35,7 @@ const PLAIN_SPLIT: sys::kraft_split = sys::kraft_split {
 extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     with_plugin(|plugin| {
         plugin.analysis = Analysis::new();
-        plugin.analysis.state.capture.coverage.session_resets = demand::count_session();
+        plugin.analysis.state.capture.coverage.session_resets = demand::session_resets();
         plugin.analysis.state.capture.coverage.frontend = demand::frontend();
         plugin.frames = FrameNumbers::default();
         plugin.fingerprints = Fingerprints::default();

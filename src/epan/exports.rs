@@ -16,7 +16,8 @@ use crate::export::baseline::BaselineBuilder;
 use crate::export::message_json::MessageExport;
 use crate::export::records::export::RecordExport;
 use crate::export::records::transfer::{RecordFilter, Transfer};
-use crate::report::{NotRead, not_read};
+use crate::report::NotRead;
+use crate::report::not_read::{self, ResetLoss};
 use crate::state::State;
 
 /// Whether `-z kraft,messages` prints records. The decoder asks for that while the plugin's state is borrowed.
@@ -90,12 +91,36 @@ impl Exports {
         }
     }
 
+    /// Prints what was held back, and forgets all that refers to the `state` of the session that ends. Returns `None`
+    /// if no export is running.
+    pub(super) fn for_next_session(mut self, state: &State) -> Option<Exports> {
+        if let Some(printer) = &mut self.records {
+            printer.end_session(state);
+        }
+        if let Some(export) = &mut self.messages {
+            // SAFETY: the function only flushes a stream of the C library.
+            unsafe { sys::kraft_flush_stdout() };
+            export.end_session(state);
+        }
+        if let Some(builder) = &mut self.baseline {
+            *builder = BaselineBuilder::default();
+        }
+        let is_running = self.records.is_some() || self.messages.is_some() || self.baseline.is_some();
+        if is_running { Some(self) } else { None }
+    }
+
     /// Prints the rest of the export with this listener, and returns the messages for standard error.
     pub(super) fn finish(&mut self, listener: u32, analysis: &Analysis) -> Vec<String> {
         // SAFETY: the function only flushes a stream of the C library.
         unsafe { sys::kraft_flush_stdout() };
         let state = &analysis.state;
-        let of_capture = not_read::without_report(analysis, Vec::new());
+        let loss = if listener == sys::KRAFT_BASELINE {
+            ResetLoss::EarlierFrames
+        } else {
+            ResetLoss::Context
+        };
+        let resets = not_read::describe_session_resets(loss, state);
+        let of_capture = not_read::without_report(analysis, Vec::from_iter(resets));
         let result = match listener {
             sys::KRAFT_RECORDS => self.records.take().map(|printer| printer.finish(of_capture, state)),
             sys::KRAFT_MESSAGES => self.messages.take().map(|mut export| {
@@ -113,8 +138,8 @@ impl Exports {
             // A reader that has closed the pipe does not want more.
             Some(Err(error)) if error.kind() == ErrorKind::BrokenPipe => Vec::new(),
             Some(Err(error)) => vec![format!("The output cannot be written: {error}")],
-            // tshark has closed the session and opened another one.
-            None => vec!["Everything after the first reset of -M is missing. Use kraftshark".to_owned()],
+            // A panic has lost the export, or the option was given twice.
+            None => vec!["The output may be incomplete. Use kraftshark".to_owned()],
         }
     }
 }
@@ -179,6 +204,14 @@ impl RecordPrinter {
         let mut out = BufWriter::new(io::stdout().lock());
         self.export.write_records(&mut out)?;
         out.flush()
+    }
+
+    /// Prints the records that still wait for a response, which the next session could not match.
+    fn end_session(&mut self, state: &State) {
+        self.transfers.clear();
+        self.export.finish(state);
+        self.print();
+        self.export.restart();
     }
 
     /// Prints the remaining records, and adds what it could not read to the defects of the capture.

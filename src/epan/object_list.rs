@@ -9,7 +9,7 @@ use crate::bytes::tape::Tape;
 use crate::export::records::export::RecordExport;
 use crate::export::records::file::RecordFile;
 use crate::export::records::transfer::Transfer;
-use crate::report::not_read;
+use crate::report::not_read::{self, ResetLoss};
 
 /// The time that Wireshark needs for its list grows with the square of the rows.
 const MAX_OBJECTS: usize = 20_000;
@@ -93,7 +93,8 @@ impl ObjectList {
 
     /// Describes everything that may hide records.
     pub(super) fn not_read(&self, analysis: &Analysis) -> Vec<String> {
-        let of_capture = not_read::without_report(analysis, Vec::new());
+        let resets = not_read::describe_session_resets(ResetLoss::EarlierFrames, &analysis.state);
+        let of_capture = not_read::without_report(analysis, Vec::from_iter(resets));
         let entries = self.export.not_read(of_capture, &analysis.state);
         entries.iter().map(ToString::to_string).collect()
     }

@@ -1,6 +1,7 @@
 //! The global state of the plugin, which lives between calls from epan.
 
 use std::cell::RefCell;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::diagnosis::DiagnosisWindow;
 use super::exports::Exports;
@@ -94,8 +95,24 @@ pub(super) fn with_plugin<T>(body: impl FnOnce(&mut Plugin) -> T) -> Option<T> {
     catch_panic(|| body(PLUGIN.0.borrow_mut().get_or_insert_with(Plugin::boxed)))
 }
 
-/// Frees the state when the capture file is closed.
+static CLOSED_SESSIONS: AtomicU64 = AtomicU64::new(0);
+
+/// The number of sessions of epan that have ended after a frame. In a live capture, tshark also ends one before any.
+pub(super) fn closed_sessions() -> u64 {
+    CLOSED_SESSIONS.load(Ordering::Relaxed)
+}
+
+/// Frees the state when the capture file is closed. The exports that tshark has not finished go on in its next session.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_file_closed() {
-    catch_panic(|| drop(PLUGIN.0.take()));
+    let exports = catch_panic(|| {
+        let closed = PLUGIN.0.take()?;
+        if closed.analysis.state.capture.coverage.frames > 0 {
+            CLOSED_SESSIONS.fetch_add(1, Ordering::Relaxed);
+        }
+        closed.exports.for_next_session(&closed.analysis.state)
+    });
+    if let Some(exports) = exports.flatten() {
+        with_plugin(|plugin| plugin.exports = exports);
+    }
 }

@@ -32,7 +32,7 @@ use crate::state::capture::coverage::Frontend;
 /// The tap of each table that the shim has, in the order of their registration.
 static TABLE_TAPS: OnceLock<Vec<TapId>> = OnceLock::new();
 
-/// The names that each printed report is narrowed to, by its tap. They outlast the resets of tshark's option `-M`.
+/// The names that each printed report is narrowed to, by its tap. They outlast tshark's resets of its session.
 static NARROWINGS: Mutex<BTreeMap<u32, Narrowing>> = Mutex::new(BTreeMap::new());
 
 /// Registers the tables, and the options that print the report. Their data is never freed.

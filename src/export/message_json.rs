@@ -152,6 +152,12 @@ impl<W: Write> MessageExport<W> {
         self.out.flush()
     }
 
+    /// Writes the messages that were held back, so that the export can go on with another [`State`].
+    pub(crate) fn end_session(&mut self, state: &State) {
+        self.failure = self.finish(state).err();
+        self.suspects = OriginalsOnly::default();
+    }
+
     /// Everything that may hide messages or fields: the defects of the capture, which the host passes in, and the
     /// messages that were only written in part.
     pub(crate) fn not_read(&self, mut entries: Vec<NotRead>) -> Vec<NotRead> {

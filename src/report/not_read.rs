@@ -20,6 +20,8 @@ const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reas
 /// warnings and notes for which the report has no room.
 pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead> {
     let mut list = NotReadList::of_traffic(&analysis.state);
+    list.entries
+        .extend(describe_session_resets(ResetLoss::EarlierFrames, &analysis.state));
     list.entries.extend(describe_oversized_messages(
         analysis.state.capture.coverage.oversized_messages,
     ));
@@ -52,6 +54,37 @@ pub(crate) fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<
         });
     }
     entries
+}
+
+/// The loss of an output when tshark resets its session.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ResetLoss {
+    /// The output is made at the end, from the last session.
+    EarlierFrames,
+    /// The output is printed as the frames come, but each session begins in the middle of the connections.
+    Context,
+}
+
+/// The entry for the sessions that tshark has discarded; `None` if there are none.
+pub(crate) fn describe_session_resets(loss: ResetLoss, state: &State) -> Option<NotRead> {
+    let count = state.capture.coverage.session_resets;
+    let often = match count {
+        0 => return None,
+        1 => "once".to_owned(),
+        _ => format!("{count} times"),
+    };
+    let effect = match loss {
+        ResetLoss::EarlierFrames => "the earlier files or frames are not covered",
+        ResetLoss::Context => {
+            "messages, acknowledgments and topic names may be missing, and other gaps before the last reset are not listed"
+        }
+    };
+    Some(NotRead {
+        reason: NotReadReason::Limit,
+        text: format!("tshark has reset its session {often}, for a new file (-b) or for -M, so {effect}").into(),
+        remedy: "Run kraftshark on all files: its memory does not grow with the capture".to_owned(),
+        count,
+    })
 }
 
 /// Messages or batches that could not be read for one reason.
@@ -120,7 +153,6 @@ impl NotReadList<'_> {
             account: state.byte_account(),
             entries: Vec::new(),
         };
-        list.add_session_resets();
         for (reason, unread) in list.account.unread.clone() {
             list.add_unread_bytes(reason, unread);
         }
@@ -359,16 +391,6 @@ impl NotReadList<'_> {
             "could not be read as valid Kafka. The capture lacks a part of the connection, so the sender may not be at fault",
             "Start the capture before the client connects, and use no snap length",
         ));
-    }
-
-    /// Adds the frames that tshark has made the plugin forget.
-    fn add_session_resets(&mut self) {
-        let count = self.state.capture.coverage.session_resets;
-        if count > 0 {
-            let text = say!("tshark has reset its session (-M), so this covers only the frames after the last reset");
-            let remedy = "Leave out -M, or use kraftshark, whose memory does not grow with the capture";
-            self.push(NotReadReason::Limit, count, text, remedy);
-        }
     }
 
     /// Adds the connections of which the capture has only the payload.

@@ -19,6 +19,7 @@ mod hosts;
 mod kafka_port;
 mod large_cluster;
 mod leaks;
+mod live;
 mod marks;
 mod messages;
 mod midstream;

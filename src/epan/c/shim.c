@@ -468,6 +468,13 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
     kraft_segment segment = kraft_segment_of(tvb, caller->tcp);
     kraft_split split;
 
+    /*
+     * An ICMP error only quotes a segment, so its message would repeat the original. The quote is still accepted, or
+     * another heuristic could claim the connection.
+     */
+    if (pinfo->flags.in_error_pkt)
+        return segment.captured_length;
+
     pdu.is_decrypted = caller->is_decrypted;
     pdu.frame_state = frame_state_of(pinfo, pdu.frame);
     pdu.first_id = pdu.frame_state->first_id;

@@ -168,6 +168,15 @@ impl RecordExport {
         }
     }
 
+    /// Forgets all but the options, so that the export can go on with another [`State`].
+    pub(crate) fn restart(&mut self) {
+        *self = RecordExport {
+            filter: std::mem::take(&mut self.filter),
+            avro: self.avro.take(),
+            ..RecordExport::default()
+        };
+    }
+
     /// Everything that may hide records: the defects of the capture, which the host passes in, and the messages and
     /// batches that could not be exported. Also the keys and values that could not be decoded as Avro.
     pub(crate) fn not_read(&self, mut entries: Vec<NotRead>, state: &State) -> Vec<NotRead> {

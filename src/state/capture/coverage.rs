@@ -18,7 +18,7 @@ pub(crate) struct Coverage {
     pub(crate) has_requests: bool,
     /// The bytes whose category is final: those of messages, and all of evicted connections.
     pub(crate) settled: ByteAccount,
-    /// The number of times that tshark has discarded the analysis of earlier frames (`-M`).
+    /// The number of times that tshark has discarded the analysis of earlier frames (`-b` or `-M`).
     pub(crate) session_resets: u64,
     /// The kind of program that reads the capture.
     pub(crate) frontend: Frontend,
