@@ -76,7 +76,7 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
     });
 }
 
-/// Ends the failures of the hosts that have not tried again, if another host has failed in the same way from their start,
+/// Ends the failures of the hosts that have not tried again, if another host has failed in the same way at the same time,
 /// and has got through since. The success of just any host would prove nothing, because a firewall may block a single one.
 fn end_shared_outages(out: &mut Recorder) {
     /// The maximum number of ended outages of a server with which each open one is compared.
@@ -98,8 +98,10 @@ fn end_shared_outages(out: &mut Recorder) {
         let own = episode.seen();
         let outages = ended.get(&(episode.server(), episode.symptom.name));
         outages.into_iter().flatten().any(|(other, recovery)| {
-            let began_together = other.first.time <= own.first.time + BRIEF && own.first.frame < other.last.frame;
-            began_together && own.last.frame < recovery.frame
+            // Hosts notice an outage at different times, and some give up at once.
+            let noticed_until = own.last.time.max(own.first.time + BRIEF);
+            let overlaps = other.first.time <= noticed_until && own.first.frame < other.last.frame;
+            overlaps && own.last.frame < recovery.frame
         })
     });
 }

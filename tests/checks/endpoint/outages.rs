@@ -54,13 +54,21 @@ fn an_outage_of_several_hosts_ends_when_one_of_them_gets_through() {
     let report = report_of_written(shared);
     assert!(!is_any_ongoing(&report), "{report}");
 
+    let mut noticed_late = outage_of(&[FIRST_CLIENT]);
+    for hosts in [SECOND_CLIENT, FIRST_CLIENT] {
+        noticed_late.refuse_between(hosts, 40_040, PORT);
+    }
+    produce(&mut noticed_late, SECOND_CLIENT, (41_000, PORT), 5);
+    let report = report_of_written(noticed_late);
+    assert!(!is_any_ongoing(&report), "{report}");
+
     // A firewall may block a single host.
     let mut single = outage_of(&[FIRST_CLIENT]);
     produce(&mut single, SECOND_CLIENT, (41_000, PORT), 5);
     let report = report_of_written(single);
     assert!(is_any_ongoing(&report), "{report}");
 
-    // A brief failure of all hosts does not end that.
+    // A later failure of the other host does not end that.
     let mut later = outage_of(&[FIRST_CLIENT]);
     later.refuse_between(SECOND_CLIENT, 40_000, PORT);
     produce(&mut later, SECOND_CLIENT, (41_000, PORT), 5);
