@@ -371,7 +371,7 @@ pub(crate) struct Episode {
     /// The number of attempts that have had an outcome.
     pub(crate) failed_connections: u32,
     /// Whether earlier attempts have had another error code or another outcome than the latest.
-    pub(crate) has_mixed_errors: bool,
+    pub(crate) has_mixed_failures: bool,
     /// `None` while the episode is open.
     pub(super) past: Option<Box<PastEpisodes>>,
 }
@@ -406,7 +406,7 @@ impl Episode {
             frames: failure.frames(),
             failed_connections: if failure.outcome.is_some() { failure.attempts } else { 0 },
             earlier_clients: Vec::new(),
-            has_mixed_errors: false,
+            has_mixed_failures: false,
             streak: failure.seen(),
             failure,
             number,
@@ -457,7 +457,7 @@ impl Episode {
             self.frames.extend(&failure.frames());
         }
         self.failed_connections += u32::from(failure.outcome.is_some());
-        self.has_mixed_errors |= failure.differs_from(self);
+        self.has_mixed_failures |= failure.differs_from(self);
         let is_alike = failure.outcome.is_none_or(|outcome| Some(outcome) == self.outcome)
             && failure.involved.error == self.involved.error;
         if !is_alike || failure.last.at.time - self.last.at.time > failure.max_pause {
@@ -498,7 +498,7 @@ impl Episode {
     pub(super) fn merge(&mut self, earlier: &Episode) {
         self.failure.first = std::cmp::min_by_key(self.first, earlier.first, |first| first.at.frame);
         self.failure.attempts = self.attempts.saturating_add(earlier.attempts);
-        self.has_mixed_errors |= earlier.has_mixed_errors || earlier.differs_from(self);
+        self.has_mixed_failures |= earlier.has_mixed_failures || earlier.differs_from(self);
         self.frames.extend(&earlier.frames);
         for cause in &earlier.causes {
             self.add_cause(*cause);
@@ -542,7 +542,7 @@ impl Episode {
         past.recovered_at = recovery;
 
         let Some(next) = next else { return };
-        self.has_mixed_errors |= next.has_mixed_errors || next.failure.differs_from(&self.failure);
+        self.has_mixed_failures |= next.has_mixed_failures || next.failure.differs_from(&self.failure);
         self.failure = Failure {
             first: self.first,
             attempts: self.attempts.saturating_add(next.attempts),

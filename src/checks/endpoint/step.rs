@@ -98,7 +98,7 @@ pub(super) struct FailedStep {
 /// Words the episodes in which some connections were refused, and others got no response. Neither was as frequent as both.
 pub(super) fn at_end(out: &mut Recorder) {
     out.revise(&[&CANNOT_CONNECT], |episode, _| {
-        if let (Component::Endpoint { client_host, server }, true) = (episode.component, episode.has_mixed_errors) {
+        if let (Component::Endpoint { client_host, server }, true) = (episode.component, episode.has_mixed_failures) {
             let text = say!(
                 "{host} failed to connect to {server} {often}, with a reset or without a response",
                 host = Argument::Party(client_host),

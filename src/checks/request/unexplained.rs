@@ -43,7 +43,7 @@ pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
     out.revise(symptoms, |episode, _| {
         if let (Component::Client(client, Some(api)), Some(code)) = (episode.component, episode.involved.error) {
             let error = Argument::Error(code);
-            let (errors, last) = if episode.has_mixed_errors {
+            let (errors, last) = if episode.has_mixed_failures {
                 (say!("different errors"), Some(say!(", the last time {error}", error)))
             } else {
                 (say!("{error}", error), None)
