@@ -125,15 +125,25 @@ fn a_refused_address_is_shown_with_the_response_that_advertised_it() {
     .assert_eq(&proof(&report("faults/clients-wrong-address").problems[0]));
 }
 
-/// The groups whose chart ends with another lag than the table has: the capture, the group, the lag in the chart, and the lag
-/// in the table.
-const DIFFERENT_LAGS: [(&str, &str, i64, Option<i64>); 4] = [
+/// The groups whose lag in the table is not the last one in the chart: the capture, the group, the lag in the chart, and
+/// the lag in the table.
+const DIFFERENT_LAGS: [(&str, &str, i64, Option<i64>); 13] = [
     // Only the table includes the records behind an open transaction.
     ("healthy-first-use.pcap", "first", 0, Some(6)),
     ("report-open-transaction.pcap", "billing", 0, Some(66)),
     // The table has no lag if the log end of a partition is out of date.
+    ("codecs-kafka-0.9.pcap", "readers-of-codec-none-1048576", 0, None),
+    ("codecs-kafka-0.10.pcap", "readers-of-codec-none-1048576", 0, None),
+    ("codecs-kafka-4.4.pcap", "readers-of-codec-none-1048576", 0, None),
+    ("codecs-kafka-4.4.pcap", "readers-of-codec-gzip-1048576", 0, None),
+    ("codecs-kafka-4.4.pcap", "readers-of-codec-snappy-1048576", 0, None),
+    ("codecs-kafka-4.4.pcap", "readers-of-codec-lz4-1048576", 0, None),
+    ("healthy-clients.pcap", "g-go", 0, None),
+    ("healthy-clients.pcap", "g-rdk", 0, None),
     ("report-poison-pill.pcap", "pill", 64, None),
     ("stuck-and-throttled.pcap", "pill", 64, None),
+    // Neither shows 0 for only some of the partitions, so the chart ends with the value before that.
+    ("symptom-added-partitions.pcap", "runners", 1, None),
 ];
 
 #[test]
@@ -165,21 +175,17 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
                 .iter()
                 .find(|row| row["group"] == &*lags.group)
                 .expect("the group should have a row");
+            let in_chart = *lags.lag.iter().flatten().next_back().expect("a chart has a value");
             let in_table = match row["lag"] {
                 kraft::Cell::Number(lag) => Some(lag),
                 _ => None,
-            };
-            // A lag that is unknown at the end of the capture is so in the last interval, too.
-            let in_chart = match in_table {
-                Some(_) => lags.lag.iter().flatten().next_back().copied(),
-                None => *lags.lag.last().expect("a chart has intervals"),
             };
             let exception = DIFFERENT_LAGS
                 .iter()
                 .find(|(file, group, ..)| path.ends_with(file) && *group == &*lags.group);
             let expected = match exception {
-                Some(&(_, _, chart, table)) => (Some(chart), table),
-                None => (in_table, in_table),
+                Some(&(_, _, chart, table)) => (chart, table),
+                None => (in_chart, Some(in_chart)),
             };
             assert_eq!((in_chart, in_table), expected, "{name}: {lags:?}");
         }

@@ -136,7 +136,7 @@ fn entries_of(report: &Report) -> Vec<String> {
 
 /// A text without the cluster id and the addresses of its clients. It gets those if others have the same names.
 fn without_addresses(text: &str) -> &str {
-    let qualifiers = [". Affected: ", ". In cluster"].into_iter();
+    let qualifiers = [". Affected: ", ". In cluster "].into_iter();
     let end = qualifiers.filter_map(|qualifier| text.find(qualifier)).min();
     &text[..end.unwrap_or(text.len())]
 }
