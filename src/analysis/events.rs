@@ -42,6 +42,7 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         connection.transport.gaps.stream = Some(frame.gaps);
         if frame.follows_gap {
             connection.transport.gaps.has_recent_gap = true;
+            connection.transport.gaps.last_gap_at = Some(frame.frame_ref.time);
         }
     }
 

@@ -211,6 +211,17 @@ impl Analysis {
         JudgedCapture::new(checks::at_end(&self.engine, &self.state), &self.state)
     }
 
+    /// An estimate of the work in [`judge`](Analysis::judge): the number of things that it looks at.
+    pub(crate) fn judgment_cost(&self) -> u64 {
+        /// An episode is copied, sorted and put into words.
+        const EPISODE_WEIGHT: usize = 10;
+
+        let state = &self.state;
+        let partitions = state.partitions.consumed.len() + state.partitions.produced.len();
+        let parties = state.connections.len() + state.clients.all.len() + state.groups.size();
+        (partitions + parties + self.engine.episode_count() * EPISODE_WEIGHT) as u64
+    }
+
     /// Writes the text of a finding.
     pub fn write_finding(&self, finding: &ExpertItem, out: &mut impl TextSink) {
         match self.engine.log.get(finding.finding) {

@@ -101,6 +101,7 @@ pub(crate) fn on_transitions(context: &Context, engine: &mut Engine) {
     for transition in &context.state.transitions {
         broker::on_transition(transition, context, out);
         delivery::on_transition(context, transition, out);
+        latency::on_transition(context, transition, out);
     }
 }
 

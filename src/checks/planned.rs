@@ -1,47 +1,111 @@
 //! While a broker is restarted, it closes and refuses connections, and its partitions and groups move. If the capture shows
-//! its controlled shutdown and its return, none of that is an alarm.
+//! its controlled shutdown and its return, none of that is an alarm. Nor is the wait for the first start of a cluster.
 
+use crate::checks::broker::response::{CANNOT_REGISTER, NOT_CONTROLLER};
 use crate::checks::endpoint::closed::DISCONNECTED;
 use crate::checks::endpoint::step::{CANNOT_CONNECT, CLOSED_EARLY, NO_FIRST_RESPONSE, UNKNOWN_HOST};
+use crate::checks::endpoint::unanswered::SLOW_RESPONSES;
+use crate::checks::quorum::fetch::{LOG_FETCH_FAILS, NODE_NOT_REGISTERED};
+use crate::checks::quorum::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::request::errors::REQUESTS_RETRIED;
 use crate::diagnosis::episode::Episode;
 use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::Rule;
 use crate::facts::redirects::is_unavailable;
 use crate::state::State;
 use crate::state::cluster::key::NodeId;
 use crate::state::cluster::life_cycle::PlannedRestart;
-use crate::thresholds::{BRIEF, SAME_EVENT};
+use crate::thresholds::{BRIEF, LONG, PATIENCE, SAME_EVENT};
+use crate::util::time::TimeDelta;
 
-/// Ends the episodes that a planned restart explains, and keeps them from being a warning however long they were.
+/// The symptoms of a server that is not running yet.
+static NOT_RUNNING: [&Rule; 4] = [&UNKNOWN_HOST, &CANNOT_CONNECT, &CLOSED_EARLY, &NO_FIRST_RESPONSE];
+
+/// Keeps the episodes that a planned restart or a first start explains from being a warning, however long they were.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    let mut restarts = Vec::new();
-    for (broker, life) in state.cluster.life_cycles.iter() {
-        restarts.extend(life.restarts.iter().map(|restart| (broker, *restart)));
-    }
-    let is_explained = |episode: &Episode| {
-        let mut concurrent = restarts.iter().filter(|(_, restart)| lies_within(episode, *restart));
-        concurrent.any(|(broker, _)| may_concern(episode, *broker, state))
-    };
+    excuse_restarts(state, out);
+    excuse_first_start(state, out);
+}
 
-    let symptoms = [
-        &UNKNOWN_HOST,
-        &CANNOT_CONNECT,
-        &CLOSED_EARLY,
-        &NO_FIRST_RESPONSE,
-        &DISCONNECTED,
-        &REQUESTS_RETRIED,
-    ];
-    out.resolve(&symptoms, |episode, _| is_explained(episode));
-    out.revise(&symptoms, |episode, _| {
+fn excuse(symptoms: &[&Rule], is_explained: impl Fn(&Episode) -> bool, out: &mut Recorder) {
+    out.revise(symptoms, |episode, _| {
         episode.failure.is_uncertain |= is_explained(episode);
         true
     });
 }
 
-/// Whether all failures of an episode are from the time of a restart. The capture may show the shutdown a moment after its
-/// first effects, and a broker only opens its listeners after it is unfenced.
-fn lies_within(episode: &Episode, restart: PlannedRestart) -> bool {
-    restart.began - SAME_EVENT <= episode.first.at.time && episode.last.at.time <= restart.ended + BRIEF
+fn excuse_restarts(state: &State, out: &mut Recorder) {
+    let mut restarts = Vec::new();
+    for (broker, life) in state.cluster.life_cycles.iter() {
+        restarts.extend(life.restarts.iter().map(|restart| (broker, *restart)));
+    }
+
+    let is_explained = |episode: &Episode| {
+        // A broker only opens its listeners after it is unfenced.
+        lies_within(episode, &restarts, BRIEF, |broker| may_concern(episode, broker, state))
+    };
+    let symptoms = [&NOT_RUNNING[..], &[&DISCONNECTED, &REQUESTS_RETRIED]].concat();
+    out.resolve(&symptoms, |episode, _| is_explained(episode));
+    excuse(&symptoms, is_explained, out);
+
+    // Any leader may wait for the broker as its follower, until that has caught up or the request times out.
+    let has_waited = |episode: &Episode| {
+        lies_within(episode, &restarts, PATIENCE, |broker| {
+            episode.cluster(state) == Some(broker.cluster)
+        })
+    };
+    excuse(&[&SLOW_RESPONSES], has_waited, out);
+}
+
+/// The nodes and the clients of a new cluster may be started in any order.
+fn excuse_first_start(state: &State, out: &mut Recorder) {
+    let mut starts = Vec::new();
+    for (broker, life) in state.cluster.life_cycles.iter() {
+        starts.extend(life.first_start.map(|time| (broker.cluster, time)));
+    }
+    let has_waited = |episode: &Episode| {
+        let error = episode.involved.error;
+        let is_wait = error.is_none_or(|code| is_unavailable(code) || code == NOT_CONTROLLER);
+        // The other brokers follow the first one. A failure that has not ended may be the beginning of a fault.
+        let delay = if episode.is_open() { TimeDelta::ZERO } else { LONG };
+        let has_stopped = !episode.is_open() || episode.is_stale(state.now);
+        let mut later = starts
+            .iter()
+            .filter(|(_, start)| episode.first.at.time < *start && episode.last.at.time <= *start + delay);
+        is_wait && has_stopped && later.any(|(cluster, _)| episode.cluster(state) == Some(*cluster))
+    };
+    excuse(&NOT_RUNNING, has_waited, out);
+    let of_nodes = [
+        &QUORUM_WITHOUT_LEADER,
+        &LOG_FETCH_FAILS,
+        &NODE_NOT_REGISTERED,
+        &CANNOT_REGISTER,
+    ];
+    excuse(&of_nodes, has_waited, out);
+}
+
+/// Whether an episode has begun during the restart of a broker that `is_concerned`, and has stopped at most `delay` after
+/// one. In a rolling restart, it is the sum of several episodes, none of which may be longer than that allows.
+fn lies_within(
+    episode: &Episode,
+    restarts: &[(NodeId, PlannedRestart)],
+    delay: TimeDelta,
+    is_concerned: impl Fn(NodeId) -> bool,
+) -> bool {
+    let length_of_restart_at = |time, tolerance| {
+        restarts.iter().find_map(|(broker, restart)| {
+            // The capture may show the shutdown a moment after its first effects.
+            let began = restart.began - SAME_EVENT;
+            let is_during = began <= time && time <= restart.ended + tolerance;
+            (is_during && is_concerned(*broker)).then(|| restart.ended - began)
+        })
+    };
+    let first = length_of_restart_at(episode.first.at.time, BRIEF);
+    let last = length_of_restart_at(episode.last.at.time, delay);
+    let (Some(first), Some(last)) = (first, last) else {
+        return false;
+    };
+    episode.longest_span() <= first.max(last) + delay
 }
 
 /// Whether an episode is about the address of a broker, or about a partition or group that it may have had.

@@ -211,7 +211,7 @@ pub(crate) struct Involved {
 
 impl Involved {
     /// Adds what a component names itself.
-    pub(super) fn with(mut self, component: Component) -> Involved {
+    pub(crate) fn with(mut self, component: Component) -> Involved {
         self.target = self.target.or(component.target());
         match component {
             Component::Endpoint { server, .. } => self.server = Some(server),

@@ -11,7 +11,7 @@ use super::log::ExpertLog;
 use super::rule::Rule;
 use super::store::EpisodeStore;
 use crate::net::clock::CaptureClock;
-use crate::thresholds::BRIEF;
+use crate::thresholds::{BRIEF, LONG, WINDOW};
 use crate::util::bounded::Cache;
 use crate::util::name::NameTable;
 use crate::util::pdu::{FindingId, PduId};
@@ -72,6 +72,11 @@ impl Engine {
         self.open.len()
     }
 
+    /// The number of open and past episodes.
+    pub(crate) const fn episode_count(&self) -> usize {
+        self.open.len() + self.past.len()
+    }
+
     /// All episodes, in no particular order.
     pub(crate) fn episodes(&self) -> impl Iterator<Item = &Rc<Episode>> {
         self.open.iter().chain(self.past.iter())
@@ -119,6 +124,12 @@ impl Engine {
     pub(crate) fn current(&self, component: Component, symptom: &Rule) -> Option<&Rc<Episode>> {
         let episodes = self.open.of_detail(component, Detail::Whole);
         episodes.iter().find(|episode| episode.symptom == symptom)
+    }
+
+    /// The [stall](super::recorder::Recorder::stall) of one detail of a component that was last recorded, unless it has ended.
+    pub(crate) fn open_stall(&self, component: Component, detail: Detail) -> Option<&Rc<Episode>> {
+        let episodes = self.open.of_detail(component, detail);
+        episodes.iter().find(|episode| episode.is_snapshot())
     }
 
     /// The components that were seen working.
@@ -200,6 +211,7 @@ impl Engine {
     pub(super) fn end(&mut self, episode: Rc<Episode>, recovery: Option<Location>, clock: &CaptureClock) {
         self.open.remove(&episode);
         if let Some(length) = episode.final_length(recovery, clock) {
+            self.close_past(&episode, length);
             let earlier = self.past.take(episode.component, &episode);
             let next = earlier.as_ref().map(|_| &*episode);
             let mut total = earlier.unwrap_or_else(|| Rc::clone(&episode));
@@ -207,20 +219,36 @@ impl Engine {
             sum.end(next, length, recovery);
             // After a restart, a client is redirected for one partition after another.
             if let (Detail::Target(_), Some(past), false) = (episode.detail, &mut sum.past, episode.is_redirect) {
-                past.is_recurring |= self.recurs_across_targets(&episode, length);
+                past.recurring_for = past.recurring_for.max(self.recurs_across_targets(&episode, length));
             }
             self.past.insert(total);
         }
         self.spare = Some(episode);
     }
 
-    /// Counts an episode that has ended, and returns whether its component keeps failing for one partition after another.
-    fn recurs_across_targets(&mut self, episode: &Episode, length: TimeDelta) -> bool {
+    /// Keeps a much `later` episode of this length from adding to the past ones, if either has lasted. Their sum would give
+    /// an outage the words, the cause and the time of a blip that is hours away.
+    pub(super) fn close_past(&mut self, later: &Episode, length: TimeDelta) {
+        let Some(earlier) = self.past.get(later.component, later) else {
+            return;
+        };
+        let has_lasted = length >= LONG || earlier.past.as_ref().is_some_and(|past| past.has_lasted());
+        if has_lasted && later.first.at.time - earlier.last.at.time > WINDOW {
+            let mut closed = Episode::clone(earlier);
+            self.past.remove(&closed);
+            closed.failure.closed_as = Some(closed.number);
+            self.past.insert(Rc::new(closed));
+        }
+    }
+
+    /// Counts an episode that has ended, and returns for how long its component has kept failing for one partition after
+    /// another, if it does.
+    fn recurs_across_targets(&mut self, episode: &Episode, length: TimeDelta) -> Option<TimeDelta> {
         let (window, last_frame) = self.across_targets.entry((episode.component, episode.symptom.name));
         // Episodes that overlap are one outage.
         let is_later = episode.first.at.frame > *last_frame;
         *last_frame = episode.last.at.frame.max(*last_frame);
-        is_later && window.add(episode, length)
+        if is_later { window.add(episode, length) } else { None }
     }
 
     /// Removes an episode, as if it had never been.

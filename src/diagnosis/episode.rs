@@ -19,7 +19,7 @@ use crate::state::State;
 use crate::state::capture::gaps::Senders;
 use crate::state::cluster::key::ClusterKey;
 use crate::state::occurrences::Occurrences;
-use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, PATIENCE, REPEATED, SAME_EVENT, STALE, WINDOW};
+use crate::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_BLIPS, PATIENCE, REPEATED, SAME_EVENT, STALE, WINDOW};
 use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::pdu::{FindingId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -35,6 +35,9 @@ pub(crate) enum Persistence {
     /// A state that lasts until the component works again, for as long as the capture would show that. With
     /// [`Detail::Server`], it is the state of one connection, which must have no gap since.
     Held,
+    /// A [stall](super::recorder::Recorder::stall) as it was at its last evidence. If it goes on, its check finds it again
+    /// at the end of the capture.
+    Snapshot,
     /// A failure that no retry cures. It lasts until the component works again.
     Final,
     /// Something that cannot be undone, such as lost records.
@@ -73,6 +76,8 @@ pub(crate) struct Failure {
     pub(crate) detail: Detail,
     /// Tells apart the episodes that the same success ends.
     pub(super) variant: FindingKey,
+    /// Tells apart the past episodes that later ones no longer add to: the number of the first of them.
+    pub(super) closed_as: Option<u32>,
     /// The SASL user of a client, if it is known. A success of another one ends nothing.
     pub(crate) user: Option<Name>,
     /// The observation with its latest numbers, and where to look. Without them, only findings describe the episode.
@@ -101,7 +106,7 @@ pub(crate) struct Failure {
     pub(crate) is_uncertain: bool,
     /// Whether the episode is serious however short it is, like a restart.
     pub(crate) is_setback: bool,
-    /// Whether the episode is only worth a note once it lies long in the past, like slowness or a retriable error.
+    /// Whether the failure passes by itself, like slowness or a retriable error.
     pub(crate) fades: bool,
     /// Whether the client goes on at another broker, so that it only fails if it keeps coming back: each attempt is
     /// redirected, or its group has moved since.
@@ -124,6 +129,7 @@ impl Failure {
             symptom,
             detail: Detail::Whole,
             variant: FindingKey::default(),
+            closed_as: None,
             user: None,
             words: None,
             involved: Involved::default(),
@@ -165,6 +171,15 @@ impl Failure {
             None => Some(self),
             Some(gap) if self.last.at.time - gap.time < PATIENCE => None,
             Some(gap) => Some(self.since(gap)),
+        }
+    }
+
+    /// Returns `None` if the capture may lack a message since the start of the failure that would refute it.
+    pub(crate) fn without_gap(self, component: Component, state: &State) -> Option<Failure> {
+        if state.would_show(self.senders(component, state), self.first.at) {
+            Some(self)
+        } else {
+            None
         }
     }
 
@@ -255,7 +270,7 @@ impl Failure {
         self
     }
 
-    /// Lets the episode become a note once it lies long in the past.
+    /// Lets the failure pass by itself: it is over without further evidence, and short episodes stop being a warning.
     pub(crate) const fn fading(mut self) -> Failure {
         self.fades = true;
         self
@@ -265,6 +280,16 @@ impl Failure {
     pub(crate) fn looping(mut self, repeat: Repeat) -> Failure {
         self.repeat = Some(Box::new(repeat));
         self
+    }
+
+    /// Whether this is a stall that was recorded before the end of the capture.
+    pub(crate) fn is_snapshot(&self) -> bool {
+        self.persistence == Persistence::Snapshot
+    }
+
+    /// Whether this is a past stall that may have been intended. It is no warning, however long it was.
+    pub(crate) fn is_pause(&self) -> bool {
+        self.is_snapshot() && self.may_be_intended
     }
 
     /// Whether the attempts are repeats, but too few or too rare for a loop.
@@ -289,12 +314,21 @@ impl Failure {
     }
 
     /// Whether the last attempt no longer speaks for the time `now`. That of a loop does until the next one is overdue.
-    pub(super) fn is_stale(&self, now: Timestamp) -> bool {
-        let limit = match self.repeat {
-            Some(_) => STALE.max(self.seen().mean_interval() * 2),
-            None => STALE,
-        };
-        self.persistence == Persistence::Transient && now - self.last.at.time > limit
+    pub(crate) fn is_stale(&self, now: Timestamp) -> bool {
+        let silence = now - self.last.at.time;
+        match self.persistence {
+            Persistence::Transient if self.repeat.is_some() => silence > STALE.max(self.seen().mean_interval() * 2),
+            Persistence::Transient => silence > STALE,
+            // A client that has moved to another broker never shows the end of its slowness.
+            Persistence::Final => self.fades && silence > PATIENCE,
+            Persistence::Snapshot => true,
+            Persistence::Held | Persistence::Damage => false,
+        }
+    }
+
+    /// Whether a failure that was found `later` has begun by the last evidence of this one.
+    pub(super) fn overlaps(&self, later: &Failure) -> bool {
+        later.first.at.frame <= self.last.at.frame
     }
 
     /// Whether two failures have different error codes, or different outcomes.
@@ -327,7 +361,9 @@ impl Failure {
         }
         let end = match self.persistence {
             Persistence::Held => now,
-            Persistence::Transient | Persistence::Final | Persistence::Damage => self.last.at.time,
+            Persistence::Transient | Persistence::Snapshot | Persistence::Final | Persistence::Damage => {
+                self.last.at.time
+            }
         };
         clock.observed_time(self.first.at.time, end).max(TimeDelta::ZERO)
     }
@@ -385,9 +421,16 @@ pub(super) struct PastEpisodes {
     pub(super) longest: TimeDelta,
     /// The place where the component worked again after the last episode. `None` if it just made no further attempt.
     pub(super) recovered_at: Option<Location>,
-    /// Whether the sliding window has ever had too many episodes.
-    pub(super) is_recurring: bool,
+    /// The longest time for which the sliding window has had too many episodes. `None` if it never had.
+    pub(super) recurring_for: Option<TimeDelta>,
     window: EpisodeWindow,
+}
+
+impl PastEpisodes {
+    /// Whether one episode, or the warning for many short ones, has lasted so long that it never fades.
+    pub(super) fn has_lasted(&self) -> bool {
+        self.longest >= LONG || self.recurring_for >= Some(LONG)
+    }
 }
 
 impl Deref for Episode {
@@ -399,6 +442,12 @@ impl Deref for Episode {
 }
 
 impl Episode {
+    /// The time from the first failure to the last, or the length of the longest episode if this is the sum of several.
+    pub(crate) fn longest_span(&self) -> TimeDelta {
+        let span = self.seen().duration();
+        self.past.as_ref().map_or(span, |past| past.longest.min(span))
+    }
+
     /// Opens an episode.
     pub(super) fn new(component: Component, failure: Failure, number: u32) -> Episode {
         Episode {
@@ -506,7 +555,7 @@ impl Episode {
         if let (Some(past), Some(other)) = (&mut self.past, &earlier.past) {
             past.count = past.count.saturating_add(other.count);
             past.longest = past.longest.max(other.longest);
-            past.is_recurring |= other.is_recurring;
+            past.recurring_for = past.recurring_for.max(other.recurring_for);
         }
     }
 
@@ -536,7 +585,7 @@ impl Episode {
     pub(super) fn end(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
         let latest = next.map_or(&self.failure, |next| &next.failure);
         let past = self.past.get_or_insert_default();
-        past.is_recurring |= past.window.add(latest, length);
+        past.recurring_for = past.recurring_for.max(past.window.add(latest, length));
         past.count = past.count.saturating_add(1);
         past.longest = past.longest.max(length);
         past.recovered_at = recovery;
@@ -557,27 +606,38 @@ impl Episode {
     }
 }
 
-/// The start of each episode in the sliding window, and whether it was more than a blip.
+/// The episodes in the sliding window.
 #[derive(Clone, Debug, Default)]
-pub(super) struct EpisodeWindow(SmallVec<[(Timestamp, bool); 1]>);
+pub(super) struct EpisodeWindow {
+    /// The start of each episode, and whether it was more than a blip.
+    starts: SmallVec<[(Timestamp, bool); 1]>,
+    /// The time since which there are too many.
+    crowded_since: Option<Timestamp>,
+}
 
 impl EpisodeWindow {
-    /// Adds an episode to the sliding window, and returns whether that now has too many.
-    pub(super) fn add(&mut self, episode: &Failure, length: TimeDelta) -> bool {
+    /// Adds an episode to the sliding window. If that now has too many, returns for how long it has had.
+    pub(super) fn add(&mut self, episode: &Failure, length: TimeDelta) -> Option<TimeDelta> {
         let start = episode.first.at.time;
         let is_serious = episode.is_setback || length >= BRIEF;
-        self.0.retain(|(earlier, _)| start - *earlier <= WINDOW);
+        self.starts.retain(|(earlier, _)| start - *earlier <= WINDOW);
         // Failures on several connections at once are one event.
-        match self.0.last_mut() {
+        match self.starts.last_mut() {
             Some((earlier, was_serious)) if (start - *earlier).abs() < SAME_EVENT => *was_serious |= is_serious,
-            _ => self.0.push((start, is_serious)),
+            _ => self.starts.push((start, is_serious)),
         }
 
-        let serious = self.0.iter().filter(|(_, is_serious)| *is_serious).count();
-        let is_full = self.0.len() >= MANY_BLIPS as usize;
-        if is_full {
-            self.0.remove(0);
+        if self.starts.len() > MANY_BLIPS as usize {
+            self.starts.remove(0);
         }
-        is_full || serious >= REPEATED as usize
+
+        let serious = self.starts.iter().filter(|(_, is_serious)| *is_serious).count();
+        let is_full = self.starts.len() >= MANY_BLIPS as usize;
+        if is_full || serious >= REPEATED as usize {
+            Some(start - *self.crowded_since.get_or_insert(start))
+        } else {
+            self.crowded_since = None;
+            None
+        }
     }
 }

@@ -13,7 +13,6 @@ use crate::bytes::expert::ExpertGroup;
 use crate::diagnosis::sentence::{Argument, Certainty};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::facts::redirects::is_unavailable;
 use crate::state::State;
 use crate::state::cluster::key::ClusterKey;
 use crate::state::connection::parties::ClientRole;
@@ -214,9 +213,20 @@ pub(crate) fn group_by_cause<'a>(problems: impl Iterator<Item = &'a Diagnosed>) 
         groups[index].members.push(problem);
     }
     for group in &mut groups {
-        group.members.sort_by_key(|member| order(member));
+        group
+            .members
+            .sort_by_key(|member| (order(member), rank_in_time(member)));
     }
     groups
+}
+
+/// Among equal problems, one that goes on provides the wording, or else one that was minutes longer than the others.
+fn rank_in_time(problem: &Diagnosed) -> Option<Reverse<u64>> {
+    if problem.is_ongoing {
+        return None;
+    }
+    let minutes = problem.episode.longest_span().as_secs_f64() / 60.0;
+    Some(Reverse(minutes as u64))
 }
 
 /// Folds the symptoms that follow from a violation of the protocol under its entry.
@@ -265,11 +275,13 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
         problem.headline.rule.is_only_in_report(),
         // People have read the error in a log.
         headline.rule.group != ExpertGroup::Response,
+        // A stall shows that something has waited, but not for what.
+        problem.episode.is_snapshot(),
     )
 }
 
 /// Folds each entry under an earlier one with which it shares an entity and overlaps in time. Of the resolved entries and
-/// the notes, only consequences and the waits during an outage are folded.
+/// the notes, only consequences, pauses and the waits during an outage are folded.
 fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
     let mut culprits: Vec<TimedEntry> = Vec::new();
     let mut by_entity: HashMap<Entity, Vec<usize>> = HashMap::default();
@@ -339,8 +351,12 @@ impl<'a> TimedEntry<'a> {
         let outlasts = !self.is_over && other.is_over && self.last_seen > other.last_seen + STALE;
         let culprit = other.group.main();
         let is_delay = culprit.is_outage() || culprit.episode.symptom.is_consequence;
-        let is_independent =
-            (is_delay && self.is_rejection()) || (culprit.is_outage() && self.has_stopped_before(other.first_seen));
+        let own = self.group.main();
+        let is_proven_rejection = own.is_rejection() && own.headline.certainty() == Certainty::Proven;
+        // No outage or slowness explains a wrong password, and no error of one client takes a server away.
+        let is_independent = (is_delay && is_proven_rejection)
+            || (own.is_outage() && culprit.is_rejection())
+            || (culprit.is_outage() && self.has_stopped_before(other.first_seen));
         overlaps && !outlasts && !is_independent && !self.group.is_peer_of(&other.group)
     }
 
@@ -349,13 +365,6 @@ impl<'a> TimedEntry<'a> {
         let main = self.group.main();
         let is_held = main.is_ongoing && main.episode.persistence == Persistence::Held;
         !is_held && !main.is_outage() && self.last_seen + STALE < began
-    }
-
-    /// Whether a server has rejected a client for a proven reason of its own, which no outage or slowness explains.
-    fn is_rejection(&self) -> bool {
-        let main = self.group.main();
-        let is_rejected = main.episode.involved.error.is_some_and(|code| !is_unavailable(code));
-        is_rejected && main.component.client().is_some() && main.headline.certainty() == Certainty::Proven
     }
 
     /// Folds another entry under this one.
@@ -465,7 +474,8 @@ struct Links {
 impl Links {
     /// The links of all problems of an entry.
     fn of(group: &EntryGroup, state: &State) -> Links {
-        let is_foldable = group.main().status <= Status::Degraded || group.main().is_consequence();
+        let main = group.main();
+        let is_foldable = main.status <= Status::Degraded || main.is_consequence() || main.episode.is_pause();
         let mut links = Links::default();
         // A violation of the protocol already has its consequences, and follows from nothing else.
         for member in group.members.iter().filter(|member| !member.is_violation()) {

@@ -72,6 +72,12 @@ impl Diagnosed {
         is_wait && self.headline.certainty() == Certainty::Symptom
     }
 
+    /// Whether a server has rejected a client for another reason than being unavailable.
+    pub(super) fn is_rejection(&self) -> bool {
+        let is_rejected = self.episode.involved.error.is_some_and(|code| !is_unavailable(code));
+        is_rejected && self.component.client().is_some()
+    }
+
     /// The server at which the problem shows, if there is one.
     pub(super) fn server(&self) -> Option<Endpoint> {
         self.episode.server().or(self.headline.occasion.involved.server)
@@ -214,7 +220,7 @@ impl<'a> JudgedCapture<'a> {
 
         // The causes of a failure that no success has followed are worth a note, even if it cannot be judged. After a
         // redirect, that success is at another broker.
-        let Some(open) = open.filter(|open| open.words.is_some() && !open.is_redirect) else {
+        let Some(open) = open.filter(|open| open.words.is_some() && !open.is_redirect && !open.is_snapshot()) else {
             return;
         };
         let is_stale = open.is_stale(self.state.now);

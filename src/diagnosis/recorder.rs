@@ -15,7 +15,7 @@ use super::log::ExpertItem;
 use super::rule::{Rule, RuleRole};
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
-use crate::thresholds::BRIEF;
+use crate::thresholds::{BRIEF, LONG};
 use crate::util::pdu::{FindingId, PduRef};
 
 /// The number of expert items in a PDU beyond which each rule only gets its first one. All are counted.
@@ -61,6 +61,10 @@ impl<'a> Recorder<'a> {
         checks(state, &mut out);
         out.release_unconfirmed();
         drop(out);
+        let open: Vec<_> = copy.open.iter().cloned().collect();
+        for episode in open {
+            copy.close_past(&episode, episode.length(state.now, &state.capture.clock));
+        }
         copy
     }
 
@@ -80,12 +84,7 @@ impl<'a> Recorder<'a> {
     pub(crate) fn failure(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_, 'a> {
         self.engine.make_room();
         if self.is_at_end {
-            self.occasion = Occasion {
-                location: failure.last,
-                event: None,
-                component,
-                involved: failure.involved.with(component),
-            };
+            self.occasion = occasion_at_last_evidence(component, &failure);
         } else if self.occasion.event.is_some() {
             self.engine.mark_evidence(self.occasion.location.at.frame);
         }
@@ -109,13 +108,65 @@ impl<'a> Recorder<'a> {
     /// Like [`failure`](Recorder::failure), for one that is inferred from the absence of a message since its start, such
     /// as a request to leave. Returns `None` if the capture may lack that message.
     pub(crate) fn absence(&mut self, component: Component, failure: Failure) -> Option<OpenEpisode<'_, 'a>> {
-        if !self
-            .state
-            .would_show(failure.senders(component, self.state), failure.first.at)
-        {
-            return None;
+        let failure = failure.without_gap(component, self.state)?;
+        Some(self.failure(component, failure))
+    }
+
+    /// Records a stall: a failure that a check finds in the state as a whole, with its start. The state forgets it when the
+    /// component goes on or is replaced. So the check runs for the messages that show it, as well as at the end.
+    ///
+    /// Stalls of one detail that overlap are one episode, which a [recovery](Recorder::recovery) ends. Returns `None` if the
+    /// failure adds nothing to what is recorded.
+    pub(crate) fn stall(&mut self, component: Component, failure: Failure) -> Option<OpenEpisode<'_, 'a>> {
+        let length = failure.length(self.state.now, &self.state.capture.clock);
+        let is_alarm = !failure.is_uncertain && !failure.is_normal_step(length);
+        let earlier = self.open_stall(component, failure.detail).cloned();
+        if !self.is_at_end {
+            return if is_alarm {
+                self.snapshot(component, failure, earlier)
+            } else {
+                None
+            };
+        }
+        match earlier.filter(|earlier| earlier.overlaps(&failure)) {
+            Some(same) if !is_alarm && same.seen().duration() >= LONG => return None,
+            Some(same) => self.engine.discard(&same),
+            None => {}
         }
         Some(self.failure(component, failure))
+    }
+
+    /// Records a stall as it is now. Of two that overlap, the one that is less likely intended stays, or else the longer one.
+    fn snapshot(
+        &mut self,
+        component: Component,
+        mut failure: Failure,
+        earlier: Option<Rc<Episode>>,
+    ) -> Option<OpenEpisode<'_, 'a>> {
+        if failure.persistence == Persistence::Held {
+            failure.last = self.occasion.location;
+        }
+        // The words have the offsets of this stall, so it must not add up with others.
+        let start = failure.first.at.frame;
+        let failure = failure
+            .lasting(Persistence::Snapshot)
+            .normal_for(LONG)
+            .separate_for(start);
+
+        let weight = |stall: &Failure| (!stall.may_be_intended, stall.seen().duration());
+        let mut causes = SmallVec::new();
+        match earlier {
+            Some(earlier) if !earlier.overlaps(&failure) => self.engine.end(earlier, None, &self.state.capture.clock),
+            Some(same) if weight(&same) > weight(&failure) => return None,
+            Some(same) => {
+                causes.clone_from(&same.causes);
+                self.engine.discard(&same);
+            }
+            None => {}
+        }
+        let mut episode = self.failure(component, failure);
+        episode.explained_by(causes);
+        Some(episode)
     }
 
     /// At the end of the capture, limits each held state to its evidence if the capture may lack its end.
@@ -349,7 +400,10 @@ impl<'a> Recorder<'a> {
 
     /// Counts a finding in the log, and shows it if it is due.
     fn log(&mut self, key: FindingKey, finding: Finding, episode: Option<&Episode>) -> FindingId {
-        let occasion = self.occasion_of(&finding);
+        let occasion = match episode {
+            Some(stall) if stall.is_snapshot() => occasion_at_last_evidence(stall.component, stall),
+            _ => self.occasion_of(&finding),
+        };
 
         let known = self.engine.log.repeat(key, &occasion);
         let id = known.unwrap_or_else(|| self.engine.log.new_id());
@@ -378,7 +432,7 @@ impl<'a> Recorder<'a> {
 
     /// A cause may wait for several attempts, and then stands for all of them, unless they had one that is as serious.
     fn adopt_attempts(&self, cause: &mut LoggedFinding, episode: &Episode) {
-        if self.is_at_end {
+        if self.is_at_end || episode.is_snapshot() {
             cause.finding.evidence = episode.first.pdu;
             cause.occurrences = episode.seen();
             cause.frames = episode.frames.clone();
@@ -395,6 +449,16 @@ impl<'a> Recorder<'a> {
             cause.clients.clone_from(&episode.earlier_clients);
             add_client(&mut cause.clients, cause.occasion.involved.client);
         }
+    }
+}
+
+/// The occasion for the causes of a failure that was found in the state, and not in the current message.
+fn occasion_at_last_evidence(component: Component, failure: &Failure) -> Occasion {
+    Occasion {
+        location: failure.last,
+        event: None,
+        component,
+        involved: failure.involved.with(component),
     }
 }
 

@@ -8,7 +8,7 @@ use super::repeat::Repeat;
 use super::rule::RuleRole;
 use super::sentence::{Argument, Extent, measured, say, seconds};
 use crate::net::clock::CaptureClock;
-use crate::thresholds::{BRIEF, LATE_RESPONSE, LONG, LONG_AGO, PATIENCE, REPEATED};
+use crate::thresholds::{BRIEF, LATE_RESPONSE, LONG, LONG_AGO, REPEATED};
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// The status of a component with regard to one symptom, and the numbers behind it.
@@ -107,10 +107,10 @@ pub(super) fn judge(
     let over_time = with_open.as_ref().or(past).and_then(|total| {
         let past = total.past.as_ref()?;
         Some(Judgment {
-            status: status_over_time(total, past, now),
+            status: status_over_time(total, past, has_worked, now),
             episode: Rc::clone(total),
             length: past.longest,
-            is_ongoing: at_end.is_some() || keeps_recurring(total, past, now),
+            is_ongoing: at_end.is_some() || (keeps_recurring(total, past, now) && !has_faded(total, has_worked, now)),
         })
     });
 
@@ -121,18 +121,6 @@ pub(super) fn judge(
     if let RuleRole::Symptom(ceiling) = worst.episode.symptom.role {
         worst.status = worst.status.max(ceiling);
     }
-    if has_stopped(&worst.episode, now) {
-        worst.status = worst.status.max(Status::Degraded);
-        worst.is_ongoing = false;
-    }
-    if worst.status <= Status::Degraded && has_faded(&worst.episode, has_worked, now) {
-        worst.status = if worst.episode.recovered_at().is_some() {
-            Status::Recovered
-        } else {
-            Status::Unsure
-        };
-        worst.is_ongoing = false;
-    }
     Some(worst)
 }
 
@@ -140,7 +128,8 @@ pub(super) fn judge(
 fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Timestamp) -> Option<Status> {
     let has_never_worked = !has_worked && episode.attempts >= REPEATED;
     let is_normal = episode.is_normal_step(length) || episode.is_followed_redirect();
-    if is_normal || (episode.is_stale(now) && !has_never_worked) {
+    let has_given_up = has_never_worked && episode.persistence == Persistence::Transient;
+    if is_normal || (episode.is_stale(now) && !has_given_up) {
         return None;
     }
 
@@ -159,8 +148,10 @@ fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Ti
 }
 
 /// The status for all episodes together.
-fn status_over_time(total: &Failure, past: &PastEpisodes, now: Timestamp) -> Status {
-    if !total.is_uncertain && (past.is_recurring || past.longest >= LONG) {
+fn status_over_time(total: &Failure, past: &PastEpisodes, has_worked: bool, now: Timestamp) -> Status {
+    let is_unended_slowness = total.fades && total.persistence == Persistence::Final && past.recovered_at.is_none();
+    let still_counts = (past.recurring_for.is_some() || is_unended_slowness) && !has_faded(total, has_worked, now);
+    if !total.is_uncertain && !total.is_pause() && (still_counts || past.has_lasted()) {
         Status::Degraded
     } else if past.recovered_at.is_some() && !keeps_recurring(total, past, now) {
         Status::Recovered
@@ -172,11 +163,6 @@ fn status_over_time(total: &Failure, past: &PastEpisodes, now: Timestamp) -> Sta
 /// Whether episodes have come back until the end of the capture, so that the next one was not due yet.
 fn keeps_recurring(total: &Failure, past: &PastEpisodes, now: Timestamp) -> bool {
     past.count >= REPEATED && now - total.last.at.time < total.seen().duration() / i64::from(past.count - 1)
-}
-
-/// Whether slowness has had no evidence for a while. A client that has moved to another broker never shows its end.
-fn has_stopped(episode: &Failure, now: Timestamp) -> bool {
-    episode.fades && episode.persistence == Persistence::Final && now - episode.last.at.time > PATIENCE
 }
 
 /// Whether a failure that passes by itself has stopped long ago. For a sender that has never worked, it has not passed.
@@ -263,12 +249,31 @@ mod tests {
     }
 
     #[test]
-    fn slowness_without_further_evidence_becomes_a_warning_and_then_a_note() {
-        let slow = attempt(0).lasting(Persistence::Final).fading();
-        let at = |now| status_after(&[(vec![slow.clone()], None)], true, now);
+    fn slowness_without_further_evidence_only_stays_a_warning_if_it_has_lasted() {
+        let statuses = |start| {
+            let slow = attempt(20).since(at(start)).lasting(Persistence::Final).fading();
+            [50, 51, 9000].map(|now| status_after(&[(vec![slow.clone()], None)], true, now))
+        };
         assert_eq!(
-            [at(30), at(31), at(61)],
+            statuses(0),
+            [Status::Failing, Status::Degraded, Status::Degraded].map(Some)
+        );
+        assert_eq!(
+            statuses(1),
             [Status::Failing, Status::Degraded, Status::Unsure].map(Some)
+        );
+    }
+
+    #[test]
+    fn retriable_blips_only_stay_a_warning_if_they_were_one_for_long() {
+        let hours_after = |count: i64| {
+            let blip = |index: i64| (vec![attempt(index * 5).fading()], Some(index * 5 + 1));
+            status_after(&Vec::from_iter((0..count).map(blip)), true, 9000)
+        };
+        // The tenth blip makes the warning.
+        assert_eq!(
+            [13, 14].map(hours_after),
+            [Status::Recovered, Status::Degraded].map(Some)
         );
     }
 

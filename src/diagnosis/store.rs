@@ -23,6 +23,7 @@ fn search(episodes: &[Rc<Episode>], failure: &Failure) -> Result<usize, usize> {
             .detail
             .cmp(&failure.detail)
             .then_with(|| (episode.variant, episode.user).cmp(&(failure.variant, failure.user)))
+            .then_with(|| episode.closed_as.cmp(&failure.closed_as))
             .then_with(|| episode.symptom.name.cmp(failure.symptom.name))
     })
 }

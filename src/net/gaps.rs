@@ -1,6 +1,7 @@
 //! The parts of a connection that the capture lacks: packets, the ends of packets, or a whole direction.
 
 use super::recognize::Side;
+use crate::util::time::Timestamp;
 
 /// The gaps that the TCP headers of a connection show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,6 +21,8 @@ pub(crate) struct CaptureGaps {
     pub(crate) stream: Option<StreamGaps>,
     /// Whether there was a hole since the last response.
     pub(crate) has_recent_gap: bool,
+    /// The time of the last frame that has shown a gap.
+    pub(crate) last_gap_at: Option<Timestamp>,
     /// Whether a snap length has truncated segments.
     pub(crate) is_truncated: bool,
     /// Whether the first bytes of the connection were not read.
@@ -70,6 +73,11 @@ impl CaptureGaps {
 
     /// Whether a response to the last requests, or a close, may have been sent without appearing in the capture.
     pub(crate) fn may_hide_response(&self) -> bool {
-        self.has_recent_gap || self.is_truncated || self.lacks_tcp || self.lacks_direction()
+        self.has_recent_gap || self.is_partial()
+    }
+
+    /// Whether the capture lacks a part of the connection throughout, and not only single packets.
+    pub(crate) fn is_partial(&self) -> bool {
+        self.is_truncated || self.lacks_tcp || self.lacks_direction()
     }
 }

@@ -385,6 +385,12 @@ impl IncrementalReader<'_> {
         updates
     }
 
+    /// An estimate of the work in [`problem_updates`](IncrementalReader::problem_updates) that does not depend on the machine.
+    /// The unit is the work for one client or partition.
+    pub fn update_cost(&self) -> u64 {
+        self.pipeline.processor.sink.analysis.judgment_cost()
+    }
+
     /// Stops reading, and returns the report for the frames that were read.
     pub fn report(mut self) -> Report {
         self.pipeline.processor.finish();

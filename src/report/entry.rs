@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::ops::Range;
 
 use foldhash::{HashMap, HashSet};
 
 use super::cell::{Cell, Cells};
 use super::filter;
 use super::rule_name::RuleName;
+use super::text::lines::TimeFormat;
 use crate::bytes::expert::Severity;
 use crate::diagnosis::component::ReaderId;
 use crate::diagnosis::component::{Component, ComponentKind, Status};
@@ -19,7 +21,7 @@ use crate::diagnosis::sentence::{Argument, Certainty, Sentence, say};
 use crate::facts::client::ClientKey;
 use crate::report::scope::Labels;
 use crate::state::State;
-use crate::thresholds::STALE;
+use crate::thresholds::{LONG, STALE};
 use crate::util::name::{Name, NameKind, NameTable, RedactableText};
 use crate::util::pdu::FrameRef;
 use crate::util::time::Timestamp;
@@ -52,6 +54,9 @@ pub struct Entry {
     /// Whether the entry still holds at the end of the capture. A warning may be about episodes that have ended.
     #[serde(default)]
     pub ongoing: bool,
+    /// Whether the entry is about a long pause in consuming that is over, and may have been intended.
+    #[serde(default)]
+    pub pause: bool,
     /// The suggested fix. May be empty.
     pub remedy: RedactableText,
     /// All affected clients, brokers and nodes.
@@ -247,7 +252,11 @@ impl<'a> EntryBuilder<'a> {
         let listed = room.take(groups);
         let with_related = |group: &EntryGroup| {
             let mut entry = self.entry(group);
-            if let Some(outcome) = self.outcome(group) {
+            self.write_periods(group, &mut entry.text);
+            if let Some(end) = end_of_stalls(group) {
+                say!("It was over by ").write_next(&self.state.names, &mut entry.text);
+                entry.text.text.push_str(&self.time_format().seconds(end));
+            } else if let Some(outcome) = self.outcome(group) {
                 outcome.write_next(&self.state.names, &mut entry.text);
             }
             entry.related = room
@@ -258,6 +267,22 @@ impl<'a> EntryBuilder<'a> {
             entry
         };
         listed.iter().map(with_related).collect()
+    }
+
+    /// Lists the times at which the fault of an entry has lasted, if there are several.
+    fn write_periods(&self, group: &EntryGroup, out: &mut RedactableText) {
+        let periods = lasting_periods(group);
+        if periods.len() < 2 || group.main().status == Status::Unsure {
+            return;
+        }
+        say!("It was seen ").write_next(&self.state.names, out);
+        write_abbreviated_list(&periods, out, |period, out| {
+            let _ = write!(out.text, "from {}", self.time_format().range(period.start, period.end));
+        });
+    }
+
+    fn time_format(&self) -> TimeFormat {
+        TimeFormat::between(self.state.capture.coverage.start, self.state.now)
     }
 
     /// The outcome of an entry that is over, if the capture tells. The past tense alone does not claim a recovery.
@@ -332,6 +357,7 @@ impl<'a> EntryBuilder<'a> {
             text,
             cause,
             ongoing: group.members.iter().any(|member| member.is_ongoing),
+            pause: main.episode.is_pause(),
             remedy: self.remedy(&main.headline),
             who: affected_parties(&headlines)
                 .iter()
@@ -424,6 +450,36 @@ impl<'a> EntryBuilder<'a> {
         write_other_targets(problems, names, &mut text);
         text.compact()
     }
+}
+
+/// The time by which the stalls of an entry had ended. Returns `None` unless all its problems are stalls that have.
+fn end_of_stalls(group: &EntryGroup) -> Option<Timestamp> {
+    let mut end = None;
+    for member in &group.members {
+        if !member.episode.is_snapshot() {
+            return None;
+        }
+        end = end.max(Some(member.recovery()?.at.time));
+    }
+    end
+}
+
+/// The separate periods in which the problems of an entry have lasted, in order. That of the main one may be short.
+fn lasting_periods(group: &EntryGroup) -> Vec<Range<Timestamp>> {
+    let period_of = |member: &Diagnosed| member.episode.first.at.time..member.episode.last.at.time;
+    let mut periods: Vec<_> = group.members.iter().copied().map(period_of).collect();
+    periods.sort_by_key(|period| period.start);
+    periods.dedup_by(|later, earlier| {
+        let continues = later.start - earlier.end < LONG;
+        if continues {
+            earlier.end = earlier.end.max(later.end);
+        }
+        continues
+    });
+    let main = period_of(group.main());
+    periods
+        .retain(|period| period.end - period.start >= LONG || (period.start <= main.start && main.end <= period.end));
+    periods
 }
 
 /// The parties of these problems, without duplicates.

@@ -9,7 +9,7 @@ use crate::thresholds::BRIEF;
 
 /// The verdict of a report in words.
 pub(super) struct Headline {
-    /// The first sentence, without a full stop.
+    /// The first line, without a full stop at its end.
     pub(super) title: String,
     /// The sentences that qualify the title.
     pub(super) detail: Option<String>,
@@ -35,8 +35,13 @@ impl Headline {
                 ("No Kafka messages found", Some(advice))
             }
         };
+        let title = match report.resolved.iter().filter(|entry| entry.pause).count() {
+            0 => title.to_owned(),
+            1 => format!("{title}. 1 pause is listed under Resolved"),
+            pauses => format!("{title}. {pauses} pauses are listed under Resolved"),
+        };
         Some(Headline {
-            title: title.to_owned(),
+            title,
             detail,
             footnote: None,
         })

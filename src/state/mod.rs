@@ -22,6 +22,7 @@ mod topic_names;
 pub(crate) mod update;
 
 use crate::facts::admin::ChangeSubject;
+use crate::facts::errors::TopicPartition;
 use crate::state::capture::CaptureState;
 use crate::state::client::Clients;
 use crate::state::cluster::ClusterState;
@@ -36,7 +37,7 @@ use crate::state::partition::producer_account::Duplicates;
 use crate::state::partition::reader_account::{ReaderChange, ReaderKey};
 use crate::state::partition::replicas::PartitionChange;
 use crate::state::timeline::TimelineState;
-use crate::util::name::NameTable;
+use crate::util::name::{Name, NameTable};
 use crate::util::time::Timestamp;
 
 /// The last known state of all clusters, brokers, clients and connections.
@@ -108,6 +109,12 @@ pub(crate) enum Transition {
     Reader(ReaderKey, ReaderChange),
     /// An account has moved from this key to the share group of its consumer.
     ReaderRenamed(ReaderKey),
+    /// A response has shown again that records of a partition wait long for a commit of this group.
+    GroupWaits(Name, TopicPartition),
+    /// The committed offset of this group has advanced after a long time, or for the first time.
+    GroupResumed(Name, TopicPartition),
+    /// The lag of the consumer that has got the response may have kept growing in this partition.
+    LagGrew(TopicPartition),
     /// Topic ids have got their names, and their state has moved there.
     TopicsNamed,
     /// A producer has sent records that may now be in the log twice.

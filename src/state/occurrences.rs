@@ -1,6 +1,6 @@
 //! Counts how often something has happened, and over which period.
 
-use crate::thresholds::LATE_RESPONSE;
+use crate::thresholds::{LATE_RESPONSE, WINDOW};
 use crate::util::pdu::{FrameRef, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
 
@@ -108,6 +108,31 @@ impl RepeatedOffset {
         RepeatedOffset {
             offset,
             occurrences: Occurrences::after(earlier, pdu),
+        }
+    }
+}
+
+/// The longest delay that is usual for a client, such as that of its commits. A single stall must not excuse all later ones,
+/// so a delay is forgotten unless a similar one follows within the [`WINDOW`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct UsualDelay {
+    pub(crate) longest: TimeDelta,
+    /// The time at which earlier delays were last forgotten.
+    pub(crate) since: Timestamp,
+    /// The end of the last delay that was more than half as long.
+    pub(crate) confirmed_at: Timestamp,
+}
+
+impl UsualDelay {
+    /// Adds a delay that ends at `now`.
+    pub(crate) fn record(&mut self, delay: TimeDelta, now: Timestamp) {
+        if delay * 2 > self.longest {
+            self.longest = self.longest.max(delay);
+            self.confirmed_at = now;
+        } else if now - self.confirmed_at > WINDOW {
+            self.longest = delay;
+            self.since = now;
+            self.confirmed_at = now;
         }
     }
 }

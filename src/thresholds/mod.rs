@@ -30,7 +30,7 @@ pub(crate) const REGISTRATION: TimeDelta = TimeDelta::from_secs(45);
 /// After this time without a failure, the next one starts a new episode. TCP's backoff for a SYN reaches half of it.
 pub(crate) const EPISODE_GAP: TimeDelta = TimeDelta::from_secs(64);
 
-/// Slowness and retriable errors that have stopped this long before the end of the capture are no longer a warning.
+/// Short episodes of slowness or retriable errors are no longer a warning if they have stopped this long before the end.
 pub(crate) const LONG_AGO: TimeDelta = TimeDelta::from_secs(60);
 
 /// Episodes only add up within this sliding window, so hours of healthy traffic give no warning.

@@ -37,6 +37,11 @@ impl<T> NumberedList<T> {
         self.first_recent + self.recent.len() as u32
     }
 
+    /// The number of values that are kept.
+    pub(crate) fn len(&self) -> usize {
+        self.retained.len() + self.recent.len()
+    }
+
     /// Adds a value, and returns its number.
     pub(crate) fn push(&mut self, value: T) -> u32 {
         self.recent.push(value);

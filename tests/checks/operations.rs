@@ -109,6 +109,27 @@ fn a_planned_restart_only_excuses_what_it_explains() {
 }
 
 #[test]
+fn the_wait_for_the_first_start_of_a_cluster_is_no_warning() {
+    const NOT_CONTROLLER: i16 = 41;
+
+    let verdict = |epoch| {
+        let mut scenario = Scenario::new();
+        let connection = scenario.connect(HOST_1);
+        for _ in 0..55 {
+            scenario.request(connection, 4, &registration(1));
+            scenario.respond(connection, &rejected(NOT_CONTROLLER));
+            scenario.pause(1000);
+        }
+        scenario.request(connection, 4, &registration(1));
+        scenario.respond(connection, &accepted(epoch));
+        scenario.request(connection, 1, &heartbeat(1, epoch));
+        scenario.respond(connection, &unfenced());
+        report(&scenario).verdict
+    };
+    assert_eq!([12, 9000].map(verdict), [Verdict::Ok, Verdict::Warnings]);
+}
+
+#[test]
 fn the_next_process_may_wait_for_the_session_of_one_that_has_shut_down() {
     const DUPLICATE_BROKER_REGISTRATION: i16 = 101;
 

@@ -8,7 +8,7 @@ use crate::support::batches::fetch_response;
 use crate::support::consumer::Consumer;
 use crate::support::reports::{cells, report, rows};
 use crate::support::scenario::{HOST_1, Scenario};
-use crate::support::scenes::progress::{NOTHING, TOPIC_ID, report_isr, reported_rules};
+use crate::support::scenes::progress::{TOPIC_ID, report_isr, reported_rules};
 
 /// The client `worker` fetches by topic id from offset 20, every 5 s and with `read_committed`.
 fn fetch_by_id(scenario: &mut Scenario, times: usize, result: PartitionData) {
@@ -44,7 +44,8 @@ fn a_transaction_that_began_under_a_topic_id_ends_under_its_name() {
     name_topic(&mut scenario);
     assert_eq!(reported_rules(&scenario), ["transaction_open"]);
     fetch_by_id(&mut scenario, 1, ending_at(30));
-    assert_eq!(reported_rules(&scenario), NOTHING);
+    assert_eq!(reported_rules(&scenario), ["[transaction_open]"]);
+    assert!(!report(&scenario).warnings[0].ongoing);
 }
 
 #[test]

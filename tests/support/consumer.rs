@@ -1,5 +1,7 @@
 //! A consumer of the partition `orders-0` in the group `billing`, step by step.
 
+use std::ops::Range;
+
 use kafka_protocol::messages::consumer_protocol_assignment::TopicPartition;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -16,6 +18,7 @@ use kraft::internals::net::recognize::Side;
 
 use super::batches::fetch_response;
 use super::scenario::{ConnectionHandle, HOST_1, Scenario};
+use super::scenes::progress::records;
 
 /// The name of the topic that the consumer reads.
 pub fn orders() -> TopicName {
@@ -197,6 +200,19 @@ impl<'t> Consumer<'t> {
         partition.high_watermark = end;
         partition.last_stable_offset = self.last_stable_offset.unwrap_or(end);
         self.exchange(12, &request, &response)
+    }
+
+    /// Fetches the record at `offset`, which is the last one.
+    pub fn fetch_record(&mut self, offset: i64) -> &mut Self {
+        self.fetch(offset, records(offset..offset + 1), offset + 1)
+    }
+
+    /// Works as it should: every 5 s, it sends a heartbeat, fetches one of these records, and commits it.
+    pub fn consume(&mut self, offsets: Range<i64>) -> &mut Self {
+        for offset in offsets {
+            self.heartbeat_after(5).fetch_record(offset).commit(offset + 1);
+        }
+        self
     }
 
     /// Commits an offset successfully.

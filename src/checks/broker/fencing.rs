@@ -19,7 +19,7 @@ use crate::state::State;
 use crate::state::cluster::broker::{BrokerStatus, LastHeartbeat};
 use crate::state::cluster::heartbeat::SessionEnd;
 use crate::state::cluster::key::NodeId;
-use crate::state::cluster::life_cycle::Unfencing;
+use crate::state::cluster::life_cycle::{LifeCycle, Unfencing};
 use crate::state::cluster::status::ProcessStatus;
 use crate::thresholds::{PATIENCE, REPEATED};
 use crate::util::pdu::{PduId, PduRef};
@@ -69,24 +69,44 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         if life.status != BrokerStatus::Fenced || out.current(broker, &HEARTBEATS_STOPPED).is_some() {
             continue;
         }
-        let failure = if life.is_down {
-            fenced(id, life.confirmed).lasting(Persistence::Held)
+        if life.is_down {
+            let failure = fenced(id, life.confirmed).lasting(Persistence::Held);
+            add_causes(&mut out.failure(broker, failure.since(life.since)));
         } else {
-            let text = say!(
-                "Broker {id} has registered, but has not been unfenced {long}",
-                id,
-                long = Extent::HowLong
-            );
-            let remedy = "See in its log what it waits for, such as log recovery or the metadata log";
-
-            // How long a start takes depends on the broker's partitions.
-            Failure::new(&BROKER_NOT_UNFENCED, life.confirmed)
-                .saying(text, remedy)
-                .normal_for(PATIENCE)
-        };
-        add_causes(&mut out.failure(broker, failure.since(life.since)));
+            not_unfenced(node, life, out);
+        }
     }
     rare_heartbeats(state, out);
+}
+
+/// Checks a broker that a heartbeat response finds still starting. A planned restart may take as long as it needs.
+pub(super) fn follow_start(context: &Context, out: &mut Recorder) {
+    let Some((cluster, id)) = context.subject else { return };
+    let node = context.state.node_in(cluster, id);
+    let Some(life) = context.state.cluster.life_cycles.get(&node) else {
+        return;
+    };
+    if life.status == BrokerStatus::Fenced && !life.is_down && life.shutdown_at.is_none() {
+        not_unfenced(node, life, out);
+    }
+}
+
+fn not_unfenced(node: NodeId, life: &LifeCycle, out: &mut Recorder) {
+    let text = say!(
+        "Broker {id} has registered, but has not been unfenced {long}",
+        id = node.id,
+        long = Extent::HowLong
+    );
+    let remedy = "See in its log what it waits for, such as log recovery or the metadata log";
+
+    // How long a start takes depends on the broker's partitions.
+    let failure = Failure::new(&BROKER_NOT_UNFENCED, life.confirmed)
+        .saying(text, remedy)
+        .since(life.since)
+        .normal_for(PATIENCE);
+    if let Some(mut episode) = out.stall(Component::Broker(node), failure) {
+        add_causes(&mut episode);
+    }
 }
 
 fn fenced(id: i32, at: PduRef) -> Failure {

@@ -12,14 +12,15 @@ mod migration;
 mod processes;
 mod replicas;
 mod request;
-mod response;
+pub(super) mod response;
 mod restarts;
 mod reverts;
 mod shutdown;
 
 use crate::checks::context::Context;
 use crate::diagnosis::component::Component;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::episode::Detail;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::Rule;
 use crate::schema::messages::{
     BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST, BROKER_REGISTRATION_RESPONSE,
@@ -64,6 +65,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
         id if id == BROKER_HEARTBEAT_RESPONSE.id => {
             heartbeat::on_response(context, out);
             fencing::still_fenced(context, out);
+            fencing::follow_start(context, out);
             shutdown::takes_long(context, out);
         }
         id if id == FETCH_RESPONSE.id && !context.log.is_empty() => metadata_log::on_records(context, out),
@@ -81,9 +83,14 @@ pub(super) fn on_transition(transition: &Transition, context: &Context, out: &mu
             restarts::on_steps(*node, steps, out);
             if steps.is_running {
                 out.success(Component::Broker(*node));
+                let of_start = [&response::CANNOT_REGISTER, &fencing::BROKER_NOT_UNFENCED];
+                out.recovery(Component::Broker(*node), Detail::Whole, any_of(&of_start));
             }
         }
-        Transition::Partition(change) => replicas::on_change(change, context.cluster(), out),
+        Transition::Partition(change) => {
+            replicas::on_change(change, context.cluster(), out);
+            replicas::on_caught_up(change, context, out);
+        }
         Transition::Reverted(subject) => reverts::on_revert(*subject, context, out),
         _ => {}
     }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use crate::checks::context::Context;
 use crate::checks::words::counted;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
 use crate::facts::errors::TopicPartition;
@@ -86,6 +87,37 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
     }
 }
 
+/// Records the replicas that return to an ISR after they had dropped out. The longest absence stands for those of a broker.
+pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mut Recorder) {
+    for replica in &change.caught_up {
+        let node = context.cluster().node(replica.broker);
+        if !has_dropped_out(node, replica, context.state) || context.state.has_announced_shutdown(node) {
+            continue;
+        }
+        let text = say!(
+            "Broker {id} was outside the in-sync replicas (ISR) of {target} for {seconds} s, and then returned",
+            id = node.id,
+            target = change.target,
+            seconds = Extent::Seconds
+        );
+        let failure = Failure::new(&REPLICA_OUT_OF_SYNC, context.pdu_ref())
+            .since(replica.occurrences.first)
+            .saying(text, "See ReplicaFetcher in its log");
+        out.stall(Component::Broker(node), failure);
+    }
+    // If the controller has removed the replica by itself, its broker was stopped or fenced.
+    if let Some(shrunk) = change.expanded.as_ref().filter(|shrunk| shrunk.is_requested) {
+        let partition = Component::Partition(change.target);
+        if let Some(failure) = shrunk_isr(shrunk)
+            .in_cluster(context.cluster())
+            .without_gap(partition, context.state)
+        {
+            out.stall(partition, failure);
+            out.recovery(partition, Detail::Whole, any_of(&[&ISR_SHRUNK]));
+        }
+    }
+}
+
 /// Adds the brokers that are not in sync, and drops the offline partitions of deleted topics.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.revise(&[&PARTITION_OFFLINE], |episode, _| {
@@ -94,7 +126,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         !(is_deleted && episode.is_open())
     });
     for (node, failure) in out_of_sync_brokers(state) {
-        out.absence(Component::Broker(node), failure);
+        if let Some(failure) = failure.without_gap(Component::Broker(node), state) {
+            out.stall(Component::Broker(node), failure);
+        }
     }
     // The controller takes a broker out of all ISRs when it stops or is fenced, which is judged for that broker.
     let with_stopped_broker = state.clusters_with_stopped_broker();

@@ -57,6 +57,7 @@ const EPOCH: u16 = RESPONSE.ord("BrokerEpoch");
 const HEARTBEATS: Detail = Detail::Api(BROKER_HEARTBEAT_REQUEST.key);
 
 const NONE: i64 = error_codes::code("NONE");
+pub(in crate::checks) const NOT_CONTROLLER: i64 = error_codes::code("NOT_CONTROLLER");
 const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 const DUPLICATE_BROKER_REGISTRATION: i64 = error_codes::code("DUPLICATE_BROKER_REGISTRATION");
 const BROKER_ID_NOT_REGISTERED: i64 = error_codes::code("BROKER_ID_NOT_REGISTERED");
@@ -67,6 +68,10 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     controller::on_response(context, cause, out);
     epoch_changed(context, out);
     throttled(context, out);
+    // Other errors have their own episodes.
+    if let (Some((cluster, id)), Some(NOT_CONTROLLER)) = (context.subject, context.error_code()) {
+        check_registered(cluster, id, context.state, out);
+    }
 }
 
 /// The reason why a registration is rejected.
@@ -84,9 +89,7 @@ fn cause(context: &Context) -> Option<Finding> {
 /// Adds the brokers that are still registering, and judges each change of an epoch by the heartbeats after it.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for ((cluster, id), _) in state.cluster.brokers.iter().rev().take(MAX_LIFE_CYCLES) {
-        if let Some(failure) = not_registered(cluster, id, state) {
-            out.failure(Component::Broker(state.node_in(cluster, id)), failure);
-        }
+        check_registered(cluster, id, state, out);
     }
     // A broker that has retried its registration gets an epoch for each request, and normally goes on with the last one.
     out.revise(&[&EPOCH_CHANGED], |episode, engine| {
@@ -94,6 +97,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         episode.failure.is_uncertain = !causes.any(|cause| *cause.rule == EPOCH_UNKNOWN);
         true
     });
+}
+
+fn check_registered(cluster: Name, id: i32, state: &State, out: &mut Recorder) {
+    if let Some(failure) = not_registered(cluster, id, state) {
+        out.stall(Component::Broker(state.node_in(cluster, id)), failure);
+    }
 }
 
 /// The failure of a broker that has requested its registration, and has been neither accepted nor rejected.

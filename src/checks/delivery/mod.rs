@@ -11,7 +11,7 @@ mod truncation;
 use crate::checks::context::Context;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
-use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_RESPONSE};
+use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_RESPONSE};
 use crate::state::{State, Transition};
 
 /// The rules of each file.
@@ -25,23 +25,30 @@ pub(super) static RULES: &[&[&Rule]] = &[
     truncation::RULES,
 ];
 
-/// Checks a message, if it is a Produce or Fetch response.
+/// Checks a message, if it is a Produce response or belongs to a Fetch.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     if context.kind.id == FETCH_RESPONSE.id && context.quorum_message.is_none() {
         if !context.is_too_late {
             position::on_response(context, out);
+            transactions::on_fetch_response(context, out);
         }
         truncation::on_fetch_response(context, out);
+    } else if context.kind.id == FETCH_REQUEST.id && !out.skips_report {
+        stuck::on_fetch_request(context, out);
     } else if context.kind.id == PRODUCE_RESPONSE.id && !out.skips_report {
         producer::on_response(context, out);
     }
 }
 
-/// Checks something that a message has changed in the account of a producer or a reader.
+/// Checks something that a message has changed in the account of a producer or a reader, or in the progress of a group.
 pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mut Recorder) {
     match transition {
         Transition::Reader(key, change) => reader::on_change(context, *key, *change, out),
         Transition::Duplicates(duplicates) => producer::on_duplicates(context, duplicates, out),
+        Transition::GroupWaits(group, target) if !out.skips_report => {
+            stuck::on_wait(*group, *target, context.state, out)
+        }
+        Transition::GroupResumed(group, target) => stuck::on_resumed(*group, *target, out),
         _ => {}
     }
 }

@@ -5,8 +5,6 @@
 
 use std::cell::OnceCell;
 
-use foldhash::HashMap;
-
 use super::reader::offset_in;
 use crate::diagnosis::component::ReaderId;
 use crate::diagnosis::episode::{Failure, Persistence};
@@ -29,6 +27,9 @@ rules! {
 
 /// Where to look if a consumer stays at one record.
 pub(super) const STUCK_REMEDY: &str = "See what the consumer logs at this offset, and what its threads wait for";
+
+/// The number of recently active partitions of a group that are searched.
+pub(super) const MAX_SEARCHED: usize = 1000;
 
 /// The fetches from a partition during a standstill, as far as the capture shows them.
 #[derive(Clone, Copy, Debug)]
@@ -75,8 +76,6 @@ pub(super) struct StandstillFinder<'a> {
     name: Name,
     group: &'a ConsumerGroup,
     state: &'a State,
-    /// The live member to which each partition is assigned, as far as that is known.
-    owners: OnceCell<HashMap<TopicPartition, ClientKey>>,
     /// The result of [`StandstillFinder::commit_interval`].
     commit_interval: OnceCell<Option<TimeDelta>>,
 }
@@ -88,7 +87,6 @@ impl<'a> StandstillFinder<'a> {
             name,
             group,
             state,
-            owners: OnceCell::new(),
             commit_interval: OnceCell::new(),
         }
     }
@@ -99,7 +97,9 @@ impl<'a> StandstillFinder<'a> {
         let standstill = progress.standstill.as_deref()?;
         let committed = progress.committed?;
         let last = committed.response;
-        let length = last.time - standstill.since.time;
+        let occupied_later = self.group.occupied_since.filter(|it| it.pdu > standstill.since.pdu);
+        let since = occupied_later.unwrap_or(standstill.since);
+        let length = last.time - since.time;
         let patience = progress.commit_patience();
         if length < patience || self.state.now - last.time > MONITORING_INTERVAL || !self.is_stable() {
             return None;
@@ -129,9 +129,9 @@ impl<'a> StandstillFinder<'a> {
         let is_stuck = is_conclusive && matches!(fetching, Fetching::Stopped(owner) if !self.may_pause(owner));
         let (detail, remedy) = fetching.describe();
         let text = say!(
-            "Group {group} has {been} at {place} for {seconds} s, while at least {records} records wait: {detail}",
+            "Group {group} {been} at {place} for {seconds} s, while at least {records} records wait: {detail}",
             group = self.name,
-            been = if is_stuck { "been stuck" } else { "stayed" },
+            been = if is_stuck { "has been stuck" } else { "has stayed" },
             place = offset_in(target, committed.offset),
             seconds = Extent::Seconds,
             records = measured(end.saturating_sub(committed.offset)),
@@ -140,7 +140,7 @@ impl<'a> StandstillFinder<'a> {
 
         let failure = Failure::new(&OFFSET_STANDSTILL, last)
             .saying(text, remedy)
-            .since(standstill.since)
+            .since(since)
             .lasting(Persistence::Final)
             .may_be_intended(!is_stuck);
         let failure = match fetching {
@@ -161,16 +161,13 @@ impl<'a> StandstillFinder<'a> {
         state == GroupState::Stable
     }
 
-    fn owners(&self) -> &HashMap<TopicPartition, ClientKey> {
-        self.owners.get_or_init(|| {
-            let mut owners = HashMap::default();
-            for member in self.group.live_members(self.state.now) {
-                for assigned in member.partitions.iter().flat_map(|partitions| partitions.iter()) {
-                    owners.insert(*assigned, member.client);
-                }
-            }
-            owners
-        })
+    /// The live member to which a partition is assigned, if that is known.
+    fn assignee(&self, target: TopicPartition) -> Option<ClientKey> {
+        let (_, member) = self.group.members.recent().find(|(_, member)| {
+            let assigned = member.partitions.as_deref().unwrap_or_default();
+            assigned.binary_search(&target).is_ok() && !member.is_session_expired(self.state.now)
+        })?;
+        Some(member.client)
     }
 
     /// Whether the assignments of all members are known, and none has the partition. A group keeps the offsets of topics
@@ -179,14 +176,14 @@ impl<'a> StandstillFinder<'a> {
         let Some(description) = self.group.description(self.state.now) else {
             return false;
         };
-        let members = self.group.live_members(self.state.now);
-        let known = members.filter(|member| member.partitions.is_some()).count();
-        known >= description.members as usize && self.owner(target, progress).is_none()
+        let members = self.group.members.recent();
+        let known = members.filter(|(_, it)| it.partitions.is_some() && !it.is_session_expired(self.state.now));
+        self.owner(target, progress).is_none() && known.count() >= description.members as usize
     }
 
     /// The member that has a partition, or else the client that commits or fetches it.
     fn owner(&self, target: TopicPartition, progress: &GroupProgress) -> Option<ClientKey> {
-        let assigned = self.owners().get(&target).copied();
+        let assigned = self.assignee(target);
         let committing = progress.committed.and_then(|committed| committed.by);
         assigned
             .or(committing.map(|(client, _)| client))
@@ -219,7 +216,9 @@ impl<'a> StandstillFinder<'a> {
         let may_use_id = !state.partitions.inferred_topics.unnamed_ids_of(owner).is_empty();
         let is_at_leader = |connection: &Connection| connection.server() == Some(leader) && !connection.is_closed();
         let is_visible = state.connections_of(owner).any(is_at_leader)
-            && state.connections_of(owner).all(Connection::is_complete)
+            && state
+                .connections_of(owner)
+                .all(|it| it.is_complete_since(until - PATIENCE))
             && state
                 .last_gap(owner.into())
                 .is_none_or(|gap| until - gap.time >= PATIENCE);
@@ -247,7 +246,14 @@ impl<'a> StandstillFinder<'a> {
         *self.commit_interval.get_or_init(|| {
             let now = self.state.now;
             let is_recent = |progress: &&GroupProgress| progress.advanced_at.is_some_and(|at| now - at < PATIENCE);
-            let recent = self.group.partitions.all().values().filter(is_recent);
+            let recent = self
+                .group
+                .partitions
+                .all()
+                .values()
+                .rev()
+                .take(MAX_SEARCHED)
+                .filter(is_recent);
             let advances = recent.map(|progress| progress.advance_count).max()?;
             (advances > MISSED_COMMITS).then(|| (now - self.state.capture.coverage.start) / i64::from(advances))
         })

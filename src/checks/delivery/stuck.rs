@@ -7,13 +7,14 @@ use foldhash::HashMap;
 use super::position::one_short;
 use super::reader::REDELIVERED;
 use super::reader::offset_in;
-use super::standstill::{STUCK_REMEDY, StandstillFinder};
+use super::standstill::{MAX_SEARCHED, STUCK_REMEDY, StandstillFinder};
+use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::decode::schema_registry::is_internal_topic;
 use crate::diagnosis::component::{Component, ReaderId};
-use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::repeat::Repeat;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, Sentence, measured, say};
@@ -23,7 +24,7 @@ use crate::facts::library::Library;
 use crate::state::State;
 use crate::state::group::{ClientOccurrences, ConsumerGroup, GroupMember, GroupProgress, Restarts};
 use crate::state::occurrences::{Occurrences, RepeatedOffset};
-use crate::state::partition::{ConsumedPartition, RecordDefect};
+use crate::state::partition::{ConsumedPartition, LastFetch, RecordDefect};
 use crate::thresholds::{PATIENCE, REPEATED, STALE};
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;
@@ -40,26 +41,71 @@ rules! {
     cause UNKNOWN_CODEC = "stuck_at_compressed_batch", "Consumer is stuck at a batch whose codec its library may lack";
 }
 
-/// The number of recently active members or partitions of a group that are searched.
-const MAX_SEARCHED: usize = 1000;
-
 /// A group in one partition.
 struct Progress<'a> {
     name: Name,
     group: &'a ConsumerGroup,
     target: TopicPartition,
     progress: &'a GroupProgress,
-    /// The members that have not left, even if their sessions have expired.
-    members: &'a HashMap<ClientKey, &'a GroupMember>,
     state: &'a State,
+}
+
+/// Checks a partition whose records wait long for a commit, so that its stall is still known when it is over.
+pub(super) fn on_wait(name: Name, target: TopicPartition, state: &State, out: &mut Recorder) {
+    let Some(group) = state.groups.all.get(&name) else {
+        return;
+    };
+    let Some(progress) = group.partitions.all().get(&target) else {
+        return;
+    };
+    let partition = Progress {
+        name,
+        group,
+        target,
+        progress,
+        state,
+    };
+    let standstills = StandstillFinder::new(name, group, state);
+    partition.check(&standstills, &RecordInspector::new(state), out);
+}
+
+/// Ends the stall of a group whose committed offset has advanced.
+pub(super) fn on_resumed(name: Name, target: TopicPartition, out: &mut Recorder) {
+    out.recovery(
+        Component::GroupPartition(name, target),
+        Detail::Whole,
+        Failure::is_snapshot,
+    );
+}
+
+/// Records the pauses that a Fetch request ends.
+pub(super) fn on_fetch_request(context: &Context, out: &mut Recorder) {
+    let state = context.state;
+    let fetch = &state.connection(context.connection).fetch;
+    let added = context
+        .partitions
+        .iter()
+        .filter(|partition| fetch.may_have_added(partition.key()));
+    for target in added.filter_map(|partition| partition.target(&state.names)) {
+        let last = state
+            .partitions
+            .consumed
+            .get(&(context.client, target))
+            .and_then(|it| it.last);
+        let Some(last) = last.filter(|last| last.connection == context.connection) else {
+            continue;
+        };
+        if let Some((component, failure)) = not_fetched(context.client, target, last, state) {
+            out.stall(component, failure);
+            out.recovery(component, Detail::Whole, any_of(&[&PARTITION_NOT_FETCHED]));
+        }
+    }
 }
 
 /// Adds the partitions in which a group does not advance.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let inspector = RecordInspector::new(state);
     for (name, group) in state.groups.all.iter() {
-        // A group that was stuck until its members fell silent has not recovered.
-        let members = group.members.by_client();
         let standstills = StandstillFinder::new(name, group, state);
         for (target, progress) in group.partitions.all().iter() {
             let partition = Progress {
@@ -67,34 +113,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 group,
                 target,
                 progress,
-                members: &members,
                 state,
             };
-            let component = Component::GroupPartition(name, target);
             if let Some(failure) = partition.went_back() {
-                out.failure(component, failure);
+                out.failure(Component::GroupPartition(name, target), failure);
             }
-            if group.has_moved() {
-                continue;
-            }
-
-            let cause = |offset: i64, failure: &Failure| {
-                let client = failure.involved.client?;
-                let defect = inspector.explain(client, target, offset);
-                defect.or_else(|| partition.waits_for_last_record(client, offset))
-            };
-            // These are different evidence of the same fault. The first one that is certain describes it.
-            let evidence = [
-                partition.restart_loop(),
-                partition.stuck(),
-                partition.commits_stopped(),
-                standstills.find(target, progress),
-            ];
-            let best = evidence.into_iter().flatten().min_by_key(|(_, it)| it.is_uncertain);
-            if let Some((offset, failure)) = best {
-                let cause = cause(offset, &failure);
-                out.failure(component, failure).because(cause);
-            }
+            partition.check(&standstills, &inspector, out);
         }
     }
     for ((client, target), consumed) in state.partitions.consumed.iter() {
@@ -107,13 +131,43 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             out.failure(reader, failure)
                 .because(inspector.explain(client, target, offset));
         }
-        if let Some((group, failure)) = not_fetched(client, target, state) {
-            out.absence(Component::GroupPartition(group, target), failure);
+        let Some(last) = consumed.last else { continue };
+        // Within a session, a partition without new records is not in any response, but is fetched all the same.
+        let fetch = &state.connection(last.connection).fetch;
+        if fetch.config.has_session && fetch.offsets.get(&last.key).is_some() {
+            continue;
+        }
+        if let Some((component, failure)) = not_fetched(client, target, last, state) {
+            out.stall(component, failure);
         }
     }
 }
 
 impl Progress<'_> {
+    /// Records the stall of the group in the partition, if it has one.
+    fn check(&self, standstills: &StandstillFinder, inspector: &RecordInspector, out: &mut Recorder) {
+        if self.group.has_moved() {
+            return;
+        }
+        // These are different evidence of the same fault. The first one that is certain describes it.
+        let evidence = [
+            self.restart_loop(),
+            self.stuck(),
+            self.commits_stopped(),
+            standstills.find(self.target, self.progress),
+        ];
+        let Some((offset, failure)) = evidence.into_iter().flatten().min_by_key(|(_, it)| it.is_uncertain) else {
+            return;
+        };
+        let Some(mut episode) = out.stall(Component::GroupPartition(self.name, self.target), failure) else {
+            return;
+        };
+        if let (Some(client), true) = (episode.involved.client, episode.causes.is_empty()) {
+            let defect = inspector.explain(client, self.target, offset);
+            episode.because(defect.or_else(|| self.waits_for_last_record(client, offset)));
+        }
+    }
+
     /// The offset up to which a consumer may read, according to its last response.
     fn end_for(&self, client: ClientKey) -> Option<i64> {
         Some(
@@ -175,9 +229,18 @@ impl Progress<'_> {
         let ClientOccurrences { occurrences, client } = **self.progress.uncommitted_backlog.as_ref()?;
         let waited = occurrences.duration();
         let patience = self.progress.commit_patience();
+        if self.progress.advance_count == 0 || waited < patience || self.group.rebalance.is_some() {
+            return None;
+        }
+        // A group that was stuck until its members fell silent has not recovered, so an expired session counts, too.
+        let (_, member) = self
+            .group
+            .members
+            .recent()
+            .find(|(_, member)| member.client == client)?;
         // The capture would not have the commits if the coordinator had moved.
-        let has_coordinator = occurrences.last.time - self.members.get(&client)?.last_request.time < STALE;
-        if self.progress.advance_count == 0 || waited < patience || !has_coordinator || self.group.rebalance.is_some() {
+        let has_reconnected = self.group.reconnected_at > Some(occurrences.first.pdu);
+        if has_reconnected || occurrences.last.time - member.last_request.time >= STALE {
             return None;
         }
 
@@ -273,22 +336,23 @@ impl Progress<'_> {
 }
 
 /// The failure of a partition that its owner has dropped from its Fetch requests, while it goes on fetching others.
-fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Option<(Name, Failure)> {
-    let last = state.partitions.consumed.get(&(client, target))?.last?;
+/// `last` is the last response with that partition.
+fn not_fetched(
+    client: ClientKey,
+    target: TopicPartition,
+    last: LastFetch,
+    state: &State,
+) -> Option<(Component, Failure)> {
     let known = state.clients.get(client)?;
+    let latest = known.fetches?.last;
+    if latest.time - last.response.time < PATIENCE {
+        return None;
+    }
     let account = state
         .partitions
         .reader_accounts
         .get(&(ReaderId::Consumer(client), target))?;
-    let latest = known.fetches?.last;
-    if latest.time - last.response.time < PATIENCE || account.cursor?.is_turned_away() {
-        return None;
-    }
-
-    // Within a session, a partition without new records is not in any response, but is fetched all the same.
-    let connection = state.connection(last.connection);
-    let is_in_session = connection.fetch.config.has_session && connection.fetch.offsets.get(&last.key).is_some();
-    if is_in_session || connection.is_closed() {
+    if account.cursor?.is_turned_away() || state.connection(last.connection).is_closed() {
         return None;
     }
 
@@ -309,10 +373,10 @@ fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Opti
             .is_none_or(|assigned| assigned.contains(&target));
         member.client == client && member.first_request < last.response.pdu && !has_new_assignment && is_assigned
     };
-    let newest = group.members.all().values().rev().take(MAX_SEARCHED);
-    newest
-        .filter(|member| !member.is_session_expired(state.now))
-        .find(|member| owns_it(member))?;
+    group
+        .members
+        .recent()
+        .find(|(_, member)| !member.is_session_expired(state.now) && owns_it(member))?;
     let text = say!(
         "{who} in group {group} has not fetched {target} for {seconds} s, while it fetches other partitions",
         who = consumer(client),
@@ -325,7 +389,8 @@ fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Opti
         .saying(text, remedy)
         .since(last.response)
         .of_client(client);
-    Some((name, failure.may_be_intended(true)))
+    let component = Component::GroupPartition(name, target);
+    Some((component, failure.may_be_intended(true).without_gap(component, state)?))
 }
 
 /// The offset and the failure of a consumer that keeps going back to the same records.

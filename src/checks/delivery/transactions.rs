@@ -1,17 +1,22 @@
 //! A consumer with `isolation.level=read_committed` gets no record after the first one of an open transaction.
 
+use std::cell::LazyCell;
+
 use foldhash::HashMap;
 
+use crate::checks::context::Context;
 use crate::diagnosis::component::{Component, ReaderId};
-use crate::diagnosis::episode::{Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{measured, say};
 use crate::facts::errors::TopicPartition;
+use crate::facts::message::MessageContent;
 use crate::state::State;
 use crate::state::occurrences::RepeatedOffset;
 use crate::state::partition::ConsumedPartition;
 use crate::thresholds::{PATIENCE, STALE};
+use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
 
@@ -19,29 +24,93 @@ rules! {
     symptom TRANSACTION_OPEN = "transaction_open", "Open transaction blocks read_committed consumers", state;
 }
 
+/// The producer of a transaction.
+struct TransactionOwner {
+    client: Name,
+    transactional_id: Name,
+    /// Whether it still writes, so that it may commit at its next checkpoint.
+    is_writing: bool,
+}
+
+/// The producers of the latest transactions, by partition and first offset.
+fn transaction_owners(state: &State) -> HashMap<(TopicPartition, i64), TransactionOwner> {
+    let mut owners = HashMap::default();
+    for ((client, target), produced) in state.partitions.produced.iter() {
+        let Some(start) = produced.transaction else { continue };
+        let owner = TransactionOwner {
+            client: client.id.unwrap_or(client.host),
+            transactional_id: start.transactional_id,
+            is_writing: state.silence_since(produced.last.time) < STALE,
+        };
+        owners.insert((target, start.first_offset), owner);
+    }
+    owners
+}
+
+/// Records the unusually long transactions whose end a Fetch response shows.
+pub(super) fn on_fetch_response(context: &Context, out: &mut Recorder) {
+    let state = context.state;
+    let MessageContent::Fetched(partitions) = context.content else {
+        return;
+    };
+    if out.skips_report || !state.connection(context.connection).fetch.config.is_read_committed {
+        return;
+    }
+    let owners = LazyCell::new(|| transaction_owners(state));
+    for fetched in partitions {
+        let target = fetched.target;
+        let consumed = state.partitions.consumed.get(&(context.client, target));
+        let Some((open, length)) = consumed.and_then(|consumed| long_transaction(consumed, state)) else {
+            continue;
+        };
+        if length < PATIENCE || fetched.open_transaction_offset == Some(open.offset) {
+            continue;
+        }
+        let is_writing = owners.get(&(target, open.offset)).is_some_and(|owner| owner.is_writing);
+        let failure = ended_transaction(target, open, length, context.pdu_ref());
+        let reader = Component::Reader(ReaderId::Consumer(context.client), target);
+        out.stall(reader, failure.may_be_intended(is_writing));
+        out.recovery(reader, Detail::Whole, any_of(&[&TRANSACTION_OPEN]));
+    }
+}
+
+/// Compares a long transaction that has ended with the later ones. Returns false if they show that it was usual.
+fn compare_with_later(ended: &mut Episode, state: &State) -> bool {
+    let Component::Reader(ReaderId::Consumer(client), target) = ended.component else {
+        return true;
+    };
+    let Some(consumed) = state.partitions.consumed.get(&(client, target)) else {
+        return true;
+    };
+    let seen = ended.seen();
+    // The next one is still open, and may take as long.
+    let open = consumed.open_transaction.as_ref();
+    ended.failure.may_be_intended |= open.is_some_and(|open| open.occurrences.first.time - seen.last.time < STALE);
+
+    let usual = consumed.usual_transaction;
+    !(usual.since <= seen.last.time && seen.last.time < usual.confirmed_at)
+}
+
 /// Adds the consumers that have seen a transaction open for unusually long.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    let mut producers = HashMap::default();
-    for ((client, target), produced) in state.partitions.produced.iter() {
-        if let Some(start) = produced.transaction {
-            let names = [client.id.unwrap_or(client.host), start.transactional_id];
-            producers.insert((target, start.first_offset), (names, produced.last.time));
-        }
-    }
+    out.revise(&[&TRANSACTION_OPEN], |ended, _| compare_with_later(ended, state));
 
+    let owners = LazyCell::new(|| transaction_owners(state));
     for ((client, target), consumed) in state.partitions.consumed.iter() {
         let component = Component::Reader(ReaderId::Consumer(client), target);
-        if let Some(&(open, end)) = consumed.past_blockage.as_deref() {
-            out.episode(component, ended_transaction(target, open, end));
-        }
         let Some((open, length)) = long_transaction(consumed, state) else {
             continue;
         };
-        let producer = producers.get(&(target, open.offset));
-        // A producer that still writes may commit at its next checkpoint.
-        let is_writing = producer.is_some_and(|(_, last_at)| state.silence_since(*last_at) < STALE);
+        let owner = owners.get(&(target, open.offset));
+        let is_writing = owner.is_some_and(|owner| owner.is_writing);
         let is_blocked = consumed.last.is_some_and(|last| last.end_offset == open.offset);
-        let whose = producer.map(|&([producer, id], _)| say!(" of {producer} (transactional.id {id})", producer, id));
+        let whose = owner.map(|owner| {
+            say!(
+                " of {producer} (transactional.id {id})",
+                producer = owner.client,
+                id = owner.transactional_id
+            )
+        });
         let remedy = if whose.is_some() {
             "Let this producer commit or abort it, or start it again. Otherwise it ends after its transaction.timeout.ms"
         } else {
@@ -63,31 +132,34 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     }
 }
 
-/// A transaction that has blocked a consumer until the response `end`. The capture does not show whether that is usual.
-fn ended_transaction(target: TopicPartition, open: RepeatedOffset, end: PduRef) -> Failure {
+/// A transaction that has blocked a consumer until the response `end`. It was seen open for `length`.
+fn ended_transaction(target: TopicPartition, open: RepeatedOffset, length: TimeDelta, end: PduRef) -> Failure {
     let text = say!(
         "An open transaction held {target} at offset {offset} for at least {seconds} s: consumers with read_committed had to wait for its end",
         target,
         offset = measured(open.offset),
-        seconds = measured(open.occurrences.duration().as_secs_f64() as i64)
+        seconds = measured(length.as_secs_f64() as i64)
     );
     let remedy = "If that is too long, see why its producer did not commit or abort it earlier";
     Failure::new(&TRANSACTION_OPEN, end)
         .since(open.occurrences.first)
-        .separate_for(open.offset)
         .saying(text, remedy)
-        .uncertain(true)
 }
 
 /// The open transaction in a partition and its age, if that is far more than usual. Some applications commit once a minute.
 fn long_transaction(consumed: &ConsumedPartition, state: &State) -> Option<(RepeatedOffset, TimeDelta)> {
     let open = **consumed.open_transaction.as_ref()?;
     let last = consumed.last?;
-    let confirmed_at = state
-        .connection(last.connection)
-        .last_fetch_of(last.key, open.occurrences.last.time);
+    let connection = state.connection(last.connection);
+    let reported_at = open.occurrences.last.time;
+    // A request without a response confirms nothing: it may follow a pause of the consumer itself.
+    let answered_at = connection.latency.accounted_until.unwrap_or(reported_at);
+    let confirmed_at = connection
+        .last_fetch_of(last.key, reported_at)
+        .min(answered_at)
+        .max(reported_at);
     let length = confirmed_at - open.occurrences.first.time;
-    if length >= STALE && length >= consumed.longest_transaction * 2 {
+    if length >= STALE && length >= consumed.usual_transaction.longest * 2 {
         Some((open, length))
     } else {
         None

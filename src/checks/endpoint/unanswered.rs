@@ -378,7 +378,7 @@ fn late_response(
         .accounted_until
         .map_or(request.sent_at, |previous| previous.max(request.sent_at));
     let latency = at.time - started_at - connection.fetch.max_wait_of(request.api.0);
-    if latency < LATE_RESPONSE || request.waits_for_group() || !connection.is_complete() {
+    if latency < LATE_RESPONSE || request.waits_for_group() || !connection.is_complete_since(request.sent_at) {
         return None;
     }
     let sent = state.capture.pdus.pdu_ref(request.request)?;

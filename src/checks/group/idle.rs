@@ -70,14 +70,32 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (name, group) in state.groups.current().filter(|(_, group)| group.rebalance.is_none()) {
         for member in group.live_members(state.now) {
             if let Some(failure) = idle_member(name, member, state) {
-                let heartbeats = Component::Client(member.client, Some(HEARTBEAT_REQUEST.key));
-                if let Some(failure) = failure.after_last_gap(member.client, state) {
-                    let mut episode = out.failure(Component::Group(name), failure);
-                    episode.inherit(heartbeats, Detail::Whole, any_of(&[&NO_COMMON_VERSION]));
-                }
+                record_idle(name, member, failure, state, out);
                 break;
             }
         }
+    }
+}
+
+/// Checks a member of a stable group. Its work ends its own idle time, and that of a member which it has replaced.
+pub(super) fn follow_member(group: Name, member: &GroupMember, state: &State, out: &mut Recorder) {
+    out.recovery(Component::Group(group), Detail::Whole, |idle| {
+        let is_later = |response: PduRef| response.frame > idle.last.at.frame;
+        let fetches = state.clients.get(member.client).and_then(|client| client.fetches);
+        let has_worked = fetches.is_some_and(|it| is_later(it.last)) || member.last_advance.is_some_and(is_later);
+        let has_taken_over = member.assigned.is_some_and(|(_, response)| is_later(response));
+        *idle.symptom == MEMBER_IDLE && has_worked && (has_taken_over || idle.involved.client == Some(member.client))
+    });
+    if let Some(failure) = idle_member(group, member, state) {
+        record_idle(group, member, failure, state, out);
+    }
+}
+
+fn record_idle(group: Name, member: &GroupMember, failure: Failure, state: &State, out: &mut Recorder) {
+    let failure = failure.after_last_gap(member.client, state);
+    if let Some(mut episode) = failure.and_then(|failure| out.stall(Component::Group(group), failure)) {
+        let heartbeats = Component::Client(member.client, Some(HEARTBEAT_REQUEST.key));
+        episode.inherit(heartbeats, Detail::Whole, any_of(&[&NO_COMMON_VERSION]));
     }
 }
 
@@ -92,7 +110,13 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     let since = signs_of_work.into_iter().flatten().max_by_key(|sign| sign.pdu)?;
     let pause = member.last_request.time - since.time;
     // Some consumers take long for each batch.
-    let is_usual = pause < STALE || client.fetches.is_some_and(|fetches| pause < fetches.longest_pause * 2);
+    let is_usual = pause < STALE
+        || client
+            .fetches
+            .is_some_and(|fetches| pause < fetches.usual_pause.longest * 2);
+    if is_usual {
+        return None;
+    }
     let has_partitions = match member.assigned {
         Some((count, _)) => count > 0,
         None => member.last_advance.is_some() || (client.group().is_some() && client.fetches.is_some()),
@@ -102,7 +126,11 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
         let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
         !connection.is_closed() && (has_open_fetch || connection.transport.gaps.may_hide_response())
     });
-    if is_usual || !has_partitions || may_be_fetching {
+    // A client may give up each request before its response.
+    let has_asked = state
+        .activity_of(client)
+        .any(|(_, work)| work.api.0 == FETCH_REQUEST.key && work.last_request_at - since.time >= STALE);
+    if !has_partitions || may_be_fetching || has_asked {
         return None;
     }
 
@@ -112,10 +140,10 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
         return None;
     }
     let text = say!(
-        "{who} sends heartbeats to group {group}, but the capture has no Fetch of it for the last {seconds} s",
+        "{who} sends heartbeats to group {group}, but the capture has no Fetch of it {long}",
         who = consumer(member.client),
         group,
-        seconds = Extent::Seconds
+        long = Extent::HowLong
     );
     let remedy = "See its log, and what its threads wait for";
     let failure = Failure::new(&MEMBER_IDLE, member.last_request)

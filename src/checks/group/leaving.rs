@@ -92,7 +92,7 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
     let member = context.state.member(group, MemberId::of(request.member_id));
     let would_show_prompt = member.is_none_or(|member| context.state.would_show_requests_of(member));
     let is_unprompted = was_settled && would_show_prompt && !has_seen_brokers_change(context);
-    if (is_unprompted || has_left) && is_consumer && connection.is_complete() {
+    if (is_unprompted || has_left) && is_consumer && connection.is_complete_since(context.now) {
         let text = say!(
             "{who} rejoined group {group} unprompted {often}",
             who = consumer(client),

@@ -10,10 +10,11 @@ use crate::checks::context::Context;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
-use crate::facts::group::PendingGroupRequest;
+use crate::facts::group::{GroupRequest, MemberAction, MemberId, PendingGroupRequest};
 use crate::facts::message::MessageContent;
 use crate::schema::messages::JOIN_GROUP_RESPONSE;
 use crate::state::State;
+use crate::util::name::NameKind;
 use crate::util::pdu::FindingId;
 
 /// The rules of each file.
@@ -30,6 +31,9 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) -> Option<Findin
     idle::no_common_version(context, out);
     if let MessageContent::GroupRequest(request) = context.content {
         leaving::on_request(context, request, out);
+        if !out.skips_report {
+            stalls_before_request(context, request, out);
+        }
     }
     let MessageContent::GroupResponse(response) = context.content else {
         return None;
@@ -43,9 +47,44 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) -> Option<Findin
             out.success(Component::Group(request.group));
         }
         idle::on_success(context, request, response, out);
+        if !out.skips_report {
+            stalls_at_success(context, request, out);
+        }
     }
     idle::source_topics_missing(context, request.group, response, out);
     leaving::on_response(context, request, response, out)
+}
+
+/// Records the stalls that the request of a member ends, while the state still shows them.
+fn stalls_before_request(context: &Context, request: &GroupRequest, out: &mut Recorder) {
+    let state = context.state;
+    let name = context.name(NameKind::Group, request.group);
+    let Some(group) = state.groups.all.get(&name).filter(|group| !group.has_moved()) else {
+        return;
+    };
+    if let Some(id) = MemberId::of(request.member_id) {
+        silent::on_request(name, group, id, state, out);
+    }
+    if request.action == MemberAction::Join && group.rebalance.is_none() {
+        unassigned::before_rebalance(name, group, state, out);
+    }
+}
+
+/// Records the stalls that a successful response to a member shows, and ends those that are over.
+fn stalls_at_success(context: &Context, request: &PendingGroupRequest, out: &mut Recorder) {
+    let state = context.state;
+    let name = request.group;
+    let Some(group) = state.groups.all.get(&name).filter(|group| !group.has_moved()) else {
+        return;
+    };
+    let Some(member) = request.member.and_then(|id| group.members.all().get(&id)) else {
+        return;
+    };
+    unassigned::on_member(name, out);
+    rebalances::follow_storm(name, group, state, out);
+    if group.rebalance.is_none() {
+        idle::follow_member(name, member, state, out);
+    }
 }
 
 /// Whether a successful request is that of a stable member, or the commit of a consumer that assigns its own partitions. A

@@ -4,16 +4,15 @@ use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::repeat::Repeat;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, say};
 use crate::net::correlation::Exchange;
 use crate::schema::messages::JOIN_GROUP_REQUEST;
 use crate::state::State;
-use crate::state::connection::Connection;
 use crate::state::group::{ClientOccurrences, ConsumerGroup, GroupMember};
-use crate::thresholds::{EPISODE_GAP, LONG, MANY_REPEATS, PATIENCE, REPEATED, STALE};
+use crate::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_REPEATS, PATIENCE, REPEATED, STALE};
 use crate::util::name::Name;
 
 rules! {
@@ -76,6 +75,21 @@ pub(super) fn on_leave(context: &Context, name: Name, member: &GroupMember, out:
     out.failure(component, failure);
 }
 
+/// Checks for a storm right after a rebalance, and ends one when the group has been stable for a while.
+pub(super) fn follow_storm(name: Name, group: &ConsumerGroup, state: &State, out: &mut Recorder) {
+    let Some(series) = state.groups.rebalances.series(name) else {
+        return;
+    };
+    let calm = state.now - series.all.last.time;
+    if calm >= PATIENCE {
+        out.recovery(Component::Group(name), Detail::Whole, any_of(&[&REBALANCE_STORM]));
+    } else if calm < BRIEF {
+        if let Some(failure) = rebalance_storm(name, group, state) {
+            out.stall(Component::Group(name), failure);
+        }
+    }
+}
+
 /// Adds the groups that do not come to rest.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (name, group) in state.groups.current() {
@@ -89,7 +103,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             }
         }
         if let Some(failure) = rebalance_storm(name, group, state) {
-            out.failure(Component::Group(name), failure);
+            out.stall(Component::Group(name), failure);
         }
     }
 }
@@ -97,7 +111,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 /// The failure of a rebalance that has not ended, or for a client that does not get into the group in the first place.
 fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<Failure> {
     let ClientOccurrences { occurrences, client } = group.rebalance?;
-    if !state.connections_of(client).all(Connection::is_complete) {
+    if !state
+        .connections_of(client)
+        .all(|it| it.is_complete_since(occurrences.first.time))
+    {
         return None;
     }
     let has_open_join = state.connections_of(client).any(|connection| {

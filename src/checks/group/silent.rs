@@ -3,30 +3,53 @@
 use crate::checks::words::consumer;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
-use crate::facts::group::REBALANCE_IN_PROGRESS;
+use crate::facts::group::{MemberId, REBALANCE_IN_PROGRESS};
 use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
-use crate::state::group::GroupMember;
-use crate::thresholds::PATIENCE;
+use crate::state::group::{ConsumerGroup, GroupMember};
+use crate::thresholds::{LONG, PATIENCE};
 use crate::util::name::Name;
 
 rules! {
     symptom MEMBER_SILENT = "member_silent", "Consumer stays connected, but neither sends heartbeats nor rejoins", state;
 }
 
+/// Records the silence that the request of a member ends.
+pub(super) fn on_request(name: Name, group: &ConsumerGroup, id: MemberId, state: &State, out: &mut Recorder) {
+    let Some(member) = group.members.all().get(&id) else {
+        return;
+    };
+    if state.now - member.last_request.time >= LONG {
+        check(name, group, id, member, state, out);
+        out.recovery(
+            Component::Group(name),
+            Detail::Client(member.client),
+            any_of(&[&MEMBER_SILENT]),
+        );
+    }
+}
+
 /// Adds the members that have fallen silent.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (name, group) in state.groups.current() {
-        let members = group.members.all().iter();
-        for (id, member) in members.filter(|(_, member)| is_silent(member, state)) {
-            let mut failure = overdue_step(name, member);
-            // The machine of a consumer may vanish without closing its connections. Others then take its partitions.
-            failure.may_be_intended |= group.members.is_any_live_except(Some(id), state.now);
-            out.absence(Component::Group(name), failure);
+        for (id, member) in group.members.all().iter() {
+            check(name, group, id, member, state, out);
         }
+    }
+}
+
+fn check(name: Name, group: &ConsumerGroup, id: MemberId, member: &GroupMember, state: &State, out: &mut Recorder) {
+    if !is_silent(member, state) {
+        return;
+    }
+    let mut failure = overdue_step(name, member);
+    // The machine of a consumer may vanish without closing its connections. Others then take its partitions.
+    failure.may_be_intended |= group.members.is_any_live_except(Some(id), state.now);
+    if let Some(failure) = failure.without_gap(Component::Group(name), state) {
+        out.stall(Component::Group(name), failure);
     }
 }
 
@@ -37,7 +60,7 @@ fn is_silent(member: &GroupMember, state: &State) -> bool {
     membership.is_some_and(|membership| membership.last_request <= member.last_request.pdu)
         && !connection.is_closed()
         && !state.has_lost_coordinator(member)
-        && connection.is_complete()
+        && connection.is_complete_since(member.last_request.time)
         && connection
             .exchanges
             .next_expected()

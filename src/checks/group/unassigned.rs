@@ -5,15 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use foldhash::{HashMap, HashSet};
 
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
+use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::schema::Direction;
 use crate::state::State;
 use crate::state::group::{Assignment, ConsumerGroup, GroupMember};
-use crate::thresholds::{PATIENCE, STALE};
+use crate::state::partition::ProducedPartition;
+use crate::thresholds::{EPISODE_GAP, PATIENCE, STALE, WINDOW};
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
@@ -26,22 +28,70 @@ rules! {
 /// The maximum number of unassigned partitions that are reported for one topic of a group.
 const MAX_UNASSIGNED: usize = 10;
 
+/// The number of recently written partitions that are searched when a rebalance begins.
+const MAX_SEARCHED: usize = 5000;
+
 /// Adds the groups that leave records waiting.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    let written = WrittenPartitions::new(state);
+    let written = WrittenPartitions::new(state.partitions.produced.iter());
     for (name, group) in state.groups.current() {
-        if let Some(failure) = abandoned(name, group, &written, state) {
-            out.failure(Component::Group(name), failure);
+        if let Some(abandoned) = Abandoned::find(name, group, &written, state) {
+            out.stall(Component::Group(name), abandoned.until_end());
         }
-        let unassigned = match &group.assignment {
-            _ if group.rebalance.is_some() => continue,
-            Some(assignment) => unassigned(name, group, assignment, &written, state),
-            None => added_since_rebalance(name, group, state),
-        };
-        for (target, failure) in unassigned.unwrap_or_default() {
-            out.absence(Component::GroupPartition(name, target), failure);
+        for (component, failure) in without_owner(name, group, &written, state) {
+            out.stall(component, failure);
         }
     }
+}
+
+/// Records what has waited for the rebalance that now begins.
+pub(super) fn before_rebalance(name: Name, group: &ConsumerGroup, state: &State, out: &mut Recorder) {
+    let last = state.groups.rebalances.series(name).map(|series| series.all.last);
+    if group.members.all().is_empty() || last.is_some_and(|last| state.now - last.time < PATIENCE) {
+        return;
+    }
+    let is_of_group = |target: &TopicPartition| {
+        group.subscribed.get(&target.topic).is_some() || group.partitions.all().get(target).is_some()
+    };
+    let recent = state.partitions.produced.iter().rev().take(MAX_SEARCHED);
+    let written = WrittenPartitions::new(recent.filter(|((_, target), _)| is_of_group(target)));
+
+    let abandoned = Abandoned::find(name, group, &written, state);
+    if let Some(failure) = abandoned.and_then(|it| it.until_join().without_gap(Component::Group(name), state)) {
+        out.stall(Component::Group(name), failure);
+    }
+    for (component, failure) in without_owner(name, group, &written, state) {
+        // Added partitions wait until the leader refreshes its metadata: by default, for up to five minutes.
+        let may_await_refresh = failure.seen().duration() <= WINDOW;
+        out.stall(component, failure.may_be_intended(may_await_refresh));
+    }
+}
+
+/// Ends the time in which a group had no consumer.
+pub(super) fn on_member(name: Name, out: &mut Recorder) {
+    out.recovery(Component::Group(name), Detail::Whole, any_of(&[&GROUP_ABANDONED]));
+}
+
+/// The failures of the partitions that no member of a stable group has.
+fn without_owner(
+    name: Name,
+    group: &ConsumerGroup,
+    written: &WrittenPartitions,
+    state: &State,
+) -> Vec<(Component, Failure)> {
+    let partitions = match &group.assignment {
+        _ if group.rebalance.is_some() => None,
+        Some(assignment) => unassigned(name, group, assignment, written, state),
+        None => added_since_rebalance(name, group, state),
+    };
+    let mut failures = Vec::new();
+    for (target, failure) in partitions.unwrap_or_default() {
+        let component = Component::GroupPartition(name, target);
+        if let Some(failure) = failure.without_gap(component, state) {
+            failures.push((component, failure));
+        }
+    }
+    failures
 }
 
 /// The partitions of subscribed topics that the leader of a group has given to nobody. Returns `None` if the group
@@ -143,15 +193,17 @@ struct WrittenPartitions {
 }
 
 impl WrittenPartitions {
-    fn new(state: &State) -> WrittenPartitions {
+    fn new<'a>(all: impl Iterator<Item = ((ClientKey, TopicPartition), &'a ProducedPartition)>) -> WrittenPartitions {
         let mut written = WrittenPartitions {
             first: BTreeMap::new(),
             last: HashMap::default(),
         };
-        for ((client, target), produced) in state.partitions.produced.iter() {
+        for ((client, target), produced) in all {
             let first = written.first.entry(target).or_insert(produced.first_response);
             *first = std::cmp::min_by_key(*first, produced.first_response, |response| response.pdu);
-            written.last.insert(target, (produced.last.time, client.host));
+            let append = (produced.last.time, client.host);
+            let last = written.last.entry(target).or_insert(append);
+            *last = append.max(*last);
         }
         written
     }
@@ -163,37 +215,77 @@ impl WrittenPartitions {
     }
 }
 
-/// The failure of a group whose last member has exited without leaving. On the machine of a consumer, nobody sees who takes
-/// its place, so the capture must have the Produce requests of another machine.
-fn abandoned(name: Name, group: &ConsumerGroup, written: &WrittenPartitions, state: &State) -> Option<Failure> {
-    let last = group.last_active_member()?;
-    let has_exited = state.connection(last.connection).closed_by() == Some(Direction::Request);
-    if !has_exited || state.has_lost_coordinator(last) || group.live_members(state.now).next().is_some() {
-        return None;
+/// A group whose last member has exited without leaving.
+struct Abandoned<'a> {
+    group: Name,
+    member: &'a GroupMember,
+    /// A partition of the group to which records are still produced.
+    target: TopicPartition,
+}
+
+impl<'a> Abandoned<'a> {
+    /// On the machine of a consumer, nobody sees who takes its place, so the capture must have the Produce requests of another
+    /// machine.
+    fn find(name: Name, group: &'a ConsumerGroup, written: &WrittenPartitions, state: &State) -> Option<Self> {
+        let member = group.last_active_member()?;
+        let has_exited = state.connection(member.connection).closed_by() == Some(Direction::Request);
+        if !has_exited || state.has_lost_coordinator(member) || group.live_members(state.now).next().is_some() {
+            return None;
+        }
+        // Somebody has looked at a few records, with a group id that nobody will use again.
+        let partitions = group.partitions.all();
+        let has_committed = group.has_tried_commit || partitions.values().any(|it| it.committed.is_some());
+        if !has_committed && group.members.all().len() == 1 && was_short_lived(member) {
+            return None;
+        }
+
+        let is_still_written = |target: &TopicPartition| {
+            let last = written.last.get(target);
+            last.is_some_and(|(at, host)| *at - member.last_request.time >= PATIENCE && *host != member.client.host)
+        };
+        let consumed = partitions.iter().filter(|(_, progress)| progress.is_consumed());
+        let target = consumed.map(|(target, _)| target).find(is_still_written)?;
+        Some(Abandoned {
+            group: name,
+            member,
+            target,
+        })
     }
-    let is_still_written = |target: &TopicPartition| {
-        written
-            .last
-            .get(target)
-            .is_some_and(|(at, host)| *at - last.last_request.time >= PATIENCE && *host != last.client.host)
-    };
-    let target = group
-        .partitions
-        .all()
-        .iter()
-        .filter(|(_, progress)| progress.is_consumed())
-        .map(|(target, _)| target)
-        .find(is_still_written)?;
-    let text = say!(
-        "Group {group} has no consumer any more: {client} exited without leaving {seconds} s ago, while records are produced to {target}",
-        group = name,
-        client = last.client,
-        seconds = Extent::Seconds,
-        target
-    );
-    let remedy = "See its log, and start it again";
-    let failure = Failure::new(&GROUP_ABANDONED, last.last_request)
-        .saying(text, remedy)
-        .of_client(last.client);
-    Some(failure.lasting(Persistence::Held))
+
+    /// The failure at the end of the capture.
+    fn until_end(&self) -> Failure {
+        let text = say!(
+            "Group {group} has no consumer any more: {client} exited without leaving {seconds} s ago, while records are produced to {target}",
+            group = self.group,
+            client = self.member.client,
+            seconds = Extent::Seconds,
+            target = self.target
+        );
+        self.failure().saying(text, "See its log, and start it again")
+    }
+
+    /// The failure when the next consumer joins. A batch job has no consumer between its runs.
+    fn until_join(&self) -> Failure {
+        let text = say!(
+            "Group {group} had no consumer for {seconds} s after {client} exited without leaving, while records were produced to {target}",
+            group = self.group,
+            client = self.member.client,
+            seconds = Extent::Seconds,
+            target = self.target
+        );
+        self.failure()
+            .saying(text, "Unless it was stopped on purpose, see the end of its log")
+            .may_be_intended(was_short_lived(self.member))
+    }
+
+    fn failure(&self) -> Failure {
+        Failure::new(&GROUP_ABANDONED, self.member.last_request)
+            .of_client(self.member.client)
+            .lasting(Persistence::Held)
+    }
+}
+
+/// Whether a member has sent its last request soon after it joined.
+fn was_short_lived(member: &GroupMember) -> bool {
+    member.is_join_captured && member.last_request.time - member.began <= EPISODE_GAP
 }

@@ -10,7 +10,7 @@ use super::requests::where_time_goes;
 use crate::checks::words::consumer;
 use crate::checks::words::{SEE_BREAKDOWN, SEE_BROKER};
 use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
@@ -23,7 +23,7 @@ use crate::state::latency::breakdown::{ConnectionRole, Phase};
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ConsumedPartition;
 use crate::state::partition::reader_account::ReaderId;
-use crate::thresholds::{BRIEF, REPEATED};
+use crate::thresholds::{BRIEF, EPISODE_GAP, REPEATED};
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 
@@ -34,8 +34,30 @@ rules! {
     note CONSUMER_SLOW = "consumer_slow", "Consumer takes most of the time itself";
 }
 
+/// Records that a consumer falls behind, so that this is still known when it has caught up.
+pub(super) fn on_growth(client: ClientKey, target: TopicPartition, state: &State, out: &mut Recorder) {
+    let Some(backlog) = Backlog::find(client, target, state) else {
+        return;
+    };
+    // A lag may have been at its lowest hours ago. The problem has only lasted since it was first found.
+    let earlier = out.open_stall(backlog.component(), Detail::Client(client));
+    let start = match earlier {
+        Some(earlier) if state.now - earlier.last.at.time <= EPISODE_GAP => earlier.first,
+        _ => backlog.seen.last.into(),
+    };
+    out.stall(backlog.component(), failure(&backlog, None).since(start));
+}
+
 /// Adds the consumers that fall behind, and notes those that are slow while records wait.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    // Of the lags that still grow, only the largest one of each consumer is reported.
+    out.revise(&[&BACKLOG_GROWING], |episode, _| {
+        let involved = episode.involved.with(episode.component);
+        let (Some(client), Some(target), true) = (involved.client, involved.target, episode.is_open()) else {
+            return true;
+        };
+        Backlog::find(client, target, state).is_none()
+    });
     let backlogs = growing(state);
     let hot = if backlogs.is_empty() {
         HashMap::default()
@@ -60,11 +82,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     consumers.sort_by_key(|it| it.fetches.with_backlog);
     let busiest: HashMap<_, _> = consumers.into_iter().map(|it| (it.key.client, it)).collect();
     for (client, backlog) in backlogs {
-        let component = match backlog.group {
-            Some(group) => Component::GroupPartition(group, backlog.target),
-            None => Component::Reader(ReaderId::Consumer(client), backlog.target),
-        };
-        let mut episode = out.failure(component, failure(&backlog, busiest.get(&client)));
+        let mut episode = out.failure(backlog.component(), failure(&backlog, busiest.get(&client)));
         episode.explained_by(slow.get(&client).copied().flatten());
         let is_application_slow = backlog.is_fetched || slow.contains_key(&client);
         if let (Some(&(share, partitions)), true) = (hot.get(&backlog.target), is_application_slow) {
@@ -102,7 +120,7 @@ fn failure(backlog: &Backlog, busiest: Option<&AssessedBreakdown>) -> Failure {
     Failure::new(&BACKLOG_GROWING, backlog.seen.last)
         .saying(text, remedy)
         .since(backlog.seen.first)
-        .of_client(backlog.client)
+        .of(Detail::Client(backlog.client))
         .lasting(Persistence::Final)
 }
 
@@ -136,6 +154,18 @@ fn growing(state: &State) -> BTreeMap<ClientKey, Backlog> {
 }
 
 impl Backlog {
+    const fn component(&self) -> Component {
+        match self.group {
+            Some(group) => Component::GroupPartition(group, self.target),
+            None => Component::Reader(ReaderId::Consumer(self.client), self.target),
+        }
+    }
+
+    fn find(client: ClientKey, target: TopicPartition, state: &State) -> Option<Backlog> {
+        let key = (client, target);
+        Backlog::of(key, state.partitions.consumed.get(&key)?, state)
+    }
+
     fn of(
         (client, target): (ClientKey, TopicPartition),
         reading: &ConsumedPartition,

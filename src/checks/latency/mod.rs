@@ -14,9 +14,10 @@ mod patterns;
 mod produce;
 mod requests;
 
+use crate::checks::context::Context;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
-use crate::state::State;
+use crate::state::{State, Transition};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -28,6 +29,13 @@ pub(super) static RULES: &[&[&Rule]] = &[
     produce::RULES,
     requests::RULES,
 ];
+
+/// Checks a lag that a response has shown to grow.
+pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mut Recorder) {
+    if let (Transition::LagGrew(target), false) = (transition, out.skips_report) {
+        backlog::on_growth(context.client, *target, context.state, out);
+    }
+}
 
 /// Adds the clients that are slow. The first bottleneck that is found between a client and a server counts.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {

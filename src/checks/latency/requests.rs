@@ -2,7 +2,7 @@
 
 use foldhash::HashMap;
 
-use super::breakdowns::{of_clients, where_to_look};
+use super::breakdowns::{AssessedBreakdown, of_clients, where_to_look};
 use super::link::{FULL_WINDOW, RETRANSMISSIONS, TRANSFER};
 use crate::checks::words::SEE_BREAKDOWN;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
@@ -10,7 +10,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Sentence, api_name, measured, say};
 use crate::state::State;
-use crate::state::latency::breakdown::{BreakdownKey, Phase, PhaseTimes};
+use crate::state::latency::breakdown::{BreakdownKey, Phase, PhaseTimes, SlowRequests};
 use crate::util::name::Endpoint;
 use crate::util::pdu::FindingId;
 
@@ -21,28 +21,19 @@ rules! {
 /// Adds the clients with such requests, unless a bottleneck says more. `causes` are those of slow writes.
 pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, out: &mut Recorder) {
     for it in of_clients(state) {
-        let (Some((slow, is_over)), false) = (it.slow_requests(), it.is_held_up(out)) else {
+        if it.is_held_up(out) {
+            continue;
+        }
+        if let Some(earlier) = &it.earlier_slow {
+            out.episode(
+                it.component(),
+                high_latency(it, earlier, state).separate_for(earlier.began),
+            );
+        }
+        let Some((slow, is_over)) = it.slow_requests() else {
             continue;
         };
-        let BreakdownKey { client, server, .. } = it.key;
-        let (place, remedy) = match where_time_goes(&slow.phases, server) {
-            Some(share) => (Some(share.text), share.remedy),
-            None => (None, Some(SEE_BREAKDOWN)),
-        };
-        let text = say!(
-            "Requests of {client} take {each}, and {api} up to {longest}{place}",
-            client,
-            each = Argument::Time(slow.phases.total() / slow.responses.count.into()),
-            api = api_name(slow.longest_api),
-            longest = Argument::Time(slow.longest),
-            place
-        );
-        let remedy = remedy.unwrap_or_else(|| where_to_look(&it.phases, server, state));
-        let failure = Failure::repeated(&HIGH_LATENCY, slow.responses)
-            .saying(text, remedy)
-            .of(Detail::Server(server))
-            .lasting(Persistence::Final)
-            .fading();
+        let failure = high_latency(it, slow, state);
         let mut episode = if is_over {
             out.episode(it.component(), failure)
         } else {
@@ -50,6 +41,29 @@ pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, o
         };
         episode.explained_by(causes.get(&it.key).copied());
     }
+}
+
+/// The failure for one run of slow requests.
+fn high_latency(it: AssessedBreakdown, slow: &SlowRequests, state: &State) -> Failure {
+    let BreakdownKey { client, server, .. } = it.key;
+    let (place, remedy) = match where_time_goes(&slow.phases, server) {
+        Some(share) => (Some(share.text), share.remedy),
+        None => (None, Some(SEE_BREAKDOWN)),
+    };
+    let text = say!(
+        "Requests of {client} take {each}, and {api} up to {longest}{place}",
+        client,
+        each = Argument::Time(slow.phases.total() / slow.responses.count.into()),
+        api = api_name(slow.longest_api),
+        longest = Argument::Time(slow.longest),
+        place
+    );
+    let remedy = remedy.unwrap_or_else(|| where_to_look(&it.phases, server, state));
+    Failure::repeated(&HIGH_LATENCY, slow.responses)
+        .saying(text, remedy)
+        .of(Detail::Server(server))
+        .lasting(Persistence::Final)
+        .fading()
 }
 
 /// The phase in which a client spends most of its time.

@@ -5,7 +5,7 @@ mod election;
 mod endpoints;
 pub(crate) mod fetch;
 mod lag;
-mod leaderless;
+pub(super) mod leaderless;
 mod listener;
 mod rejections;
 mod releases;

@@ -228,11 +228,12 @@ impl Report {
             .collect()
     }
 
-    /// The format for the times in this report. A capture that spans midnight needs dates.
+    /// The format for the times in this report.
     pub(crate) fn time_format(&self) -> TimeFormat {
-        let start = self.capture.start.map(|time| time.date_time().date());
-        let end = self.capture.end.map(|time| time.date_time().date());
-        TimeFormat { has_date: start != end }
+        TimeFormat::between(
+            self.capture.start.unwrap_or_default(),
+            self.capture.end.unwrap_or_default(),
+        )
     }
 }
 

@@ -82,7 +82,8 @@ impl State {
 
     /// Records that the frame `at` shows a gap in a connection.
     pub(crate) fn record_gap(&mut self, id: ConnectionId, at: FrameRef) {
-        let connection = self.connection(id);
+        let connection = self.connection_mut(id);
+        connection.transport.gaps.last_gap_at = Some(at.time);
         if connection.is_copy() {
             return;
         }

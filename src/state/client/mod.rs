@@ -17,7 +17,7 @@ use crate::state::client::encrypted::EncryptedClients;
 use crate::state::connection::Connection;
 use crate::state::connection::parties::ClientRole;
 use crate::state::connection::usage::Activity;
-use crate::state::occurrences::Occurrences;
+use crate::state::occurrences::{Occurrences, UsualDelay};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
@@ -144,8 +144,8 @@ pub(crate) struct FetchHistory {
     pub(crate) last: PduRef,
     /// The connection of the last response; `None` after an error, when the consumer may move to another broker.
     pub(crate) connection: Option<ConnectionId>,
-    /// The longest time between two responses.
-    pub(crate) longest_pause: TimeDelta,
+    /// The time between two responses.
+    pub(crate) usual_pause: UsualDelay,
 }
 
 /// A second cluster from which a client gets Metadata responses.

@@ -75,6 +75,8 @@ pub(crate) struct LifeCycle {
     pub(crate) shutdown_at: Option<Timestamp>,
     /// The latest planned restarts, oldest first.
     pub(crate) restarts: Vec<PlannedRestart>,
+    /// The time of its registration, if it was the first broker of a new cluster.
+    pub(crate) first_start: Option<Timestamp>,
     /// The offset in the metadata log that the broker had reached at its last heartbeat.
     pub(in crate::state) reached_offset: i64,
     /// Whether the broker has registered and has not been unfenced since.
@@ -93,6 +95,7 @@ impl LifeCycle {
             fresh_start: None,
             shutdown_at: None,
             restarts: Vec::new(),
+            first_start: None,
             reached_offset: 0,
             is_starting: false,
             incarnations: SmallVec::new(),

@@ -24,6 +24,10 @@ const NONE: i64 = code("NONE");
 const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");
 const DUPLICATE_BROKER_REGISTRATION: i64 = code("DUPLICATE_BROKER_REGISTRATION");
 
+/// A broker epoch is an offset in the metadata log. That begins with about ten records, and gets two more in each idle
+/// second (KIP-835), so it has passed this offset after 20 s.
+const MAX_EPOCH_IN_NEW_CLUSTER: i64 = 50;
+
 /// Applies a BrokerRegistration request. `registration` is `None` if too little of the request was captured.
 pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
     let broker_id = match registration {
@@ -198,7 +202,11 @@ fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration
     broker.offline_directories.clear();
     let previous_directories = std::mem::replace(&mut broker.directories, registration.directories.clone());
 
+    let is_first = !state.cluster.registrations.entry(registration.cluster).has_accepted;
     state.update_life_cycle(registration.cluster, registration.broker, response, |life| {
+        if is_first && accepted.epoch <= MAX_EPOCH_IN_NEW_CLUSTER {
+            life.first_start = Some(response.time);
+        }
         life.on_registration(registration.incarnation, response)
     });
 

@@ -20,17 +20,31 @@ pub(crate) struct FetchState {
     /// The fetch offset of each partition in the request that the server is working on. In a fetch session, a client
     /// omits unchanged offsets (KIP-227).
     pub(crate) offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
+    /// The partitions that this request has added to `offsets`, sorted.
+    added: Vec<PartitionKey>,
 }
 
 impl FetchState {
     /// Applies the offsets of a Fetch request.
     pub(crate) fn apply_offsets(&mut self, changes: impl Iterator<Item = FetchOffsetChange>) {
+        self.added.clear();
         for (partition, offset) in changes {
-            match offset {
-                Some(offset) => *self.offsets.entry(partition) = offset,
-                None => _ = self.offsets.remove(&partition),
+            let Some(offset) = offset else {
+                self.offsets.remove(&partition);
+                continue;
+            };
+            let known = self.offsets.len();
+            *self.offsets.entry(partition) = offset;
+            if self.offsets.len() > known {
+                self.added.push(partition);
             }
         }
+        self.added.sort_unstable();
+    }
+
+    /// Whether the latest request has begun or resumed to fetch a partition that it lists. Without a session, it may have.
+    pub(crate) fn may_have_added(&self, partition: PartitionKey) -> bool {
+        !self.config.has_session || self.added.binary_search(&partition).is_ok()
     }
 
     /// The high watermark of a partition in a Fetch response, minus the offset that the client fetched from.

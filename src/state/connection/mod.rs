@@ -40,6 +40,7 @@ use crate::state::connection::usage::ConnectionUsage;
 use crate::state::connection::validation::Validation;
 use crate::state::latency::LatencyState;
 use crate::state::latency::tracker::LatencyTracker;
+use crate::thresholds::STALE;
 use crate::util::name::{Endpoint, Name};
 use crate::util::numbered::NumberedList;
 use crate::util::pdu::{ConnectionId, FindingId, FrameRef, PduId};
@@ -355,6 +356,15 @@ impl Connection {
             && self.transport.flows.iter().all(|flow| !flow.has_skipped)
     }
 
+    /// Like [`is_complete`](Connection::is_complete), but packets that were dropped well before `time` do not count.
+    pub(crate) fn is_complete_since(&self, time: Timestamp) -> bool {
+        let gaps = &self.transport.gaps;
+        match gaps.last_gap_at {
+            Some(gap) if time - gap >= STALE => !gaps.is_partial() && !self.tls.has_stopped_decrypting(),
+            _ => self.is_complete(),
+        }
+    }
+
     /// Whether the TCP headers show that each request on the connection was read.
     pub(crate) fn is_captured_whole(&self) -> bool {
         let has_both_sides = self.transport.gaps.stream.is_some()
@@ -383,6 +393,11 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
+    /// The number of connections that are kept.
+    pub(crate) fn len(&self) -> usize {
+        self.all.len()
+    }
+
     /// The connection with this id, or the stand-in if it was evicted.
     pub(super) fn get(&self, id: ConnectionId) -> &Connection {
         self.all.get(id.0).map_or(&self.evicted, Box::as_ref)

@@ -79,7 +79,9 @@ impl State {
                     progress.committed = Some(series.last);
                     progress.advance_count = series.advance_count;
                     progress.advanced_at = Some(series.advanced_at);
-                    progress.longest_commit_delay = series.longest_interval;
+                    progress
+                        .usual_commit_delay
+                        .record(series.longest_interval, series.last.response.time);
                 }
             });
         }

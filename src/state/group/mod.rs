@@ -21,11 +21,12 @@ use crate::facts::partitions::PartitionKey;
 use crate::state::State;
 use crate::state::group::coordinator_commits::CoordinatorCommits;
 use crate::state::group::rebalance::Rebalances;
-use crate::state::occurrences::{Occurrences, RepeatedOffset};
+use crate::state::occurrences::{Occurrences, RepeatedOffset, UsualDelay};
 use crate::state::partition::log_end::LogEnd;
 use crate::state::partition::topic::TopicSizes;
 use crate::thresholds::{
-    ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG_WAIT, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, REPEATED, STALE,
+    ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG, LONG_WAIT, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, REPEATED,
+    STALE,
 };
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, NameTable};
@@ -72,9 +73,14 @@ impl Groups {
     /// Returns whether there is room for a group or partition that is first seen in a description or an OffsetFetch
     /// response. One response to a monitoring tool may have all those of a cluster.
     pub(crate) fn admit_monitored(&mut self) -> bool {
-        let has_room = self.all.len() + self.partition_count.get() < MAX_MONITORED;
+        let has_room = self.size() < MAX_MONITORED;
         self.rejected += u64::from(!has_room);
         has_room
+    }
+
+    /// The number of groups and of their partitions.
+    pub(crate) fn size(&self) -> usize {
+        self.all.len() + self.partition_count.get()
     }
 
     /// Moves the progress and the assignments of topic ids to the names that they have got.
@@ -215,9 +221,14 @@ impl GroupMembers {
 
     /// The member with this `group.instance.id` other than `except`, if it is among the most recently active.
     pub(crate) fn static_member(&self, instance: Name, except: Option<MemberId>) -> Option<(MemberId, &GroupMember)> {
+        self.recent()
+            .find(|(id, member)| Some(*id) != except && member.instance_id == Some(instance))
+    }
+
+    /// The most recently active members, newest first. A search among them takes a bounded time.
+    pub(crate) fn recent(&self) -> impl Iterator<Item = (MemberId, &GroupMember)> {
         const MAX_SEARCHED: usize = 1000;
-        let mut recent = self.by_id.iter().rev().take(MAX_SEARCHED);
-        recent.find(|(id, member)| Some(*id) != except && member.instance_id == Some(instance))
+        self.by_id.iter().rev().take(MAX_SEARCHED)
     }
 
     /// The most recently active member of each client.
@@ -491,8 +502,8 @@ pub(crate) struct GroupProgress {
     pub(crate) uncommitted_backlog: Option<Box<ClientOccurrences>>,
     /// The number of commits that advanced the offset.
     pub(crate) advance_count: u32,
-    /// The longest time that fetched records have waited for such a commit.
-    pub(crate) longest_commit_delay: TimeDelta,
+    /// The time that fetched records wait for such a commit.
+    pub(crate) usual_commit_delay: UsualDelay,
     /// The lag behind the committed offset.
     pub(crate) commit_trend: Option<Box<CommitTrend>>,
     /// The latest run of commits that moved the offset backward, without long pauses.
@@ -518,7 +529,26 @@ pub(crate) fn consumer_lag(log_end: i64, committed: Option<i64>) -> Option<i64> 
 impl GroupProgress {
     /// How long records may wait for a commit before that is unusual for this group.
     pub(crate) fn commit_patience(&self) -> TimeDelta {
-        PATIENCE.max(self.longest_commit_delay * MISSED_COMMITS.into())
+        PATIENCE.max(self.usual_commit_delay.longest * MISSED_COMMITS.into())
+    }
+
+    /// Whether records have waited for a commit so long that the checks have to look at the partition.
+    pub(super) fn has_long_wait(&self, now: Timestamp) -> bool {
+        let starts = [
+            self.standstill.as_ref().map(|standstill| standstill.since),
+            self.stalled_commits.as_ref().map(|commits| commits.first),
+            self.uncommitted_backlog
+                .as_ref()
+                .map(|backlog| backlog.occurrences.first),
+            self.restarts.as_ref().map(|restarts| restarts.starts.occurrences.first),
+        ];
+        starts.into_iter().flatten().any(|start| now - start.time >= LONG)
+    }
+
+    /// Whether a new committed `offset` ends a long time without progress.
+    pub(super) fn is_resumed_by(&self, offset: i64, now: Timestamp) -> bool {
+        self.committed.is_none_or(|committed| committed.offset < offset)
+            && self.advanced_at.is_none_or(|at| now - at >= LONG)
     }
 
     /// Compares the `offset` that was just committed with that of the last record that the consumer has received.
@@ -668,7 +698,7 @@ impl GroupProgress {
             return;
         };
         let delay = response.time - backlog.occurrences.first.time;
-        self.longest_commit_delay = self.longest_commit_delay.max(delay);
+        self.usual_commit_delay.record(delay, response.time);
         if has_backlog {
             backlog.occurrences = Occurrences::once(response);
             self.uncommitted_backlog = Some(backlog);
@@ -691,6 +721,12 @@ impl GroupProgress {
         };
         let commits = Occurrences::after(commits_since_best, response);
         self.commit_trend = Some(Box::new(CommitTrend { trend, commits }));
+    }
+
+    /// Forgets the records that have waited for a commit since before their group [reconnected](ConsumerGroup::reconnected_at).
+    pub(super) fn forget_backlog_before(&mut self, reconnected_at: Option<PduId>) {
+        self.uncommitted_backlog
+            .take_if(|backlog| Some(backlog.occurrences.first.pdu) < reconnected_at);
     }
 
     /// Records a Fetch response that contains the partition. `data_end` is the offset after its records, if it has any.
@@ -862,6 +898,11 @@ pub(crate) struct ConsumerGroup {
     pub(crate) assignor: Option<Name>,
     /// The broker that coordinates the group.
     coordinator: Coordinator,
+    /// The last request of a member that had [lost its coordinator](crate::state::State::has_lost_coordinator). Its commits
+    /// before that may have failed, or may have gone to another broker.
+    pub(crate) reconnected_at: Option<PduId>,
+    /// The last response that has shown a member after a time without any.
+    pub(crate) occupied_since: Option<PduRef>,
     /// The client that joined last.
     pub(crate) last_joined: Option<ClientKey>,
     /// The messages since a client has begun to wait for an assignment; `None` if none waits. Unlike the history of

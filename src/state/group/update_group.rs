@@ -30,8 +30,13 @@ const SERVING_CODES: [i64; 4] = [
 /// Applies a request of a member. Returns the data to keep for its response.
 pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
     let pending = to_pending(facts, request, state);
+    let member = state.member(pending.group, pending.member);
+    let reconnects = member.is_some_and(|member| state.has_lost_coordinator(member));
     if let Some(group) = state.groups.all.peek_mut(&pending.group) {
         group.forget_if_outdated(facts.now);
+        if reconnects {
+            group.reconnected_at = Some(facts.id);
+        }
     }
     update_rebalance::on_request(facts, request, &pending, state);
 
@@ -287,6 +292,9 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
     let completes_join = request.is_join && response.generation.is_some() && !has_left_since(facts, request, state);
     let group = state.groups.entry(request.group);
 
+    if completes_join && !group.members.is_any_live(facts.now) {
+        group.occupied_since = Some(facts.pdu_ref());
+    }
     group.has_completed_join |= completes_join;
     let joined_id = if completes_join {
         MemberId::of(response.member_id)
@@ -359,6 +367,10 @@ pub(crate) fn on_descriptions(facts: &Facts, descriptions: Vec<DescribedGroup>, 
             continue;
         }
         let group = state.groups.entry(described.name);
+        let was_empty = group.description.is_some_and(|previous| previous.members == 0);
+        if was_empty && !described.members.is_empty() {
+            group.occupied_since = Some(facts.pdu_ref());
+        }
         group.description = Some(GroupDescription {
             time: facts.now,
             state: group_state,

@@ -93,7 +93,7 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroup
         started_by(facts, TriggerKind::Resubscribed)
     } else if stage == Some(JoinStage::MustRevoke) {
         started_by(facts, TriggerKind::Revoked)
-    } else if is_known && state.connection(facts.connection).is_complete() {
+    } else if is_known && state.connection(facts.connection).is_complete_since(facts.now) {
         started_by(facts, TriggerKind::Rejoined)
     } else {
         // A response that was not captured may have told the member to join again.

@@ -11,6 +11,7 @@ use crate::facts::client::ClientKey;
 use crate::facts::fetch::FetchLimits;
 use crate::net::tcp_timing::SegmentStats;
 use crate::state::occurrences::Occurrences;
+use crate::thresholds::LONG;
 use crate::util::name::Endpoint;
 use crate::util::pdu::PduRef;
 use crate::util::time::{TimeDelta, Timestamp};
@@ -204,6 +205,8 @@ pub(crate) struct LatencyBreakdown {
     pub(crate) behind_fetch: Option<Box<TimedResponses>>,
     /// The latest run of slow requests.
     pub(crate) slow: Option<Box<SlowRequests>>,
+    /// The longest of the earlier runs, if any has lasted.
+    pub(crate) earlier_slow: Option<Box<SlowRequests>>,
 }
 
 impl LatencyBreakdown {
@@ -224,6 +227,7 @@ impl LatencyBreakdown {
             followers: SmallVec::new(),
             behind_fetch: None,
             slow: None,
+            earlier_slow: None,
         }
     }
 
@@ -253,6 +257,13 @@ impl LatencyBreakdown {
                 }
             }
             _ => {
+                let longest = self.earlier_slow.as_ref().map_or(LONG, |run| run.responses.duration());
+                if let Some(ended) = self
+                    .slow
+                    .take_if(|run| run.is_sustained() && run.responses.duration() >= longest)
+                {
+                    self.earlier_slow = Some(ended);
+                }
                 self.slow = Some(Box::new(SlowRequests {
                     responses: Occurrences::once(response),
                     began,

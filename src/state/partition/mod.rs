@@ -17,7 +17,7 @@ use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::partitions::PartitionKey;
 use crate::state::group::{LagSample, LagTrend};
-use crate::state::occurrences::RepeatedOffset;
+use crate::state::occurrences::{RepeatedOffset, UsualDelay};
 use crate::state::partition::appends::Appends;
 use crate::state::partition::lags::FetchLags;
 use crate::state::partition::log_end::LogEnds;
@@ -25,7 +25,7 @@ use crate::state::partition::producer_account::ProducerAccounts;
 use crate::state::partition::reader_account::ReaderAccounts;
 use crate::state::partition::replicas::ReplicaSets;
 use crate::state::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
-use crate::thresholds::{LONG, NOTICEABLE_DELAY, PATIENCE, REPEATED};
+use crate::thresholds::{LONG, NOTICEABLE_DELAY, REPEATED};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
@@ -292,10 +292,8 @@ pub(crate) struct ConsumedPartition {
     pub(crate) rewinds: Option<Box<RepeatedOffset>>,
     /// The first offset of an open transaction (the last stable offset), and the responses that report it.
     pub(crate) open_transaction: Option<Box<RepeatedOffset>>,
-    /// The longest time for which an earlier transaction was open.
-    pub(crate) longest_transaction: TimeDelta,
-    /// That transaction and the response that shows its end, if it has blocked the consumer for unusually long.
-    pub(crate) past_blockage: Option<Box<(RepeatedOffset, PduRef)>>,
+    /// The time for which earlier transactions were open.
+    pub(crate) usual_transaction: UsualDelay,
     /// The offset and defect of a batch that was delivered when the consumer last started or moved back.
     defective_batch: Option<(i64, RecordDefect)>,
     /// Whether any value has had the Schema Registry prefix.
@@ -384,14 +382,7 @@ impl ConsumedPartition {
                 return;
             }
             let was_open_for = response.time - open.occurrences.first.time;
-            let has_blocked = self.last.is_some_and(|last| last.end_offset == open.offset);
-            if has_blocked && open.occurrences.duration() >= PATIENCE.max(self.longest_transaction * 2) {
-                self.past_blockage = Some(Box::new((**open, response)));
-            } else if was_open_for * 2 > self.longest_transaction {
-                // Such transactions are usual here.
-                self.past_blockage = None;
-            }
-            self.longest_transaction = self.longest_transaction.max(was_open_for);
+            self.usual_transaction.record(was_open_for, response.time);
         }
         self.open_transaction = first_offset.map(|offset| Box::new(RepeatedOffset::after(None, offset, response)));
     }

@@ -162,9 +162,8 @@ impl ReaderAccount {
         Some(self.count_redelivered(acquired.first_offset, acquired.count, None))
     }
 
-    /// Records that the capture lacks a part of the responses.
+    /// Records that the capture lacks a part of the responses, so that the totals are unknown.
     pub(in crate::state) fn record_gap(&mut self) {
-        self.cursor = None;
         self.delivered = None;
         self.delivered_again = None;
         self.aborted = None;

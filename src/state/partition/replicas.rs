@@ -184,6 +184,10 @@ pub(crate) struct PartitionChange {
     pub(crate) is_during_shutdown: bool,
     /// The brokers by which the ISR has grown.
     pub(crate) returned: BrokerIds,
+    /// The replicas that were known to be out of sync until this change.
+    pub(crate) caught_up: Vec<OutOfSyncReplica>,
+    /// The short ISR that this change has expanded, if its missing replicas were unknown.
+    pub(crate) expanded: Option<ShrunkIsr>,
 }
 
 /// The replicas of all partitions that have more than one.
@@ -246,11 +250,17 @@ impl ReplicaSets {
             BrokerIds::new()
         };
         partition.has_isr_changed |= update.isr.is_some();
+        let isr = update.isr.as_deref().unwrap_or_default();
+        let mut caught_up = partition.out_of_sync.clone();
+        caught_up.retain(|replica| isr.contains(&replica.broker));
         self.apply(&update, report, |_| false);
 
+        let shrunk = self.shrunk.get(&(update.topic, update.partition));
+        let expanded = shrunk
+            .filter(|shrunk| shrunk.size < isr.len() && caught_up.is_empty())
+            .cloned();
         self.update_shrunk(&update, &previous_isr, target, report);
 
-        let isr = update.isr.as_deref().unwrap_or_default();
         let mut returned = BrokerIds::new();
         if !previous_isr.is_empty() && isr.len() > previous_isr.len() {
             returned.extend(isr.iter().copied().filter(|broker| !previous_isr.contains(broker)));
@@ -280,6 +290,8 @@ impl ReplicaSets {
             update,
             is_during_shutdown: false,
             returned,
+            caught_up,
+            expanded,
         }
     }
 

@@ -94,7 +94,11 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
     });
     let Some(fetched) = fetched else { return };
     if !response.is_complete || !connection.is_complete() {
-        return account.record_gap();
+        account.record_gap();
+    }
+    if !response.is_complete || !connection.is_complete_since(response.now) {
+        account.cursor = None;
+        return;
     }
 
     let previous = previous.filter(|cursor| cursor.connection == response.connection && !cursor.is_turned_away());

@@ -13,13 +13,13 @@ use crate::facts::message::{Facts, PendingCommit, RequestInfo};
 use crate::facts::offsets;
 use crate::facts::partitions::PartitionEntry;
 use crate::facts::produce::ProduceInfo;
-use crate::state::State;
 use crate::state::client::FetchHistory;
 use crate::state::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, record_lag};
 use crate::state::latency::patterns::CommitProgress;
 use crate::state::latency::tracker::FetchStats;
-use crate::state::occurrences::RepeatedOffset;
+use crate::state::occurrences::{RepeatedOffset, UsualDelay};
 use crate::state::timeline::cluster_changes::Author;
+use crate::state::{State, Transition};
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
@@ -54,10 +54,11 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
     let response = facts.pdu_ref();
     let pause = pause_before_fetch(facts, state);
     let client = state.clients.all.entry(facts.client);
-    let longest_pause = match client.fetches {
-        Some(previous) => previous.longest_pause.max(response.time - previous.last.time),
-        None => TimeDelta::ZERO,
-    };
+    let mut usual_pause = UsualDelay::default();
+    if let Some(previous) = client.fetches {
+        usual_pause = previous.usual_pause;
+        usual_pause.record(response.time - previous.last.time, response.time);
+    }
     let has_redirect =
         partitions.len() < facts.partitions.len() && facts.partitions.iter().any(PartitionEntry::is_redirected);
     let connection = if facts.errors.errors.is_empty() && !has_redirect {
@@ -68,7 +69,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
     client.fetches = Some(FetchHistory {
         last: response,
         connection,
-        longest_pause,
+        usual_pause,
     });
     let client_group = client.group().map(|group| state.group_on(facts.connection, group));
 
@@ -87,6 +88,13 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         let resuming = consumed.resuming;
         consumed.record_fetch(fetched, facts.connection, response);
         consumed.update_backlog_trend(fetched, facts.now, pause);
+        if consumed
+            .backlog_trend
+            .as_ref()
+            .is_some_and(|backlog| backlog.is_falling_behind())
+        {
+            state.transitions.push(Transition::LagGrew(fetched.target));
+        }
 
         let resumed_group = consumed.group.map(|group| state.group_on(facts.connection, group));
         let group = resumed_group.or(client_group);
@@ -185,13 +193,17 @@ fn record_group_fetch(
         key: fetched.key,
         high_watermark: fetched.high_watermark,
     };
-    let partitions = &mut state.groups.entry(group).partitions;
-    partitions.update(fetched.target, |progress| {
+    let known = state.groups.entry(group);
+    known.partitions.update(fetched.target, |progress| {
+        progress.forget_backlog_before(known.reconnected_at);
         progress.record_fetch_position(LagSample::of(fetched, facts.now));
         if let Some(resuming) = resuming {
             record_start(facts, fetched, resuming, earlier_starts, progress);
         }
         progress.record_fetch_response(fetched.data_end, fetch, facts.pdu_ref());
+        if progress.has_long_wait(facts.now) {
+            state.transitions.push(Transition::GroupWaits(group, fetched.target));
+        }
     });
 }
 
@@ -271,7 +283,14 @@ fn record_fetched_offset(name: Name, target: TopicPartition, offset: i64, respon
     let log_end = state.partitions.log_ends.watch_if_room(target);
     let group = state.groups.entry(name);
     let has_advanced = group.partitions.update(target, |progress| {
-        progress.record_fetched_offset(offset, log_end, response)
+        let is_resumed = progress.committed.is_some() && progress.is_resumed_by(offset, response.time);
+        let has_advanced = progress.record_fetched_offset(offset, log_end, response);
+        if is_resumed {
+            state.transitions.push(Transition::GroupResumed(name, target));
+        } else if progress.has_long_wait(response.time) {
+            state.transitions.push(Transition::GroupWaits(name, target));
+        }
+        has_advanced
     });
     if has_advanced {
         group.advanced_at = Some(response.time);
@@ -340,36 +359,17 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
         }
     }
 
-    let group = state.groups.entry(commit.group);
-    group.has_tried_commit = true;
     let mut advanced = SmallVec::<[(TopicPartition, i64); 8]>::new();
     let mut total = CommitProgress::default();
     for (target, offset) in accepted {
-        let mut has_backlog = false;
-        let mut last_record = None;
-        if let Some(consumed) = state.partitions.consumed.get_mut(&(facts.client, target)) {
-            consumed.record_commit(offset);
-            has_backlog = consumed.has_records_from(offset);
-            last_record = consumed.last_record();
+        let committed = CommittedOffset { offset, by, response };
+        if record_commit(facts.client, commit.group, target, committed, &mut total, state) {
+            advanced.push((target, offset));
         }
-
-        total.has_backlog |= has_backlog;
-        group.has_exact_commit |= last_record.is_some_and(|last| offset > last);
-        let log_end = state.partitions.log_ends.watch(target);
-        group.partitions.update(target, |progress| {
-            if let Some(previous) = progress.committed {
-                let records = offset.saturating_sub(previous.offset).max(0);
-                total.records = total.records.saturating_add(records);
-            }
-            if progress.record_commit(CommittedOffset { offset, by, response }, has_backlog, log_end) {
-                advanced.push((target, offset));
-            }
-            if let Some(last_record) = last_record {
-                progress.compare_commit(offset, last_record);
-            }
-        });
     }
 
+    let group = state.groups.entry(commit.group);
+    group.has_tried_commit = true;
     if !advanced.is_empty() {
         group.advanced_at = Some(response.time);
         if let Some(id) = pending.member.as_ref().and_then(|request| request.member) {
@@ -382,6 +382,62 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
     }
     record_lag(commit.group, facts.now, state);
     state.connection_mut(facts.connection).latency.outcome.commit = Some(total);
+}
+
+/// Applies the offset that a client has committed in one partition, and adds it to the `total` of its request. Returns
+/// whether it is the first one or advances.
+fn record_commit(
+    client: ClientKey,
+    name: Name,
+    target: TopicPartition,
+    committed: CommittedOffset,
+    total: &mut CommitProgress,
+    state: &mut State,
+) -> bool {
+    let CommittedOffset { offset, response, .. } = committed;
+    let mut has_backlog = false;
+    let mut last_record = None;
+    if let Some(consumed) = state.partitions.consumed.get_mut(&(client, target)) {
+        consumed.record_commit(offset);
+        has_backlog = consumed.has_records_from(offset);
+        last_record = consumed.last_record();
+    }
+    total.has_backlog |= has_backlog;
+
+    let log_end = state.partitions.log_ends.watch(target);
+    let group = state.groups.entry(name);
+    group.has_exact_commit |= last_record.is_some_and(|last| offset > last);
+    let occupied_since = group.occupied_since.map(|since| since.pdu);
+    group.partitions.update(target, |progress| {
+        if let Some(previous) = progress.committed {
+            let records = offset.saturating_sub(previous.offset).max(0);
+            total.records = total.records.saturating_add(records);
+        }
+        // The time without members does not count.
+        progress
+            .stalled_commits
+            .take_if(|commits| Some(commits.first.pdu) < occupied_since);
+
+        let is_resumed = progress.is_resumed_by(offset, response.time);
+        let has_advanced = progress.record_commit(committed, has_backlog, log_end);
+        if let Some(last_record) = last_record {
+            progress.compare_commit(offset, last_record);
+        }
+        if is_resumed {
+            state.transitions.push(Transition::GroupResumed(name, target));
+        } else if progress.has_long_wait(response.time) {
+            state.transitions.push(Transition::GroupWaits(name, target));
+        }
+        if has_advanced
+            && progress
+                .commit_trend
+                .as_ref()
+                .is_some_and(|it| it.trend.is_falling_behind())
+        {
+            state.transitions.push(Transition::LagGrew(target));
+        }
+        has_advanced
+    })
 }
 
 /// The client and the coordinator of a commit; `None` if a producer makes it in a transaction.

@@ -113,18 +113,22 @@ impl Scrape {
     }
 }
 
+fn heartbeat_after_15_s(scenario: &mut Scenario, connection: ConnectionHandle) {
+    let heartbeat = HeartbeatRequest::default()
+        .with_group_id(billing())
+        .with_member_id("a".into());
+    scenario.pause(15_000);
+    scenario.client_id = "worker";
+    scenario.request(connection, 4, &heartbeat);
+    scenario.respond(connection, &HeartbeatResponse::default());
+}
+
 /// A member that has joined before the capture sends only heartbeats. The exporter asks every 15 s.
 fn with_heartbeats(rounds: i64, scrape: impl Fn(i64) -> Scrape) -> Scenario {
     let mut scenario = Scenario::new();
     let connection = scenario.connect(HOST_1);
-    let heartbeat = HeartbeatRequest::default()
-        .with_group_id(billing())
-        .with_member_id("a".into());
     for round in 0..rounds {
-        scenario.pause(15_000);
-        scenario.client_id = "worker";
-        scenario.request(connection, 4, &heartbeat);
-        scenario.respond(connection, &HeartbeatResponse::default());
+        heartbeat_after_15_s(&mut scenario, connection);
         scrape(round).run(&mut scenario);
     }
     scenario
@@ -355,4 +359,48 @@ fn an_offset_that_was_sampled_long_before_the_log_end_gives_no_lag() {
     scenario.pause(600_000);
     Scrape::stuck(40).list_offset(connection, &mut scenario);
     assert_eq!(first_cell(&scenario, "groups", "Lag"), "");
+}
+
+#[test]
+fn a_standstill_stays_a_warning_when_the_group_advances() {
+    let scenario = with_heartbeats(100, |round| {
+        let mut scrape = Scrape::stuck(round);
+        if round > 5 {
+            scrape.committed = scrape.log_end;
+        }
+        scrape
+    });
+    assert_eq!(reported_rules(&scenario), ["[offset_standstill]"]);
+    assert!(!report(&scenario).warnings[0].ongoing);
+}
+
+#[test]
+fn time_without_members_is_no_standstill() {
+    let mut scenario = without_consumer(|round| Scrape {
+        members: &[],
+        ..Scrape::stuck(round)
+    });
+    Consumer::join(&mut scenario, 1).heartbeat_after(2);
+    Scrape::stuck(5).run(&mut scenario);
+    assert_eq!(reported_rules(&scenario), NOTHING);
+}
+
+#[test]
+fn a_dropped_packet_only_weakens_a_standstill_around_its_time() {
+    let rules = |round_with_gap| {
+        let mut scenario = Scenario::new();
+        let connection = scenario.connect(HOST_1);
+        for round in 0..26 {
+            heartbeat_after_15_s(&mut scenario, connection);
+            if round == round_with_gap {
+                scenario.stray_client_bytes(connection, vec![0xff; 40]);
+            }
+            if round > 20 {
+                Scrape::stuck(round).run(&mut scenario);
+            }
+        }
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules(1), ["offset_standstill"]);
+    assert_eq!(rules(24), ["(offset_standstill)"]);
 }

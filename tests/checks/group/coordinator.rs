@@ -51,10 +51,34 @@ fn shown(scenario: &Scenario) -> [String; 5] {
     cells.map(|(table, column)| first_cell(scenario, table, column))
 }
 
+/// Asserts that the only entry is about the 40 s that the capture shows, and does not say whether the group has recovered.
+fn assert_was_stuck_until_move(scenario: &Scenario) {
+    assert_eq!(reported_rules(scenario), ["[group_stuck]"]);
+    assert_eq!(
+        &*report(scenario).warnings[0].text,
+        "Group billing was stuck at offset 3 of orders-0, while 6 records waited: worker kept committing this offset for 40 s"
+    );
+}
+
+#[test]
+fn a_consumer_whose_coordinator_fails_has_not_stopped_committing() {
+    let rules = |error| {
+        let mut scenario = Scenario::new();
+        let mut consumer = Consumer::join(&mut scenario, 1);
+        consumer.consume(0..3).repeat(9, 5, |consumer, round| {
+            consumer.fetch_record(3 + round).fail_heartbeat(error)
+        });
+        consumer.consume(12..15);
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules(0), ["[commits_stopped]"]);
+    assert_eq!(rules(COORDINATOR_NOT_AVAILABLE), NOTHING);
+}
+
 #[test]
 fn the_state_of_a_group_that_has_moved_is_unknown() {
     let scenario = stuck_and_then(|consumer| _ = consumer.fail_heartbeat(NOT_COORDINATOR));
-    assert_eq!(reported_rules(&scenario), NOTHING);
+    assert_was_stuck_until_move(&scenario);
     assert_eq!(shown(&scenario), ["", "", "", "", "9"]);
 }
 
@@ -73,7 +97,7 @@ fn a_group_that_comes_back_may_have_committed_elsewhere() {
             .heartbeat_after(60)
             .fetch(9, Vec::new(), 9);
     });
-    assert_eq!(reported_rules(&scenario), NOTHING);
+    assert_was_stuck_until_move(&scenario);
     assert_eq!(shown(&scenario), ["stable", "", "active", "", "9"]);
 }
 

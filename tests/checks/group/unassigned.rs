@@ -5,7 +5,7 @@ use kraft::internals::net::recognize::Side;
 use crate::support::consumer::Consumer;
 use crate::support::scenario::{CONTROLLER, CONTROLLER_2, Scenario};
 use crate::support::scenes::progress::{
-    NOTHING, Produce, produce_records, produce_to, records, reported_rules, with_clusters,
+    NOTHING, Produce, append, produce_records, produce_to, records, reported_rules, with_clusters,
 };
 
 #[test]
@@ -49,6 +49,7 @@ pub fn produce_after_close(closed_by: Side) -> Scenario {
     let mut scenario = Scenario::new();
     Consumer::join(&mut scenario, 1)
         .fetch(0, records(0..9), 9)
+        .commit(9)
         .close(closed_by)
         .scenario
         .pause(45_000);
@@ -68,4 +69,19 @@ fn a_group_whose_last_consumer_has_died_is_a_problem_if_records_are_produced() {
         let scenario = produce_after_close(closed_by);
         assert_eq!(reported_rules(&scenario), rules);
     }
+}
+
+#[test]
+fn a_group_that_only_looked_at_some_records_is_not_abandoned() {
+    let rules = |fetches| {
+        let mut scenario = Scenario::new();
+        Consumer::join(&mut scenario, 1)
+            .repeat(fetches, 5, Consumer::fetch_record)
+            .close(Side::A);
+        scenario.pause(45_000);
+        append(&mut scenario, fetches);
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules(2), NOTHING);
+    assert_eq!(rules(20), ["group_abandoned"]);
 }

@@ -1,0 +1,246 @@
+//! Appends healthy traffic to faults. Their entries must stay, in the past tense.
+
+use expect_test::expect;
+use kafka_protocol::messages::alter_partition_response::{PartitionData, TopicData};
+use kafka_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse};
+use kraft::Verdict;
+use kraft::internals::net::recognize::Side;
+
+use crate::support::consumer::Consumer;
+use crate::support::reports::report;
+use crate::support::scenario::{ConnectionHandle, HOST_2, Scenario};
+use crate::support::scenes::clients::{produce_request, produce_response};
+use crate::support::scenes::messages::{accepted, heartbeat, registration, rejected, unfenced};
+use crate::support::scenes::progress::{TOPIC_ID, append, ids, records, reported_rules};
+
+const NOT_ENOUGH_REPLICAS: i16 = 19;
+
+/// The problems, the warnings and the resolved entries, each with the time from its start to its end.
+fn entries(scenario: &Scenario) -> String {
+    let report = report(scenario);
+    let sections = [
+        ("problem", report.problems),
+        ("warning", report.warnings),
+        ("resolved", report.resolved),
+    ];
+    let mut lines = Vec::new();
+    for (section, entries) in sections {
+        for entry in entries {
+            assert!(!entry.ongoing, "{}", entry.text);
+            let seconds = (entry.last_time - entry.first_time).as_secs_f64();
+            lines.push(format!("{section}, {seconds:.0} s: {}", entry.text));
+        }
+    }
+    lines.join("\n")
+}
+
+/// Lets a consumer work from `offset` on. Returns the entries after a minute, which must be the same after an hour.
+fn entries_after_recovery(consumer: &mut Consumer, offset: i64) -> String {
+    let soon = entries(consumer.consume(offset..offset + 12).scenario);
+    let late = entries(consumer.consume(offset + 12..offset + 720).scenario);
+    assert_eq!(soon, late);
+    late
+}
+
+/// A consumer that has committed three records.
+fn working(scenario: &mut Scenario) -> Consumer<'_> {
+    let mut consumer = Consumer::join(scenario, 1);
+    consumer.consume(0..3);
+    consumer
+}
+
+/// Fetches 20 records from `offset` on, and commits none.
+fn fetch_without_commits(consumer: &mut Consumer, offset: i64) {
+    consumer.repeat(20, 5, |consumer, round| consumer.fetch_record(offset + round));
+}
+
+#[test]
+fn a_group_that_was_stuck_stays_a_warning() {
+    let mut scenario = Scenario::new();
+    let mut consumer = working(&mut scenario);
+    consumer.fetch(3, records(3..9), 9);
+    consumer.repeat(20, 5, |consumer, _| consumer.fetch(9, Vec::new(), 9).commit(3));
+    assert_eq!(reported_rules(consumer.scenario), ["group_stuck"]);
+    expect!["warning, 95 s: Group billing was stuck at offset 3 of orders-0, while 7 records waited: worker kept committing this offset for 95 s. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut consumer, 9));
+}
+
+#[test]
+fn a_stall_that_a_restart_ends_stays_a_warning() {
+    let mut scenario = Scenario::new();
+    let mut consumer = working(&mut scenario);
+    fetch_without_commits(&mut consumer, 3);
+    assert_eq!(reported_rules(consumer.scenario), ["commits_stopped"]);
+    consumer.close(Side::A);
+
+    let mut next = Consumer::join(&mut scenario, 1);
+    next.fetch_committed_offset(Some(3)).fetch(3, records(3..23), 23);
+    expect!["warning, 95 s: Group billing was stuck at offset 3 of orders-0, while 20 records waited: worker fetched, but did not commit for 95 s. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut next, 23));
+}
+
+#[test]
+fn one_stall_does_not_excuse_the_next() {
+    let mut scenario = Scenario::new();
+    let mut consumer = working(&mut scenario);
+    fetch_without_commits(&mut consumer, 3);
+    consumer.consume(23..200);
+    fetch_without_commits(&mut consumer, 200);
+    assert_eq!(reported_rules(consumer.scenario)[0], "commits_stopped");
+    expect!["warning, 1085 s: Group billing was stuck at offset 3 of orders-0, while 21 records waited: worker fetched, but did not commit for 100 s. It was seen from 22:13:40 to 22:15:20 and from 22:30:05 to 22:31:45. It was over by 22:31:45"].assert_eq(&entries_after_recovery(&mut consumer, 220));
+}
+
+#[test]
+fn the_time_without_a_consumer_stays_a_warning() {
+    let mut scenario = Scenario::new();
+    working(&mut scenario).consume(3..30).close(Side::A);
+    scenario.pause(120_000);
+    append(&mut scenario, 30);
+    assert_eq!(reported_rules(&scenario), ["group_abandoned"]);
+    expect!["warning, 120 s: Group billing had no consumer for 120 s after worker exited without leaving, while records were produced to orders-0. It was over by 22:17:50"].assert_eq(&entries_after_recovery(&mut Consumer::join(&mut scenario, 1), 30));
+}
+
+#[test]
+fn a_hanging_transaction_stays_a_warning() {
+    let mut scenario = Scenario::new();
+    let mut consumer = working(&mut scenario);
+    consumer.is_read_committed = true;
+    consumer.last_stable_offset = Some(3);
+    consumer.repeat(20, 5, |consumer, _| consumer.fetch(3, Vec::new(), 4));
+    assert_eq!(reported_rules(consumer.scenario), ["transaction_open"]);
+    consumer.last_stable_offset = None;
+    expect!["warning, 100 s: An open transaction held orders-0 at offset 3 for at least 95 s: consumers with read_committed had to wait for its end. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut consumer, 3));
+}
+
+#[test]
+fn a_pause_that_may_be_intended_is_resolved_and_counted_in_the_headline() {
+    let mut scenario = Scenario::new();
+    let mut consumer = working(&mut scenario);
+    consumer.repeat(36, 5, |consumer, _| consumer);
+    assert_eq!(reported_rules(consumer.scenario), ["[member_idle]"]);
+    expect!["resolved, 185 s: Consumer worker sent heartbeats to group billing, but the capture has no Fetch of it for 185 s. It was over by 22:16:40"].assert_eq(&entries_after_recovery(&mut consumer, 3));
+
+    let text = report(&scenario).to_string();
+    assert_eq!(
+        text.lines().next(),
+        Some("No problems detected. 1 pause is listed under Resolved.")
+    );
+}
+
+#[test]
+fn the_retries_at_a_poison_pill_stay_a_warning() {
+    let mut scenario = Scenario::new();
+    let mut consumer = working(&mut scenario);
+    consumer.repeat(20, 2, |consumer, _| consumer.fetch_record(3));
+    assert_eq!(reported_rules(consumer.scenario), ["refetch_loop"]);
+    assert_eq!(reported_rules(consumer.consume(4..720).scenario), ["[redelivered]"]);
+}
+
+/// A broker gets NOT_CONTROLLER for some seconds, stays fenced for some more, and then runs for ten minutes.
+fn start_broker(seconds_rejected: u32, seconds_fenced: u32) -> Scenario {
+    const NOT_CONTROLLER: i16 = 41;
+    const EPOCH: i64 = 9000;
+
+    let mut scenario = Scenario::new();
+    let connection = scenario.connect(HOST_2);
+    for _ in 0..seconds_rejected {
+        scenario.request(connection, 4, &registration(1));
+        scenario.respond(connection, &rejected(NOT_CONTROLLER));
+        scenario.pause(1000);
+    }
+    scenario.request(connection, 4, &registration(1));
+    scenario.respond(connection, &accepted(EPOCH));
+    for second in 0..seconds_fenced + 600 {
+        scenario.request(connection, 1, &heartbeat(1, EPOCH));
+        scenario.respond(connection, &unfenced().with_is_fenced(second < seconds_fenced));
+        scenario.pause(1000);
+    }
+    scenario
+}
+
+#[test]
+fn a_start_that_was_held_up_stays_a_warning() {
+    assert_eq!(entries(&start_broker(3, 25)), "");
+    expect!["warning, 49 s: Broker 1 could not register: it tried 50 times in 49 s, and last got NOT_CONTROLLER (41). It was over by 22:14:10"].assert_eq(&entries(&start_broker(50, 0)));
+    expect!["warning, 89 s: Broker 1 registered, but was not unfenced for 89 s. It was over by 22:14:50"]
+        .assert_eq(&entries(&start_broker(0, 90)));
+}
+
+#[test]
+fn an_isr_that_was_short_for_long_stays_a_warning() {
+    let mut scenario = Scenario::new();
+    let connection = scenario.connect(HOST_2);
+    for in_sync in [&[1][..], &[1, 2]] {
+        let partition = PartitionData::default().with_isr(ids(in_sync));
+        let topic = TopicData::default()
+            .with_topic_id(TOPIC_ID)
+            .with_partitions(vec![partition]);
+        scenario.pause(90_000);
+        scenario.request(connection, 2, &AlterPartitionRequest::default());
+        scenario.respond(connection, &AlterPartitionResponse::default().with_topics(vec![topic]));
+    }
+    expect!["warning, 90 s: The in-sync replicas (ISR) of AAAAEAAAAAAAAAAAAAAAAA-0 shrank to 1 replica, and stayed short for 90 s. It was over by 22:16:20"].assert_eq(&entries(&scenario));
+}
+
+/// A producer with one connection.
+struct Producer {
+    scenario: Scenario,
+    connection: ConnectionHandle,
+    next_offset: i64,
+}
+
+impl Producer {
+    /// A producer that has worked for ten seconds.
+    fn new() -> Producer {
+        let mut scenario = Scenario::new();
+        scenario.client_id = "shop";
+        let connection = scenario.connect(HOST_2);
+        let mut producer = Producer {
+            scenario,
+            connection,
+            next_offset: 0,
+        };
+        producer.work(10);
+        producer
+    }
+
+    /// Sends `count` requests, each a second after the previous response.
+    fn send(&mut self, count: u32, error: i16, latency_ms: i64) -> &mut Producer {
+        for _ in 0..count {
+            self.scenario.pause(1000);
+            self.scenario.request(self.connection, 9, &produce_request());
+            self.scenario.pause(latency_ms);
+            let mut response = produce_response(error, None);
+            response.responses[0].partition_responses[0].base_offset = self.next_offset;
+            self.next_offset += i64::from(error == 0);
+            self.scenario.respond(self.connection, &response);
+        }
+        self
+    }
+
+    fn work(&mut self, seconds: u32) -> &mut Producer {
+        self.send(seconds, 0, 0)
+    }
+
+    fn fail(&mut self, seconds: u32) -> &mut Producer {
+        self.send(seconds, NOT_ENOUGH_REPLICAS, 0)
+    }
+}
+
+#[test]
+fn only_short_retriable_errors_fade() {
+    let verdict = |seconds| report(&Producer::new().fail(seconds).work(3600).scenario).verdict;
+    assert_eq!([15, 25].map(verdict), [Verdict::Ok, Verdict::Warnings]);
+}
+
+#[test]
+fn late_responses_stay_a_warning() {
+    expect!["warning, 234 s: Client shop waited long for the Produce response of [::]:9093 10 times in 259 s, the last time for 25.0 s"].assert_eq(&entries(&Producer::new().send(10, 0, 25_000).work(3600).scenario));
+}
+
+#[test]
+fn outages_that_are_far_apart_keep_their_own_times() {
+    let mut producer = Producer::new();
+    producer.fail(2).work(600).fail(60).work(600);
+    expect!["warning, 59 s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 60 times in 59 s. It works again at the end of the capture"].assert_eq(&entries(&producer.scenario));
+    producer.fail(40).work(600);
+    expect!["warning, 699 s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 repeatedly. It was seen from 22:23:33 to 22:24:32 and from 22:34:33 to 22:35:12. It works again at the end of the capture"].assert_eq(&entries(&producer.scenario));
+}
