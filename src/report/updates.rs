@@ -9,6 +9,8 @@ use crate::analysis::Analysis;
 use crate::diagnosis::component::Status;
 use crate::diagnosis::fold::{EntryGroup, group_by_cause};
 use crate::diagnosis::problems::{Diagnosed, ProblemKey};
+use crate::thresholds::PATIENCE;
+use crate::util::pdu::FrameRef;
 use crate::util::time::Timestamp;
 
 /// A notification that a problem has started or was resolved.
@@ -92,7 +94,7 @@ impl ProblemTracker {
 
         let mut updates = Vec::new();
         let last_frame = state.capture.coverage.frames;
-        let recoveries = self.confirm_ongoing(&problems, last_frame);
+        let recoveries = self.confirm_ongoing(&problems, state.latest_frame());
         let failing = group_by_cause(failing_problems());
         for group in recovered.iter().filter(|group| self.number_of(group).is_none()) {
             let entry = builder.entry(group);
@@ -124,13 +126,20 @@ impl ProblemTracker {
 
     /// Confirms the open problems that go on, even if only as a warning. Returns when the others were resolved, as far
     /// as that is known.
-    fn confirm_ongoing(&mut self, problems: &[Diagnosed], last_frame: u32) -> HashMap<u64, Timestamp> {
+    fn confirm_ongoing(&mut self, problems: &[Diagnosed], now: FrameRef) -> HashMap<u64, Timestamp> {
         let mut recoveries = HashMap::default();
         for problem in problems {
+            // A consumer fetches again some seconds before the commit that ends its stall.
+            let episode = &problem.episode;
+            let may_end_soon =
+                episode.is_snapshot() && problem.recovery().is_none() && now.time - episode.last.at.time < PATIENCE;
             for &number in problem.keys().iter().filter_map(|key| self.numbers.get(key)) {
-                if let (true, Some(open)) = (problem.is_ongoing, self.open.get_mut(&number)) {
-                    open.confirmed_at = last_frame;
-                } else if let Some(end) = problem.recovery() {
+                let Some(open) = self.open.get_mut(&number) else {
+                    continue;
+                };
+                if problem.is_ongoing || may_end_soon {
+                    open.confirmed_at = now.frame;
+                } else if let Some(end) = problem.recovery().filter(|end| end.at.frame >= open.entry.first_frame) {
                     recoveries.insert(number, end.at.time);
                 }
             }

@@ -13,25 +13,44 @@ use crate::pipe::should_stop;
 const PROGRESS_BAR_DELAY: Duration = Duration::from_millis(300);
 /// The capture time between two checks for problem updates, in nanoseconds.
 const UPDATE_INTERVAL_NANOS: u64 = 1_000_000_000;
-/// Checks for problem updates may take one part in this many of the time.
-const CHECK_SHARE: u32 = 10;
-/// The time that checks may take beyond their share. A small capture is so checked after each of its seconds.
-const CHECK_BURST: Duration = Duration::from_millis(500);
+/// The [cost](IncrementalReader::update_cost) of checks that each frame pays for.
+const CREDIT_PER_FRAME: u64 = 4;
+/// The cost that each second of capture time with frames pays for. A few dozen clients are so checked after each second.
+const CREDIT_PER_SECOND: u64 = 200;
+/// The credit at the start, and the most that can be saved. A small capture is so checked after each of its seconds.
+const MAX_CREDIT: u64 = 1_000_000;
 
-/// Limits the time that checks for problem updates take, like a token bucket. A check looks at all that is known, and a
-/// file can have a hundred thousand seconds of capture time in each second that it takes to read.
-struct CheckBudget {
-    /// The time at which the past checks will have taken no more than their share.
-    repaid_at: Instant,
+/// Decides when to check for problem updates, like a token bucket. A check looks at all that is known, and a file can have a
+/// hundred thousand seconds of capture time in each second that it takes to read.
+///
+/// Only the frames and their times count, so a file gives the same updates on each run and on each machine.
+struct CheckSchedule {
+    credit: u64,
+    /// The time of the frame with which the current second has begun.
+    second_began: Timestamp,
 }
 
-impl CheckBudget {
-    fn allows_check(&self, now: Instant) -> bool {
-        self.repaid_at <= now + CHECK_BURST * CHECK_SHARE
+impl CheckSchedule {
+    const fn new() -> CheckSchedule {
+        CheckSchedule {
+            credit: MAX_CREDIT,
+            second_began: Timestamp(0),
+        }
     }
 
-    fn record_check(&mut self, started_at: Instant, duration: Duration) {
-        self.repaid_at = self.repaid_at.max(started_at) + duration * CHECK_SHARE;
+    /// Counts a frame, and returns whether a check with this cost is due after it.
+    fn is_due_after(&mut self, frame_time: Timestamp, cost: u64) -> bool {
+        self.credit += CREDIT_PER_FRAME;
+        if frame_time.0.abs_diff(self.second_began.0) < UPDATE_INTERVAL_NANOS {
+            return false;
+        }
+        self.second_began = frame_time;
+        self.credit += CREDIT_PER_SECOND;
+        let Some(rest) = self.credit.checked_sub(cost) else {
+            return false;
+        };
+        self.credit = rest.min(MAX_CREDIT);
+        true
     }
 }
 
@@ -110,35 +129,26 @@ fn progress_bar(size: Option<u64>, hint: &'static str) -> ProgressBar {
         .with_finish(ProgressFinish::AndClear)
 }
 
-/// Reads the input, and prints the problem updates after each second of capture time and when the traffic pauses.
+/// Reads the input, and prints the problem updates after each second of capture time and when a pipe has no data.
 fn follow(reader: &mut IncrementalReader, style: Style, out: &mut impl Write) -> io::Result<()> {
-    let mut last_checked_frame_time = Timestamp(0);
-    let mut budget = CheckBudget {
-        repaid_at: Instant::now(),
-    };
+    let mut schedule = CheckSchedule::new();
     let mut has_unchecked_frames = false;
     let mut has_printed = false;
 
     while let Some(step) = next_step(reader) {
         let is_due = match step {
-            ReadStep::Frame(time) => time.0.abs_diff(last_checked_frame_time.0) >= UPDATE_INTERVAL_NANOS,
+            ReadStep::Frame(time) => schedule.is_due_after(time, reader.update_cost()),
             _ => has_unchecked_frames,
         };
         if step != ReadStep::WouldBlock {
             has_unchecked_frames = true;
         }
-        if !is_due || !budget.allows_check(Instant::now()) {
+        if !is_due {
             continue;
         }
 
-        let started_at = Instant::now();
-        let updates = reader.problem_updates();
-        budget.record_check(started_at, started_at.elapsed());
         has_unchecked_frames = false;
-        if let ReadStep::Frame(time) = step {
-            last_checked_frame_time = time;
-        }
-        for update in updates {
+        for update in reader.problem_updates() {
             update.write_text(style, out)?;
             has_printed = true;
         }
@@ -167,31 +177,20 @@ fn next_step(reader: &mut IncrementalReader) -> Option<ReadStep> {
 mod tests {
     use super::*;
 
-    /// The simulated time that all checks take, if one is due after each frame. `frame` and `check` are their durations.
-    fn time_in_checks(frames: u32, frame: Duration, check: Duration) -> Duration {
-        let mut now = Instant::now();
-        let mut budget = CheckBudget { repaid_at: now };
-        let mut total = Duration::ZERO;
-        for _ in 0..frames {
-            now += frame;
-            if budget.allows_check(now) {
-                budget.record_check(now, check);
-                now += check;
-                total += check;
-            }
-        }
-        total
+    /// The number of checks with this cost in a day that has ten frames per second.
+    fn checks_in_a_day(cost: u64) -> usize {
+        let mut schedule = CheckSchedule::new();
+        let times = (1..=864_000).map(|frame| Timestamp(frame * 100_000_000));
+        times.filter(|time| schedule.is_due_after(*time, cost)).count()
     }
 
     #[test]
-    fn many_fast_checks_take_no_more_than_their_share() {
-        let total = time_in_checks(50_000, Duration::from_micros(1), Duration::from_micros(300));
-        assert!((CHECK_BURST..2 * CHECK_BURST).contains(&total), "{total:?}");
+    fn expensive_checks_are_rare_but_go_on() {
+        assert_eq!([100_000, 2 * MAX_CREDIT].map(checks_in_a_day), [217, 10]);
     }
 
     #[test]
-    fn a_live_capture_is_checked_after_each_second() {
-        let check = Duration::from_millis(50);
-        assert_eq!(time_in_checks(1000, Duration::from_secs(1), check), check * 1000);
+    fn a_few_clients_are_checked_after_each_second() {
+        assert_eq!(checks_in_a_day(200), 86_400);
     }
 }
