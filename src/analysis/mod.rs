@@ -6,6 +6,7 @@
 mod classify;
 mod conversation;
 mod copies;
+mod departed;
 mod diagnose;
 mod encrypted;
 mod events;
@@ -65,6 +66,10 @@ pub struct Analysis {
     segment: Option<CurrentSegment>,
     /// The last DNS messages, to recognize their duplicates.
     recent_dns: RecentDnsMessages,
+    /// Whether departed clients and empty groups are evicted. The plugin keeps them, because a later pass reads them.
+    pub(crate) evicts_departed: bool,
+    /// The [population](State::population) beyond which the departed are counted again.
+    population_to_check: usize,
 }
 
 impl Analysis {
@@ -126,6 +131,7 @@ impl Analysis {
         self.state.capture.coverage.frames = self.state.capture.coverage.frames.max(at.frame);
         self.state.capture.coverage.start = start;
         self.catch_up();
+        self.limit_departed();
     }
 
     /// Returns to the time that the capture has reached, after data from earlier frames was dissected.
@@ -217,8 +223,9 @@ impl Analysis {
         const EPISODE_WEIGHT: usize = 10;
 
         let state = &self.state;
-        let partitions = state.partitions.consumed.len() + state.partitions.produced.len();
-        let parties = state.connections.len() + state.clients.all.len() + state.groups.size();
+        let partitions =
+            state.partitions.consumed.len() + state.partitions.produced.len() + state.groups.partition_count();
+        let parties = state.connections.len() + state.clients.all.len() + state.groups.all.len();
         (partitions + parties + self.engine.episode_count() * EPISODE_WEIGHT) as u64
     }
 

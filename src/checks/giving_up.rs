@@ -53,7 +53,7 @@ impl<'a> Achievements<'a> {
             .iter()
             .map(|host| (AddressKind::of(*host, state), None))
             .collect();
-        for (client, _) in state.clients.all.iter() {
+        for client in state.client_keys() {
             if successful.contains(&client.host) {
                 successful_kinds.insert((AddressKind::of(client.host, state), client.id));
             }
@@ -73,10 +73,15 @@ impl<'a> Achievements<'a> {
         self.served_hosts.contains(&host)
     }
 
+    /// Whether a client has succeeded beyond its bootstrap requests. One that was evicted has the benefit of the doubt.
+    fn may_have_worked(&self, client: ClientKey) -> bool {
+        self.working_clients.contains(&client) || self.state.was_evicted(client)
+    }
+
     /// Whether a client has sent more than its bootstrap requests, and so has found a broker.
     pub(super) fn has_begun_work(&self, client: ClientKey) -> bool {
         let mut connections = self.state.connections_of(client);
-        self.working_clients.contains(&client) || connections.any(|connection| connection.usage.activity.is_some())
+        self.may_have_worked(client) || connections.any(|connection| connection.usage.activity.is_some())
     }
 
     /// Whether the client or the host of an open episode has stopped trying.
@@ -106,7 +111,7 @@ impl<'a> Achievements<'a> {
         };
         has_bootstrapped
             && !is_node(client, state)
-            && !self.working_clients.contains(&client)
+            && !self.may_have_worked(client)
             && !self.connecting_hosts.contains(&client.host)
             && state.connections_of(client).all(has_ended)
             && state.connections_of(client).any(is_closed_when_done)

@@ -116,15 +116,19 @@ impl Component {
         }
     }
 
-    /// The group and the topic to which the component belongs, as far as it has them.
-    pub(crate) fn group_and_topic(self) -> impl Iterator<Item = Name> {
-        let group = match self {
+    /// The group to which the component belongs, if there is one.
+    pub(crate) const fn group(self) -> Option<Name> {
+        match self {
             Component::Group(group)
             | Component::GroupPartition(group, _)
             | Component::Reader(ReaderId::ShareGroup(group), _) => Some(group),
             _ => None,
-        };
-        group.into_iter().chain(self.target().map(|target| target.topic))
+        }
+    }
+
+    /// The group and the topic to which the component belongs, as far as it has them.
+    pub(crate) fn group_and_topic(self) -> impl Iterator<Item = Name> {
+        self.group().into_iter().chain(self.target().map(|target| target.topic))
     }
 
     /// The partition to which the component belongs, if there is one.

@@ -1,31 +1,37 @@
 //! Everything that the checks have recorded.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use foldhash::HashSet;
 
-use super::component::Component;
+use super::component::{Component, ComponentKind};
 use super::episode::{Detail, Episode, EpisodeWindow, Failure, Persistence};
-use super::finding::{Location, LoggedFinding};
+use super::finding::{Location, LoggedFinding, hash_of};
 use super::log::ExpertLog;
 use super::rule::Rule;
 use super::store::EpisodeStore;
 use crate::net::clock::CaptureClock;
-use crate::thresholds::{BRIEF, LONG, WINDOW};
+use crate::thresholds::{LONG, WINDOW};
 use crate::util::bounded::Cache;
 use crate::util::name::NameTable;
 use crate::util::pdu::{FindingId, PduId};
 use crate::util::time::TimeDelta;
 
 /// The maximum number of components that are remembered as working.
-const MAX_WORKING: usize = 50_000;
+const MAX_WORKING: usize = 400_000;
 /// The maximum number of episodes. Those with one key that have ended count as one. With its finding, each takes about
 /// 4 kB while a report is made. This leaves room for a restart in which 10,000 partitions change their leader.
-const MAX_EPISODES: usize = 10_400;
-/// The number of open episodes of a component that are evicted last. They suffice to show that all its partitions fail.
-const LEADING: usize = 4;
-/// The maximum number of open episodes for one detail of a component. Each success of that detail looks at all of them.
-const MAX_PER_DETAIL: usize = 1000;
+pub(super) const MAX_EPISODES: usize = 10_400;
+
+/// The numbers of evicted episodes or findings.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct EvictionCounts {
+    /// The evictions that may hide a problem or a warning.
+    pub(crate) serious: u64,
+    /// The evictions of notes and resolved problems.
+    pub(crate) harmless: u64,
+}
 
 /// The episodes and the expert log of a capture.
 #[derive(Debug, Default)]
@@ -42,6 +48,8 @@ pub struct Engine {
     pub(super) past: EpisodeStore,
     /// The components that were seen working.
     pub(super) working: Rc<Cache<Component, (), MAX_WORKING>>,
+    /// The hashes of further working components [as they are counted](Component::as_counted), whose owners were evicted.
+    pub(super) once_working: Rc<BTreeMap<ComponentKind, HashSet<u64>>>,
     /// The frames in which a connection has failed, in capture order.
     pub(super) failed_frames: Vec<u32>,
     /// For each component and symptom, the past episodes of all its topics and partitions, and the end of the latest.
@@ -49,8 +57,10 @@ pub struct Engine {
     /// The memory of the latest episode that has ended, for the next one. Some symptoms have one for each message.
     spare: Option<Rc<Episode>>,
     next_number: u32,
-    /// The number of episodes that were evicted, or were not opened for lack of room.
-    pub(super) evictions: u64,
+    /// The episodes that were evicted, or were not opened for lack of room.
+    pub(crate) evicted_episodes: EvictionCounts,
+    /// The findings that were evicted.
+    pub(crate) evicted_findings: EvictionCounts,
 }
 
 impl Engine {
@@ -62,6 +72,7 @@ impl Engine {
             open: self.open.clone(),
             past: self.past.clone(),
             working: Rc::clone(&self.working),
+            once_working: Rc::clone(&self.once_working),
             next_number: self.next_number,
             ..Engine::default()
         }
@@ -152,7 +163,13 @@ impl Engine {
 
     /// Whether a component was ever seen working. If it may have been evicted, it has the benefit of the doubt.
     pub(crate) fn has_worked(&self, component: Component) -> bool {
-        self.working.get(&component).is_some() || self.working.evictions() > 0
+        self.working.get(&component).is_some() || self.working.evictions() > 0 || self.has_once_worked(component)
+    }
+
+    /// Whether a component was counted as working when its client or group was evicted.
+    pub(super) fn has_once_worked(&self, component: Component) -> bool {
+        let of_kind = self.once_working.get(&component.kind());
+        of_kind.is_some_and(|hashes| hashes.contains(&hash_of(component.as_counted())))
     }
 
     /// Records that a frame without a PDU may be the evidence of a failure, so that display filters can select it.
@@ -173,11 +190,6 @@ impl Engine {
         self.failed_frames.clear();
     }
 
-    /// The numbers of evicted episodes and findings.
-    pub(crate) const fn evictions(&self) -> [(&'static str, u64); 2] {
-        [("problems", self.evictions), ("findings", self.log.evictions)]
-    }
-
     /// Adds a failure to its episode, or opens one. The episode is outside the store until it is [kept](Engine::keep).
     pub(super) fn take_episode(&mut self, component: Component, failure: Failure, clock: &CaptureClock) -> Rc<Episode> {
         if let Some(mut episode) = self.open.take(component, &failure) {
@@ -195,16 +207,6 @@ impl Engine {
         };
         *Rc::make_mut(&mut spare) = episode;
         spare
-    }
-
-    /// Stores an open episode.
-    pub(super) fn keep(&mut self, episode: Rc<Episode>) {
-        let may_be_full = !self.is_at_end && self.open.len() >= MAX_PER_DETAIL;
-        if may_be_full && self.open.of_detail(episode.component, episode.detail).len() >= MAX_PER_DETAIL {
-            self.evictions += 1;
-        } else {
-            self.open.insert(episode);
-        }
     }
 
     /// Ends an episode. `recovery` is the place where the component works again, if it does.
@@ -257,49 +259,6 @@ impl Engine {
             self.open.remove(episode);
         } else {
             self.past.remove(episode);
-        }
-    }
-
-    /// Evicts an eighth of the findings or the episodes if they are at their limit. The first episodes of each
-    /// component go last, so that a flood of errors hides neither itself nor others.
-    pub(super) fn make_room(&mut self) {
-        if self.is_at_end {
-            return;
-        }
-        let open_causes = || {
-            self.open
-                .leading(LEADING)
-                .flat_map(|episode| &episode.causes)
-                .copied()
-                .collect()
-        };
-        self.log.make_room(open_causes);
-        if self.open.len() + self.past.len() < MAX_EPISODES {
-            return;
-        }
-
-        let is_serious = |episode: &Episode| {
-            let is_lasting = episode.persistence != Persistence::Transient || episode.seen().duration() >= BRIEF;
-            is_lasting && !episode.symptom.is_note() && !episode.is_routine()
-        };
-        let leading = self.open.leading(LEADING).filter(|episode| !episode.is_routine());
-        let leading: HashSet<u32> = leading.map(|episode| episode.number).collect();
-        let mut ranked: Vec<Rc<Episode>> = self.episodes().cloned().collect();
-        ranked.select_nth_unstable_by_key(MAX_EPISODES / 8, |episode| {
-            let is_leading = leading.contains(&episode.number) && !episode.symptom.is_note();
-            (
-                is_leading,
-                is_serious(episode),
-                episode.is_open(),
-                episode.last.at.frame,
-                episode.number,
-            )
-        });
-        for episode in &ranked[..MAX_EPISODES / 8] {
-            self.discard(episode);
-            // Followers have blips without any finding whenever many partitions move. No report would miss those.
-            self.evictions +=
-                u64::from(is_serious(episode) || !episode.causes.is_empty() || leading.contains(&episode.number));
         }
     }
 }

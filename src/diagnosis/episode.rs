@@ -499,6 +499,22 @@ impl Episode {
         !self.symptom.is_only_in_report() && !self.causes.is_empty()
     }
 
+    /// Whether the episode only counts attempts, which have not added up to a finding.
+    pub(super) fn is_tally(&self) -> bool {
+        self.words.is_none() && self.causes.is_empty()
+    }
+
+    /// Whether a failure at `now` would be too late to continue the episode.
+    pub(super) fn has_expired(&self, now: Timestamp) -> bool {
+        now - self.last.at.time > self.max_gap
+    }
+
+    /// Whether the state at the end of the capture may change what a report says about the episode.
+    pub(crate) fn may_be_revised(&self) -> bool {
+        let is_final_note = self.symptom.is_note() && self.persistence == Persistence::Damage;
+        !self.is_tally() && !self.is_routine() && !is_final_note && !self.symptom.needs_reaction
+    }
+
     /// Adds a failure. Several failures in one message are one attempt.
     pub(super) fn add(&mut self, failure: Failure) {
         // The finding has its own frames.

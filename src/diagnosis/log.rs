@@ -14,9 +14,6 @@ use crate::util::cursor::SearchCursor;
 use crate::util::name::NameTable;
 use crate::util::pdu::{FindingId, PduId};
 
-/// The maximum number of findings.
-const MAX_FINDINGS: usize = 10_400;
-
 /// Where a finding stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Site {
@@ -232,20 +229,10 @@ impl ExpertLog {
         }
     }
 
-    /// If the log is full, evicts an eighth of it: the `open_causes` last, notes before errors, and otherwise the idlest.
-    pub(super) fn make_room(&mut self, open_causes: impl FnOnce() -> HashSet<FindingId>) {
-        if self.findings.len() < MAX_FINDINGS {
-            return;
-        }
-        let open = open_causes();
-        let mut ranked = Vec::with_capacity(MAX_FINDINGS);
-        for (id, finding) in &self.findings {
-            let is_serious = finding.rule.severity > Severity::Note;
-            ranked.push((open.contains(id), is_serious, finding.occurrences.last.frame, *id));
-        }
-        ranked.select_nth_unstable(MAX_FINDINGS / 8);
-        for (.., id) in &ranked[..MAX_FINDINGS / 8] {
-            self.findings.remove(id);
+    /// Removes findings for lack of room. Their expert items stay.
+    pub(super) fn evict(&mut self, ids: impl Iterator<Item = FindingId>) {
+        for id in ids {
+            self.findings.remove(&id);
             self.evictions += 1;
         }
         self.by_key.retain(|_, id| self.findings.contains_key(id));

@@ -11,6 +11,7 @@
 pub mod component;
 pub mod engine;
 pub(crate) mod episode;
+pub(crate) mod eviction;
 pub mod finding;
 pub(crate) mod fold;
 pub(crate) mod frames;

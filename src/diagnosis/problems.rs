@@ -394,8 +394,12 @@ impl<'a> JudgedCapture<'a> {
         }
     }
 
-    /// Counts some of the components by their worst status.
-    pub(crate) fn count_components(&self, is_counted: impl Fn(Component) -> bool) -> ComponentCounts {
+    /// Counts some of the components by their worst status. Evicted ones cannot be selected, but only added as a whole.
+    pub(crate) fn count_components(
+        &self,
+        is_counted: impl Fn(Component) -> bool,
+        adds_evicted: bool,
+    ) -> ComponentCounts {
         let working = self.engine.working().map(|component| (component, Status::Ok));
         let judged = self
             .problems
@@ -412,6 +416,16 @@ impl<'a> JudgedCapture<'a> {
             *worst = status.min(*worst);
         }
         let mut counts = ComponentCounts::new();
+        if adds_evicted {
+            for (&kind, evicted) in &*self.engine.once_working {
+                let of_kind = statuses.keys().filter(|component| component.kind() == kind);
+                let returned = of_kind.filter(|component| self.engine.has_once_worked(**component));
+                let gone = evicted.len().saturating_sub(returned.count());
+                if gone > 0 {
+                    counts.entry(kind).or_default().insert(Status::Ok, gone as u64);
+                }
+            }
+        }
         for (component, status) in statuses {
             *counts.entry(component.kind()).or_default().entry(status).or_default() += 1;
         }

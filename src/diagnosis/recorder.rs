@@ -82,7 +82,7 @@ impl<'a> Recorder<'a> {
 
     /// Records that a component does not work. Returns its episode, to which the caller adds the cause.
     pub(crate) fn failure(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_, 'a> {
-        self.engine.make_room();
+        self.engine.make_room(self.state);
         if self.is_at_end {
             self.occasion = occasion_at_last_evidence(component, &failure);
         } else if self.occasion.event.is_some() {
@@ -209,7 +209,7 @@ impl<'a> Recorder<'a> {
             } else {
                 occasion.component.as_node()
             };
-            self.engine.make_room();
+            self.engine.make_room(self.state);
             // The key has the target already.
             let part = if matches!(detail, Detail::Target(_)) {
                 Detail::Whole
@@ -308,7 +308,7 @@ impl<'a> Recorder<'a> {
 
     /// Counts a failure that gets no episode because there are too many, like one whose episode is evicted.
     pub(crate) fn count_untracked_failure(&mut self) {
-        self.engine.evictions += 1;
+        self.engine.evicted_episodes.serious += 1;
     }
 
     /// At the end of the capture, lets a check change the open and past episodes with these symptoms. It returns whether
@@ -486,7 +486,7 @@ impl Drop for OpenEpisode<'_, '_> {
                 .engine
                 .end(episode, Some(self.episode.last), &self.out.state.capture.clock);
         } else {
-            self.out.engine.keep(episode);
+            self.out.engine.keep(episode, self.out.state);
         }
     }
 }

@@ -39,13 +39,6 @@ impl EpisodeStore {
         self.by_component.values().flatten()
     }
 
-    /// The first `count` episodes of each component.
-    pub(super) fn leading(&self, count: usize) -> impl Iterator<Item = &Rc<Episode>> {
-        self.by_component
-            .values()
-            .flat_map(move |episodes| episodes.iter().take(count))
-    }
-
     /// The episodes of a component.
     #[inline]
     pub(super) fn of(&self, component: Component) -> &[Rc<Episode>] {

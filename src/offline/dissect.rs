@@ -20,6 +20,8 @@ pub trait PduObserver {
     const RECORDS: RecordsWanted;
     /// Whether this observer looks up earlier PDUs, so that the analysis must not evict them.
     const NEEDS_HISTORY: bool;
+    /// Whether the analysis may evict departed clients and empty groups, because this observer says what it lacks.
+    const EVICTS_DEPARTED: bool = false;
 
     /// Processes a PDU, whose fields are on `tape`.
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis);

@@ -41,7 +41,8 @@ pub struct FrameProcessor<O> {
 
 impl<O: PduObserver> FrameProcessor<O> {
     /// Creates a processor that has seen no frames.
-    pub(crate) fn new(analysis: Analysis, observer: O) -> FrameProcessor<O> {
+    pub(crate) fn new(mut analysis: Analysis, observer: O) -> FrameProcessor<O> {
+        analysis.evicts_departed = O::EVICTS_DEPARTED;
         FrameProcessor {
             sink: PduSink {
                 analysis,

@@ -34,17 +34,23 @@ enum EvictionClass {
     Active,
     /// The connection is idle, but has a pending request that is a problem if no response ever comes.
     Waiting,
-    /// The connection is closed or idle. If it resumes, it is treated like one that started before the capture.
-    Inactive,
+    /// The connection is idle. If it resumes, it is treated like one that started before the capture.
+    Idle,
+    /// The connection is closed, but may show how its client has failed.
+    Evidence,
+    /// The connection is closed, and its client has no failure.
+    Closed,
     /// Nothing was dissected on the connection.
     Foreign,
 }
 
 impl EvictionClass {
-    const ALL: [EvictionClass; 4] = [
+    const ALL: [EvictionClass; 6] = [
         EvictionClass::Active,
         EvictionClass::Waiting,
-        EvictionClass::Inactive,
+        EvictionClass::Idle,
+        EvictionClass::Evidence,
+        EvictionClass::Closed,
         EvictionClass::Foreign,
     ];
 
@@ -52,7 +58,8 @@ impl EvictionClass {
     const fn limit(self) -> usize {
         match self {
             EvictionClass::Active => 100_000,
-            EvictionClass::Waiting | EvictionClass::Inactive => 10_000,
+            EvictionClass::Waiting | EvictionClass::Idle | EvictionClass::Evidence => 10_000,
+            EvictionClass::Closed => 3_000,
             EvictionClass::Foreign => 30_000,
         }
     }
@@ -68,6 +75,8 @@ impl EvictionClass {
 pub(crate) struct StreamTable {
     /// By the index that the TCP tracker has given to the connection.
     streams: HashMap<u32, StreamPayload>,
+    /// The number of connections beyond which their limits are checked again. That takes a diagnosis.
+    count_to_check: usize,
 }
 
 impl StreamTable {
@@ -120,8 +129,9 @@ impl StreamTable {
         let may_exceed_limit = EvictionClass::ALL
             .iter()
             .any(|class| self.streams.len() > class.limit());
-        if may_exceed_limit {
+        if may_exceed_limit && self.streams.len() > self.count_to_check {
             self.evict_streams(now, sink);
+            self.count_to_check = self.streams.len() + self.streams.len() / 16;
         }
         sink.analysis
             .state
@@ -135,11 +145,17 @@ impl StreamTable {
 
     /// Evicts the longest idle connections of each class that exceeds its limit.
     fn evict_streams(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
+        let with_evidence = sink.analysis.connections_with_evidence();
         // The last frame identifies a connection, because each frame belongs to only one.
         let classified: Vec<(EvictionClass, u32)> = self
             .streams
             .values()
-            .map(|stream| (stream.eviction_class(now, &sink.analysis), stream.last_frame.frame))
+            .map(|stream| {
+                (
+                    stream.eviction_class(now, &with_evidence, &sink.analysis),
+                    stream.last_frame.frame,
+                )
+            })
             .collect();
 
         let mut evicted_frames = HashSet::default();
@@ -353,18 +369,27 @@ impl StreamPayload {
         Some(StreamDissector::new(route, dissect_as, first_seqs, analysis))
     }
 
-    fn eviction_class(&self, now: Timestamp, analysis: &Analysis) -> EvictionClass {
+    fn eviction_class(
+        &self,
+        now: Timestamp,
+        with_evidence: &HashSet<ConnectionId>,
+        analysis: &Analysis,
+    ) -> EvictionClass {
         let Some(connection) = self.connection() else {
             return EvictionClass::Foreign;
         };
         if analysis.state.connection(connection).is_closed() {
-            EvictionClass::Inactive
+            if with_evidence.contains(&connection) {
+                EvictionClass::Evidence
+            } else {
+                EvictionClass::Closed
+            }
         } else if now - self.last_frame.time <= IDLE_TIMEOUT {
             EvictionClass::Active
         } else if analysis.has_outstanding_request(connection) {
             EvictionClass::Waiting
         } else {
-            EvictionClass::Inactive
+            EvictionClass::Idle
         }
     }
 }

@@ -203,8 +203,10 @@ pub(super) const MAX_ENTRIES: usize = 1_000;
 pub(crate) struct EntryRoom {
     /// The number of entries that may still be written.
     left: usize,
-    /// The number of entries for which there was no room.
+    /// The number of problems and warnings for which there was no room, with the entries that are folded under them.
     pub(super) omitted: u64,
+    /// The number of notes and resolved problems for which there was no room.
+    pub(super) omitted_notes: u64,
 }
 
 impl EntryRoom {
@@ -213,6 +215,7 @@ impl EntryRoom {
         EntryRoom {
             left: MAX_ENTRIES,
             omitted: 0,
+            omitted_notes: 0,
         }
     }
 
@@ -220,7 +223,14 @@ impl EntryRoom {
     fn take<'g, 'a>(&mut self, groups: &'g [EntryGroup<'a>]) -> &'g [EntryGroup<'a>] {
         let (listed, omitted) = groups.split_at(groups.len().min(self.left));
         self.left -= listed.len();
-        self.omitted += omitted.iter().map(|group| 1 + group.related.len() as u64).sum::<u64>();
+        for group in omitted {
+            let count = 1 + group.related.len() as u64;
+            if group.main().status <= Status::Degraded {
+                self.omitted += count;
+            } else {
+                self.omitted_notes += count;
+            }
+        }
         listed
     }
 }
@@ -242,7 +252,7 @@ impl<'a> EntryBuilder<'a> {
         EntryBuilder {
             state,
             inferred_ids: state.names.inferred_topics(),
-            shared_ids: state.clients.shared_ids(),
+            shared_ids: state.shared_client_ids(),
             shared_node_ids: state.shared_node_ids(),
         }
     }

@@ -1,7 +1,9 @@
 //! The chronological list of events, with one sentence each. A repeated event is listed once, with its count and its
 //! last frame.
 
+use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashSet};
+use hashlink::LinkedHashSet;
 use smallvec::{SmallVec, smallvec};
 
 use super::cell::{Cell, ColumnType};
@@ -12,6 +14,7 @@ use super::rows::TableSection;
 use super::scope::{LabelKind, LabelSet, Labels, Scope};
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
+use crate::bytes::expert::Severity;
 use crate::diagnosis::component::{Component, ComponentKind};
 use crate::diagnosis::finding::{LoggedFinding, hash_of};
 use crate::diagnosis::log::{ExpertItem, ExpertLog};
@@ -171,6 +174,11 @@ struct PendingEvent {
 }
 
 impl PendingEvent {
+    /// Whether the finding with the words of the event was evicted.
+    fn lacks_finding(&self, log: &ExpertLog) -> bool {
+        matches!(self.source, EventSource::Finding(id) | EventSource::Recovered(id) if log.get(id).is_none())
+    }
+
     /// The clients, groups and topics that the event is about.
     fn labels(&self, analysis: &Analysis) -> SmallVec<[Labels; 2]> {
         match self.source {
@@ -281,6 +289,8 @@ type LatestConnectionEvents = HashMap<(&'static str, EventKey), EventKey>;
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
     events: Rows<EventKey, PendingEvent, MAX_EVENTS>,
+    /// The keys of the steps of groups and of the notes in `events`, beginning with the idlest. These are evicted first.
+    harmless: LinkedHashSet<EventKey, RandomState>,
     /// The changes of the cluster. Routine events must not evict them.
     cluster_changes: Rows<EventKey, PendingEvent, MAX_CLUSTER_CHANGES>,
     /// The events that the current PDU has counted for. Its partitions may all have the same finding.
@@ -344,6 +354,11 @@ impl EventLog {
         let stores = self.events.in_order().chain(self.cluster_changes.in_order());
         let mut pending: Vec<&PendingEvent> = stores.chain(connection_log.events.in_order()).collect();
         pending.sort_by_key(|event| event.occurrences.first.frame);
+        let without_words = pending
+            .iter()
+            .filter(|event| event.lacks_finding(&analysis.engine.log))
+            .count();
+        let evicted = self.events.evicted() + self.cluster_changes.evicted() + connection_log.events.evicted();
         let mut events = Vec::with_capacity(pending.len());
         events.extend(
             pending
@@ -352,13 +367,23 @@ impl EventLog {
         );
         EventList {
             events,
-            evicted: self.events.evicted() + self.cluster_changes.evicted() + connection_log.events.evicted(),
+            evicted: evicted + without_words as u64,
         }
     }
 
     fn unique_key(&mut self) -> EventKey {
         self.last_serial += 1;
         EventKey::Unique(self.last_serial)
+    }
+
+    /// Evicts the idlest harmless event, if there is no room for the event with this key.
+    fn make_room(&mut self, key: EventKey) {
+        if self.events.has_room_for(&key) {
+            return;
+        }
+        if let Some(idlest) = self.harmless.pop_front() {
+            self.events.evict(&idlest);
+        }
     }
 
     /// Counts an occurrence of an event. `source` is used only if the event is new.
@@ -372,7 +397,17 @@ impl EventLog {
                 change: Change::Cluster(_),
                 ..
             } => self.cluster_changes.get_or_insert_with(key, new),
-            _ => self.events.get_or_insert_with(key, new),
+            _ => {
+                self.make_room(key);
+                if let EventSource::Change {
+                    change: Change::Group(..),
+                    ..
+                } = source
+                {
+                    self.harmless.insert(key);
+                }
+                self.events.get_or_insert_with(key, new)
+            }
         };
         event.occurrences.count = event.occurrences.count.saturating_add(1);
         event.occurrences.last = frame;
@@ -397,9 +432,11 @@ impl EventLog {
             return;
         }
         let event = self.record(key, EventSource::Finding(finding), frame);
-        let is_source_evicted = matches!(event.source, EventSource::Finding(first) if log.get(first).is_none());
-        if is_source_evicted {
+        if event.lacks_finding(log) {
             event.source = EventSource::Finding(finding);
+        }
+        if rule.severity <= Severity::Note {
+            self.harmless.insert(key);
         }
     }
 

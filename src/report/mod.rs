@@ -50,6 +50,13 @@ use crate::util::time::Timestamp;
 /// The version of the JSON format.
 const FORMAT: u32 = 3;
 
+/// The key in [`Report::rows_omitted`] for the notes and resolved problems that exceed the limit of entries.
+const OMITTED_NOTES: &str = "notes";
+/// The key for the evicted episodes of notes and resolved problems. Several may have made one entry.
+const OMITTED_EPISODES: &str = "episodes";
+/// The key for the evicted findings that belong to no problem or warning.
+const OMITTED_FINDINGS: &str = "findings";
+
 /// The diagnosis of a capture. `{report}` prints it as text. The field names are a stable interface, because scripts
 /// read them in JSON.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -88,7 +95,7 @@ pub struct Report {
     /// The rows of the tables, by their names in JSON: `report.tables["topics"][0]["topic"] == "orders"`.
     pub tables: BTreeMap<String, Vec<Cells>>,
     /// The number of rows that each table lacks because it has too many, by its name. The events count as the table `events`.
-    /// A table that is complete has no entry.
+    /// So do `notes`, and harmless `episodes` and `findings`. A table that is complete has no entry.
     #[serde(default)]
     pub rows_omitted: BTreeMap<String, u64>,
     /// States and metrics over time, for charts.
@@ -191,7 +198,8 @@ impl Report {
         let mut context = TableContext::new(analysis, tap.selection, &diagnosis);
         let (mut tables, mut rows_omitted) = render_tables(tap.tables, &context);
         let capture = CaptureSummary::new(state, tap.selection, &tables, &rows_omitted);
-        if scope.description().is_some() {
+        let is_whole = scope.description().is_none();
+        if !is_whole {
             context.scope = Some(scope);
             (tables, rows_omitted) = render_tables(tap.tables, &context);
         }
@@ -213,7 +221,7 @@ impl Report {
             warnings,
             resolved,
             notes,
-            components: judged.count_components(|component| scope.has_component(component, state)),
+            components: judged.count_components(|component| scope.has_component(component, state), is_whole),
             not_read: Vec::new(),
             events: Vec::new(),
             tables,
@@ -234,10 +242,40 @@ impl Report {
         drop(judged);
         let list = tap.events.events(analysis, tap.selection, scope, &involved);
         report.events = list.events;
-        if list.evicted > 0 {
-            report.rows_omitted.insert(EVENTS_TABLE.to_owned(), list.evicted);
-        }
+        report.add_omissions(list.evicted, room.omitted_notes, analysis);
         report
+    }
+
+    /// Counts the events, notes and findings that the report lacks. None of them can change the verdict.
+    fn add_omissions(&mut self, events: u64, notes: u64, analysis: &Analysis) {
+        let findings = analysis.engine.evicted_findings.harmless + analysis.state.clients.outdated.evictions();
+        let counts = [
+            (EVENTS_TABLE, events),
+            (OMITTED_NOTES, notes),
+            (OMITTED_EPISODES, analysis.engine.evicted_episodes.harmless),
+            (OMITTED_FINDINGS, findings),
+        ];
+        for (name, count) in counts {
+            if count > 0 {
+                self.rows_omitted.insert(name.to_owned(), count);
+            }
+        }
+    }
+
+    /// The sentence about the notes and resolved problems that the report lacks; `None` if it has all.
+    fn describe_omitted_notes(&self) -> Option<String> {
+        let has_evictions = [OMITTED_EPISODES, OMITTED_FINDINGS]
+            .iter()
+            .any(|name| self.rows_omitted.contains_key(*name));
+        let amount = match (self.rows_omitted.get(OMITTED_NOTES), has_evictions) {
+            (None, false) => return None,
+            (None, true) => "may lack some".to_owned(),
+            (Some(count), false) => format!("lacks {count}"),
+            (Some(count), true) => format!("lacks at least {count}"),
+        };
+        Some(format!(
+            "Because of its limits, the report {amount} of its notes and resolved problems."
+        ))
     }
 
     /// Adds a part that could not be read. Unless there are problems or warnings, the verdict becomes [`Verdict::Incomplete`].

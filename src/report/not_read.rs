@@ -16,8 +16,8 @@ const FIRST_VENDOR_API_KEY: i16 = 10_000;
 /// The place of `tcp.reassemble_out_of_order` in the GUI.
 const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reassemble out-of-order segments";
 
-/// The entries of [`Report::not_read`](super::Report::not_read). `omitted_entries` is the number of problems,
-/// warnings and notes for which the report has no room.
+/// The entries of [`Report::not_read`](super::Report::not_read). `omitted_entries` is the number of problems
+/// and warnings for which the report has no room.
 pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead> {
     let mut list = NotReadList::of_traffic(&analysis.state);
     list.entries
@@ -31,9 +31,8 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     for (what, count) in analysis.state.evictions() {
         list.add_evictions(what, count);
     }
-    for (what, count) in analysis.engine.evictions() {
-        list.add_evictions(what, count);
-    }
+    list.add_evictions("problems", analysis.engine.evicted_episodes.serious);
+    list.add_evictions("findings", analysis.engine.evicted_findings.serious);
     list.add_omitted_entries(omitted_entries);
 
     list.entries

@@ -29,7 +29,7 @@ pub(crate) const MAX_ROWS: usize = 11_000;
 /// The maximum number of cells in all lists of a section. A list that exceeds the rest is unknown, because it must not be cut.
 const MAX_NESTED_CELLS: usize = 250_000;
 /// The highest number of omitted rows that is counted.
-const MAX_OMITTED_ROWS: usize = 200_000;
+const MAX_OMITTED_ROWS: usize = 800_000;
 
 /// The name of the column that [`status`] defines.
 pub(crate) const STATUS_COLUMN: &str = "Status";
@@ -253,8 +253,7 @@ pub(crate) trait Row: Sized + 'static {
 
 /// The rows of a table that count messages, by key, in the order in which they were added.
 ///
-/// A row is never evicted, because its counts would be wrong if it came back. Instead, new rows are omitted if there are
-/// already `MAX`.
+/// New rows are omitted if there are already `MAX`. An omitted row never comes back, because its counts would be wrong.
 #[derive(Debug)]
 pub(crate) struct CountedRows<K, R, const MAX: usize = MAX_ROWS> {
     rows: LinkedHashMap<K, R, RandomState>,
@@ -303,9 +302,26 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> CountedRows<K, R, MAX> {
         self.rows.remove(key)
     }
 
+    /// Omits the rows for which `is_omitted` holds, which makes room for new ones.
+    pub(crate) fn omit(&mut self, is_omitted: impl Fn(K, &R) -> bool) {
+        let omitted = self.iter().filter(|(key, row)| is_omitted(*key, row));
+        let keys: Vec<K> = omitted.map(|(key, _)| key).collect();
+        for key in keys {
+            self.rows.remove(&key);
+            if self.omitted.len() < MAX_OMITTED_ROWS {
+                self.omitted.insert(self.rows.hasher().hash_one(key));
+            }
+        }
+    }
+
     /// The keys and rows, in the order in which they were added.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (K, &R)> {
         self.rows.iter().map(|(key, row)| (*key, row))
+    }
+
+    /// Whether the row with this key was omitted.
+    pub(crate) fn is_omitted(&self, key: &K) -> bool {
+        self.omitted.contains(&self.rows.hasher().hash_one(key))
     }
 
     /// The number of rows that were omitted.
@@ -319,6 +335,21 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> CountedRows<K, R, MAX> {
         R: Row,
     {
         context.section::<R>(self.rows.values(), self.omitted())
+    }
+}
+
+impl CountedRows<Name, ()> {
+    /// Adds the row of a group. It counts nothing, so it may come back after it was omitted.
+    pub(crate) fn add_group(&mut self, group: Name) {
+        if !self.omitted.is_empty() {
+            self.omitted.remove(&self.rows.hasher().hash_one(group));
+        }
+        self.get_or_insert_with(group, || ());
+    }
+
+    /// Omits the groups that the state no longer has.
+    pub(crate) fn omit_evicted_groups(&mut self, state: &State) {
+        self.omit(|group, ()| state.groups.all.get(&group).is_none());
     }
 }
 
@@ -362,7 +393,7 @@ impl<'a> TableContext<'a> {
                 .collect(),
             entries: RowEntries::new(diagnosis, &analysis.state),
             has_gaps: analysis.state.byte_account().has_gaps(),
-            shared_ids: analysis.state.clients.shared_ids(),
+            shared_ids: analysis.state.shared_client_ids(),
         }
     }
 
@@ -414,6 +445,7 @@ impl<'a> TableContext<'a> {
         if surplus > 0 {
             rows.sort_by_cached_key(|row| entry_of(row.borrow()).map_or(Status::Ok, |entry| entry.status));
             rows.truncate(MAX_ROWS);
+            rows.shrink_to_fit();
         }
 
         let mut room = MAX_NESTED_CELLS;
@@ -445,6 +477,8 @@ pub(crate) struct Rows<K: Eq + Hash, R, const MAX: usize = MAX_ROWS> {
     /// Each row has a number that gives its order.
     rows: BoundedMap<K, (u64, R), MAX>,
     next_index: u64,
+    /// The number of rows that were evicted before their turn.
+    evicted_early: u64,
 }
 
 impl<K: Eq + Hash, R, const MAX: usize> Default for Rows<K, R, MAX> {
@@ -452,6 +486,7 @@ impl<K: Eq + Hash, R, const MAX: usize> Default for Rows<K, R, MAX> {
         Rows {
             rows: BoundedMap::default(),
             next_index: 0,
+            evicted_early: 0,
         }
     }
 }
@@ -468,6 +503,16 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
         Some(&mut self.rows.get_mut(key)?.1)
     }
 
+    /// Whether the row with this key exists, or can be added without an eviction.
+    pub(crate) fn has_room_for(&self, key: &K) -> bool {
+        self.rows.has_room_for(key)
+    }
+
+    /// Evicts the row with this key before its turn.
+    pub(crate) fn evict(&mut self, key: &K) {
+        self.evicted_early += u64::from(self.rows.remove(key).is_some());
+    }
+
     /// All rows, in the order in which they were added.
     pub(crate) fn in_order(&self) -> impl Iterator<Item = &R> {
         let mut rows: Vec<&(u64, R)> = self.rows.values().collect();
@@ -477,7 +522,7 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
 
     /// The number of rows that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
-        self.rows.evictions()
+        self.rows.evictions() + self.evicted_early
     }
 }
 

@@ -232,7 +232,7 @@ impl LabelKind {
         let mut spellings = Vec::new();
         match self {
             LabelKind::Client => {
-                for (client, _) in state.clients.all.iter() {
+                for client in state.client_keys() {
                     let labels = Labels::client(client);
                     let host = Some(client.host);
                     spellings.extend(client.id.map(|id| spell(id, labels)));
@@ -334,11 +334,11 @@ impl Scope {
         Ok(scope)
     }
 
-    /// Whether any client or group is in the scope.
+    /// Whether any client or group is in the scope. An evicted one may have been.
     fn has_any_user(&self, state: &State) -> bool {
         let clients = state.clients.all.iter().map(|(client, _)| Labels::client(client));
         let groups = state.groups.all.iter().map(|(group, _)| Labels::group(group));
-        clients.chain(groups).any(|labels| self.contains(labels))
+        state.evicted.count() > 0 || clients.chain(groups).any(|labels| self.contains(labels))
     }
 
     /// Finds the things with these names, and adds the names to the description.
@@ -496,9 +496,7 @@ fn group_uses(state: &State) -> Vec<Labels> {
     }
     for (key, client) in state.clients.all.iter() {
         // Monitoring tools look up groups, too. So a lookup only counts if no member has got any further.
-        let sought = client
-            .coordinator_group
-            .filter(|group| state.groups.all.get(group).is_none());
+        let sought = client.coordinator_group.filter(|group| !state.has_seen_group(*group));
         uses.extend(
             client
                 .group()

@@ -190,11 +190,7 @@ impl TappedPdu {
     /// The group that the PDU is about. Returns `None` if there is none, or if that group is not tracked.
     pub(crate) fn group(&self, state: &State) -> Option<Name> {
         let group = self.traffic.group.or_else(|| self.implied_group(state))?;
-        if state.groups.all.get(&group).is_some() {
-            Some(group)
-        } else {
-            None
-        }
+        if state.has_seen_group(group) { Some(group) } else { None }
     }
 
     /// The [group](TappedPdu::group) of the PDU, and the known groups whose offsets it has.
@@ -206,9 +202,7 @@ impl TappedPdu {
         let requested = request
             .into_iter()
             .flat_map(|request| state.connections.request_ids.of_request(request));
-        let known = fetched
-            .chain(requested)
-            .filter(|group| state.groups.all.get(group).is_some());
+        let known = fetched.chain(requested).filter(|group| state.has_seen_group(*group));
         self.group(state).into_iter().chain(known)
     }
 

@@ -36,6 +36,8 @@ pub struct Tap {
     /// `None` unless the tap collects the data for charts.
     timeline: Option<TimelineBuilder>,
     originals: OriginalsOnly<TappedPdu>,
+    /// The number of evicted clients and groups when the tables last omitted their rows.
+    evicted: usize,
 }
 
 impl Tap {
@@ -47,6 +49,7 @@ impl Tap {
             tables: Vec::new(),
             timeline: None,
             originals: OriginalsOnly::default(),
+            evicted: 0,
         };
         if let Some(new_table) = TABLES.get(index) {
             tap.tables.push(new_table());
@@ -89,6 +92,14 @@ impl Tap {
         }
     }
 
+    /// Drops the rows of the clients and groups that the state has evicted, which makes room for new ones.
+    fn omit_evicted(&mut self, analysis: &Analysis) {
+        self.evicted = analysis.state.evicted.count();
+        for table in &mut self.tables {
+            table.omit_evicted(analysis);
+        }
+    }
+
     fn count_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         // Records that the filter has kept from being counted cannot be subtracted.
         let rejects_records = pdu.traffic.topics.iter().any(|topic| topic.rejected_records > 0);
@@ -111,6 +122,9 @@ impl Tap {
             return;
         }
 
+        if self.evicted != analysis.state.evicted.count() {
+            self.omit_evicted(analysis);
+        }
         for table in &mut self.tables {
             table.add_pdu(pdu, analysis);
         }
@@ -137,6 +151,7 @@ impl Tap {
         evidence: Option<&mut EvidenceLog>,
     ) -> Report {
         self.count_suspects(analysis);
+        self.omit_evicted(analysis);
         let data = TapData {
             selection: &self.selection,
             tables: &mut self.tables,

@@ -11,6 +11,7 @@ pub mod capture;
 pub(crate) mod client;
 pub mod cluster;
 pub mod connection;
+pub(crate) mod departed;
 pub(crate) mod endpoint;
 mod eviction;
 pub(crate) mod group;
@@ -29,6 +30,7 @@ use crate::state::cluster::ClusterState;
 use crate::state::cluster::key::NodeId;
 use crate::state::cluster::life_cycle::LifeCycleSteps;
 use crate::state::connection::Connections;
+use crate::state::departed::Evicted;
 use crate::state::endpoint::EndpointState;
 use crate::state::group::Groups;
 use crate::state::latency::LatencyState;
@@ -68,6 +70,8 @@ pub struct State {
     pub(crate) latency: LatencyState,
     /// The changes in the other parts that the report lists as events.
     pub timeline: TimelineState,
+    /// The departed clients and empty groups that the other parts no longer have.
+    pub(crate) evicted: Evicted,
 }
 
 impl State {

@@ -92,6 +92,13 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
         self.entries.remove(key)
     }
 
+    /// Removes the entries for which `keep` is false, and returns their number. They do not count as evictions.
+    pub(crate) fn retain(&mut self, mut keep: impl FnMut(K, &V) -> bool) -> u64 {
+        let before = self.entries.len();
+        self.entries.retain(|key, value| keep(*key, value));
+        (before - self.entries.len()) as u64
+    }
+
     /// Removes all entries. That does not count as an eviction either.
     pub(crate) fn clear(&mut self) {
         self.entries.clear();

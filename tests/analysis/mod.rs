@@ -3,6 +3,7 @@
 mod client_ids;
 mod conversation;
 mod copies;
+mod departed;
 mod extreme_values;
 mod late_messages;
 mod partial_decoding;

@@ -8,12 +8,15 @@ use std::{fs, io};
 use kraft::{ReadStep, Reader};
 
 use crate::support::batches::{batch, keyed_record, varint};
+use crate::support::capture_writer::CaptureWriter;
 use crate::support::corpus::sample;
+use crate::support::crowds;
 use crate::support::floods::{self, FLOODS};
 use crate::support::frames::frames_in;
 use crate::support::instructions::{
     INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, NO_VALGRIND, TempFolder, instructions_in,
 };
+use crate::support::recordings::report_of_written;
 use crate::support::worst_cases::{
     ALL, EMPTY_DEFLATE_BLOCKS, GROWING, OVERLONG_ZSTD_BLOCKS, RECORDS, SIZE, TrafficWriter,
 };
@@ -29,6 +32,16 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
             let report = Reader::new().stream("", &capture[..]).verify().report();
             assert!(report.expect("it is a capture").capture.frames > 0);
         });
+    }
+}
+
+/// The limits for a large broker let all of these partitions into the state.
+#[test]
+fn as_many_partitions_as_fit_do_not_exceed_the_memory_bound() {
+    for step in [crowds::offset_fetch("g", "t", 62_000), crowds::fetch("t", 21_000)] {
+        let mut capture = CaptureWriter::new();
+        crowds::run_job(&mut capture, 0, "k", &[step]);
+        assert_within_memory_bound("partitions", || assert!(report_of_written(capture).not_read.is_empty()));
     }
 }
 

@@ -3,9 +3,10 @@
 use std::io::{self, Read};
 use std::time::Duration;
 
-use kraft::{NotReadReason, Reader, Report, report_from};
+use kraft::{NotReadReason, Reader, Report, Verdict, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
+use crate::support::crowds;
 use crate::support::encapsulation::{fragments, gre};
 use crate::support::frames::pcap;
 use crate::support::produce;
@@ -110,13 +111,15 @@ fn closed_connections_are_evicted_silently() {
         (400_000, 0),
         "{report}"
     );
+    assert!(report.problems.is_empty(), "{report}");
     assert!(
         report
-            .problems
+            .warnings
             .iter()
-            .all(|entry| entry.rule == "connection_per_message" && entry.first_frame < 20),
+            .all(|entry| entry.rule == "connection_per_message"),
         "{report}"
     );
+    assert!(report.warnings.iter().any(|entry| entry.first_frame < 20), "{report}");
     assert!(megabytes < 64, "{megabytes} MB");
 }
 
@@ -193,4 +196,43 @@ fn fragments_that_never_complete_take_little_memory_and_are_reported() {
         (NotReadReason::PacketsMissing, u64::from(DATAGRAMS) - 4)
     );
     assert!(megabytes < 24, "{megabytes} MB");
+}
+
+#[test]
+fn short_lived_clients_take_little_memory() {
+    let (report, megabytes) = measure_rounds(20_000, |capture, number| {
+        let steps = [crowds::produce("events", 1, 0)];
+        crowds::run_job(capture, number as u16, &format!("job-{number}-x"), &steps);
+    });
+    assert_eq!(
+        (report.verdict, report.capture.clients),
+        (Verdict::Ok, 20_000),
+        "{report}"
+    );
+    assert!(megabytes < 56, "{megabytes} MB");
+}
+
+#[test]
+fn a_broker_with_5_000_connections_and_50_000_partitions_is_read_completely() {
+    let (report, megabytes) = measure_rounds(1_700, |capture, number| {
+        let name = format!("app-{number}");
+        let steps = [
+            ("exporter", crowds::offset_fetch(&name, &name, 30)),
+            (&name, crowds::produce(&name, 30, 0)),
+            (&name, crowds::fetch(&name, 30)),
+        ];
+        for (port, (client, step)) in (20_000 + 3 * number as u16..).zip(steps) {
+            let mut connection = capture.open(port, 9092);
+            crowds::exchange(capture, &mut connection, client, &step);
+        }
+    });
+    assert_eq!(report.verdict, Verdict::Ok, "{report}");
+    for table in ["produced", "consumed", "offsets"] {
+        assert_eq!(
+            report.tables[table].len() as u64 + report.rows_omitted[table],
+            51_000,
+            "{table}"
+        );
+    }
+    assert!(megabytes < 200, "{megabytes} MB");
 }

@@ -1,5 +1,6 @@
 //! Tests of the engine: the expert log, status and folding.
 
+mod eviction;
 mod log;
 mod past;
 pub mod problems;

@@ -10,6 +10,7 @@ mod counts;
 mod cut_packets;
 mod damaged_batches;
 mod decryption;
+mod departed;
 mod detection;
 mod encrypted;
 mod failing_items;

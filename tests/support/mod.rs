@@ -13,6 +13,7 @@ pub mod captured;
 pub mod command;
 pub mod consumer;
 pub mod corpus;
+pub mod crowds;
 pub mod damage;
 pub mod dissection;
 pub mod edit;

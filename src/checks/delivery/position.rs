@@ -12,8 +12,8 @@ use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::message::MessageContent;
 use crate::state::State;
-use crate::state::group::LagSample;
 use crate::state::group::LagTrend;
+use crate::state::group::{GroupProgress, LagSample};
 use crate::thresholds::STALE;
 use crate::util::name::Name;
 use crate::util::pdu::FindingId;
@@ -50,14 +50,16 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let Component::GroupPartition(group, target) = episode.component else {
             return true;
         };
-        let holds = state.groups.all.get(&group).is_some_and(|group| {
-            if *episode.symptom == READ_AGAIN {
-                // A group that may have been evicted has the benefit of the doubt.
-                !group.has_tried_commit && state.groups.all.evictions() == 0
-            } else {
-                group.commits_one_short(target)
-            }
-        });
+        // A group that may have been evicted has the benefit of the doubt.
+        let was_evicted = state.evicted.groups.contains_key(&group);
+        let holds = !was_evicted
+            && state.groups.all.get(&group).is_some_and(|group| {
+                if *episode.symptom == READ_AGAIN {
+                    !group.has_tried_commit && state.groups.all.evictions() == 0
+                } else {
+                    group.commits_one_short(target)
+                }
+            });
         if !holds {
             episode.causes.clear();
         }
@@ -76,11 +78,7 @@ fn behind(context: &Context, partitions: &[FetchedPartition], out: &mut Recorder
     for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
         let now = LagSample::of(fetched, context.now);
         let target = fetched.target;
-        let pace = known
-            .partitions
-            .all()
-            .get(&target)
-            .and_then(|progress| progress.fetch_trend);
+        let pace = known.partitions.all().get(&target).and_then(GroupProgress::fetch_trend);
         if LagTrend::after(pace, now).is_falling_behind() {
             let cause = say!(
                 "Group {group} falls behind: its lag on partition {target} is growing",
@@ -146,7 +144,7 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
         .all()
         .get(&fetched.target)?;
     let earlier = progress.restarts.as_deref()?.starts.occurrences.last;
-    let reached = progress.fetch_trend?.last;
+    let reached = progress.fetch_trend()?.last;
     let end = reached.offset.min(fetched.end_offset);
     if resuming.committed.is_some() || reached.time - earlier.time < STALE || end <= fetched.fetch_offset {
         return None;

@@ -176,7 +176,7 @@ impl Origin {
 /// The progress of each origin that has a client.
 fn progress_by_origin(state: &State, achievements: &Achievements) -> HashMap<Origin, HostProgress> {
     let mut by_origin: HashMap<Origin, HostProgress> = HashMap::default();
-    for (key, _) in state.clients.all.iter() {
+    for key in state.client_keys() {
         let is_at_work = achievements.has_begun_work(key);
         let mut exit_frame = None;
         if !is_at_work && achievements.has_exited_without_result(key) {

@@ -18,7 +18,7 @@ use crate::diagnosis::sentence::{Argument, measured, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
-use crate::state::group::{CommitTrend, LagTrend};
+use crate::state::group::{CommitTrend, GroupProgress, LagTrend};
 use crate::state::latency::breakdown::{ConnectionRole, Phase};
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ConsumedPartition;
@@ -180,7 +180,7 @@ impl Backlog {
             .filter(|backlog| backlog.is_falling_behind());
         // Another member may have taken the partition over.
         let of_group = progress
-            .and_then(|it| it.fetch_trend)
+            .and_then(GroupProgress::fetch_trend)
             .filter(|pace| pace.last.time == last.time && pace.is_falling_behind());
         if let Some(pace) = of_group.or(own.map(|backlog| backlog.trend)) {
             return Some(Backlog {

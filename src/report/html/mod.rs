@@ -114,6 +114,10 @@ fn diagnosis_sections(report: &Report, limits: PageLimits) -> io::Result<Vec<Pag
         sections.extend(charts::section(&report.timeline, axis, limits).map_err(io::Error::other)?);
     }
     sections.extend(entries(notes));
+    sections.extend(report.describe_omitted_notes().map(|text| PageSection {
+        title: "Omitted",
+        body: html! { p { (text) } },
+    }));
     sections.extend(latency::section(report, limits));
     sections.extend(events(report, limits));
     Ok(sections)

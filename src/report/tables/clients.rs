@@ -469,6 +469,12 @@ impl Table for ClientTable {
         }
     }
 
+    fn omit_evicted(&mut self, analysis: &Analysis) {
+        // A row that is never shown must not count as omitted.
+        self.clients
+            .omit(|client, row| analysis.state.was_evicted(client) && !row.has_only_anonymous_logins(analysis));
+    }
+
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let rows = self.clients.iter().map(|(_, row)| row);
         let clients = rows.filter(|row| !row.has_only_anonymous_logins(context.analysis));

@@ -260,7 +260,7 @@ impl ConsumerRow {
 }
 
 /// The accounts of consumers and share groups by topic. Returns none if any was evicted, because the others may then
-/// lack their beginning.
+/// lack their beginning. So do those of a client that has come back after its eviction.
 fn accounts_by_topic<'a>(context: &TableContext<'a>) -> BTreeMap<(ReaderId, Name), TopicAccounts<'a>> {
     let all = &context.analysis.state.partitions.reader_accounts;
     let mut by_topic = BTreeMap::<_, TopicAccounts>::new();
@@ -268,6 +268,9 @@ fn accounts_by_topic<'a>(context: &TableContext<'a>) -> BTreeMap<(ReaderId, Name
         return by_topic;
     }
     for ((reader, target), account) in all.iter() {
+        if matches!(reader, ReaderId::Consumer(client) if context.analysis.state.was_evicted(client)) {
+            continue;
+        }
         // The offsets of two logs say nothing about repeated or skipped records.
         if context.analysis.state.names.namespaces().is_mixed(target.topic) {
             continue;
@@ -325,6 +328,13 @@ impl Table for ConsumerTable {
         fetches.times.add_response(pdu, has_records);
     }
 
+    fn omit_evicted(&mut self, analysis: &Analysis) {
+        self.connections
+            .omit(|(client, _), _| analysis.state.was_evicted(client));
+        self.named_topics = self.connections.iter().map(|(_, it)| it.topics.len()).sum();
+        self.topics.omit_evicted(analysis);
+    }
+
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let analysis = context.analysis;
         let accounts = accounts_by_topic(context);
@@ -332,8 +342,11 @@ impl Table for ConsumerTable {
         let mut by_partition = Vec::new();
         for (&(reader, topic), of_topic) in &accounts {
             // A topic without records is worth a row: its name may be misspelled.
-            if let ReaderId::Consumer(client) = reader {
-                received.entry((client, topic)).or_default();
+            match reader {
+                ReaderId::Consumer(client) if !self.topics.is_omitted(client, topic) => {
+                    received.entry((client, topic)).or_default();
+                }
+                _ => {}
             }
             by_partition.extend(of_topic.iter().map(|&(target, account)| ConsumedPartitionRow {
                 reader,
@@ -353,7 +366,7 @@ impl Table for ConsumerTable {
         });
         vec![
             context.section::<ConsumerRow>(by_topic, self.topics.omitted()),
-            context.section::<ConsumedPartitionRow>(by_partition, 0),
+            context.section::<ConsumedPartitionRow>(by_partition, analysis.state.evicted.reader_accounts),
         ]
     }
 }

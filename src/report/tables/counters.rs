@@ -164,6 +164,16 @@ impl TopicsByClient {
         merged
     }
 
+    /// Omits the clients that the state has evicted.
+    pub(super) fn omit_evicted(&mut self, analysis: &Analysis) {
+        self.0.omit(|(client, _), _| analysis.state.was_evicted(client));
+    }
+
+    /// Whether the records of a client in a topic were not counted.
+    pub(super) fn is_omitted(&self, client: ClientKey, topic: Name) -> bool {
+        self.0.is_omitted(&(client, topic))
+    }
+
     /// The number of pairs of a client and a topic that were not counted.
     pub(super) fn omitted(&self) -> u64 {
         self.0.omitted()

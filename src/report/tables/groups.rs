@@ -95,7 +95,7 @@ impl GroupRow {
     /// Creates the row of a group. `with_id` has the topics whose ids are known.
     fn new(name: Name, rebalances: Option<i64>, with_id: &HashSet<Name>, analysis: &Analysis) -> GroupRow {
         let group = analysis.state.groups.all.get(&name);
-        let partitions = group.map_or(Vec::new(), |group| partitions_of(name, group, analysis));
+        let partitions = group.map_or(Vec::new(), |group| partitions_of(name, group, analysis).collect());
         let mut lags = Vec::new();
         for row in &partitions {
             let target = row.target;
@@ -215,8 +215,12 @@ impl Table for GroupTable {
 
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         for group in pdu.groups(&analysis.state) {
-            self.groups.get_or_insert_with(group, || ());
+            self.groups.add_group(group);
         }
+    }
+
+    fn omit_evicted(&mut self, analysis: &Analysis) {
+        self.groups.omit_evicted_groups(&analysis.state);
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {

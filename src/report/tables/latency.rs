@@ -251,6 +251,10 @@ impl Table for LatencyTable {
         }
     }
 
+    fn omit_evicted(&mut self, analysis: &Analysis) {
+        self.pairs.omit(|(client, _), ()| analysis.state.was_evicted(client));
+    }
+
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let analysis = context.analysis;
         let is_shown = |(key, breakdown): &(BreakdownKey, &LatencyBreakdown)| {

@@ -100,8 +100,12 @@ impl Table for MemberTable {
 
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         if let Some(group) = pdu.group(&analysis.state) {
-            self.groups.get_or_insert_with(group, || ());
+            self.groups.add_group(group);
         }
+    }
+
+    fn omit_evicted(&mut self, analysis: &Analysis) {
+        self.groups.omit_evicted_groups(&analysis.state);
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
@@ -117,6 +121,8 @@ impl Table for MemberTable {
                 member: member.clone(),
             }));
         }
-        vec![context.section::<MemberRow>(rows, 0)]
+        let forgotten = context.analysis.state.forgotten_groups();
+        let omitted = forgotten.map(|group| u64::from(group.members)).sum();
+        vec![context.section::<MemberRow>(rows, omitted)]
     }
 }

@@ -109,7 +109,7 @@ impl OffsetRow {
 
     /// Adds the position and the log end of the last fetch.
     fn add_fetch(&mut self, progress: &GroupProgress, analysis: &Analysis) {
-        let (Some(fetch), Some(trend)) = (progress.last_fetch, progress.fetch_trend) else {
+        let (Some(fetch), Some(trend)) = (progress.last_fetch, progress.fetch_trend()) else {
             return;
         };
         let connection = analysis.state.connection(fetch.connection);
@@ -149,11 +149,17 @@ impl OffsetRow {
 }
 
 /// All partitions of the topics that a group has fetched, committed, or subscribed to, in order.
-pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analysis) -> Vec<OffsetRow> {
+pub(super) fn partitions_of(
+    name: Name,
+    group: &ConsumerGroup,
+    analysis: &Analysis,
+) -> impl Iterator<Item = Box<OffsetRow>> {
+    // A tree of whole rows would take twice their memory.
+    let new_row = |target: &TopicPartition| Box::new(OffsetRow::new(name, *target));
     let members = group.members.by_client();
     let mut rows = BTreeMap::new();
     for (target, progress) in group.partitions.all().iter() {
-        let row = rows.entry(target).or_insert(OffsetRow::new(name, target));
+        let row = rows.entry(target).or_insert_with_key(new_row);
         row.add_fetch(progress, analysis);
         if analysis.state.is_commit_current(group, progress, &members) {
             row.add_commit(progress);
@@ -164,7 +170,7 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
     for member in group.live_members(analysis.state.now) {
         subscribed.extend(member.subscription.iter().flat_map(|topics| topics.iter().copied()));
         for &target in member.partitions.iter().flat_map(|partitions| partitions.iter()) {
-            rows.entry(target).or_insert(OffsetRow::new(name, target)).owner = Some(member.client);
+            rows.entry(target).or_insert_with_key(new_row).owner = Some(member.client);
         }
     }
     // Share groups and streams groups assign partitions in other ways.
@@ -181,7 +187,7 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
                     topic,
                     partition: Some(index),
                 };
-                rows.entry(target).or_insert(OffsetRow::new(name, target));
+                rows.entry(target).or_insert_with_key(new_row);
             }
         }
     }
@@ -189,7 +195,7 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
     for row in rows.values_mut() {
         row.add_listed_end(&analysis.state);
     }
-    rows.into_values().collect()
+    rows.into_values()
 }
 
 /// The table `-z kraft,offsets`. It has the groups of the messages that pass the filter.
@@ -209,14 +215,19 @@ impl Table for OffsetTable {
 
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         for group in pdu.groups(&analysis.state) {
-            self.groups.get_or_insert_with(group, || ());
+            self.groups.add_group(group);
         }
+    }
+
+    fn omit_evicted(&mut self, analysis: &Analysis) {
+        self.groups.omit_evicted_groups(&analysis.state);
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let analysis = context.analysis;
         let mut rows = Vec::new();
-        let mut omitted = 0;
+        let forgotten = analysis.state.forgotten_groups();
+        let mut omitted = forgotten.map(|group| u64::from(group.partitions)).sum();
         for (name, ()) in self.groups.iter() {
             let Some(group) = analysis.state.groups.all.get(&name) else {
                 continue;

@@ -195,6 +195,14 @@ impl ProducerTable {
         merged
     }
 
+    /// The number of accounts that were evicted, or whose topic has found no room.
+    fn omitted_partitions(&self, state: &State) -> u64 {
+        let accounts = &state.partitions.producer_accounts;
+        let keys = accounts.iter().map(|((client, target), _)| (client, target.topic));
+        let unlisted = keys.filter(|key @ (client, _)| self.producers.is_omitted(key) && !state.was_evicted(*client));
+        state.evicted.producer_accounts + accounts.evictions() + unlisted.count() as u64
+    }
+
     /// The row of a producer in a topic, and its rows for the partitions.
     fn rows(
         (client, topic): (ClientKey, Name),
@@ -248,6 +256,11 @@ impl Table for ProducerTable {
         }
     }
 
+    fn omit_evicted(&mut self, analysis: &Analysis) {
+        self.producers.omit(|(client, _), _| analysis.state.was_evicted(client));
+        self.topics.omit_evicted(analysis);
+    }
+
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let analysis = context.analysis;
         let mut accounts = HashMap::<_, Vec<_>>::default();
@@ -269,9 +282,10 @@ impl Table for ProducerTable {
             by_topic.push(row);
             by_partition.extend(partitions);
         }
+        let omitted = self.omitted_partitions(&analysis.state);
         vec![
             context.section::<ProducerRow>(by_topic, self.topics.omitted()),
-            context.section::<ProducedPartitionRow>(by_partition, 0),
+            context.section::<ProducedPartitionRow>(by_partition, omitted),
         ]
     }
 }

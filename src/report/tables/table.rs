@@ -16,6 +16,9 @@ pub(crate) trait Table {
     /// Counts a PDU that has passed the filter.
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis);
 
+    /// Omits the rows of the departed clients and empty groups that the state has evicted.
+    fn omit_evicted(&mut self, _: &Analysis) {}
+
     /// Renders the sections, from top to bottom. Columns with the same name must have the same type.
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection>;
 }

@@ -352,6 +352,10 @@ impl<'a> ReportWriter<'a> {
         add_not_read(report, &mut self.lines);
         self.add_entries(resolved);
         self.add_entries(notes);
+        if let Some(text) = report.describe_omitted_notes() {
+            self.lines.blank_line();
+            self.lines.paragraph(NORMAL, "", &text);
+        }
         if let Some(footnote) = Headline::of(report, self.frontend).and_then(|headline| headline.footnote) {
             self.lines.blank_line();
             self.lines.paragraph(NORMAL, "", footnote);

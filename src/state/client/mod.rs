@@ -18,7 +18,7 @@ use crate::state::connection::Connection;
 use crate::state::connection::parties::ClientRole;
 use crate::state::connection::usage::Activity;
 use crate::state::occurrences::{Occurrences, UsualDelay};
-use crate::util::bounded::BoundedMap;
+use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -321,7 +321,7 @@ pub(crate) struct Clients {
     /// For each client host and server, the last request that was lost on an idle connection.
     pub(crate) lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, PduId), MAX_CLIENTS>,
     /// The clients that use versions which Kafka 4 has removed.
-    pub(crate) outdated: BoundedMap<ClientKey, OutdatedRequests, MAX_OUTDATED_CLIENTS>,
+    pub(crate) outdated: Cache<ClientKey, OutdatedRequests, MAX_OUTDATED_CLIENTS>,
     /// The users that have authenticated with SASL, each with whether that was within one host. That a node accepts its own
     /// password says nothing about other nodes.
     pub(crate) users: BoundedMap<(Name, bool), (), MAX_CLIENTS>,
@@ -338,20 +338,12 @@ impl Clients {
         self.all.get_mut(&client)?.membership.as_mut()
     }
 
-    /// The client ids that several hosts use.
-    pub(crate) fn shared_ids(&self) -> HashSet<Name> {
-        let mut seen = HashSet::default();
-        let ids = self.all.iter().filter_map(|(client, _)| client.id);
-        ids.filter(|id| !seen.insert(*id)).collect()
-    }
-
     /// The number of entries that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.all.evictions()
             + self.producers.evictions()
             + self.lost_requests.evictions()
             + self.users.evictions()
-            + self.outdated.evictions()
             + self.encrypted.evicted()
     }
 }
@@ -391,6 +383,13 @@ impl State {
         ids.iter()
             .map(|id| self.connection(*id))
             .filter(|connection| !connection.is_copy())
+    }
+
+    /// The client ids that several hosts use.
+    pub(crate) fn shared_client_ids(&self) -> HashSet<Name> {
+        let mut seen = HashSet::default();
+        let ids = self.client_keys().filter_map(|client| client.id);
+        ids.filter(|id| !seen.insert(*id)).collect()
     }
 
     /// The role of a client. Its client id only decides until a request on any of its connections proves one.

@@ -153,10 +153,11 @@ fn broker_hosts(state: &State) -> HashSet<Name> {
     hosts
 }
 
-/// The hosts among which readable messages show an application at work.
+/// The hosts among which readable messages show an application at work. An evicted one has the benefit of the doubt.
 fn hosts_with_readable_clients(state: &State) -> HashSet<HostSet> {
     let all = state.clients.all.iter();
     let clients = all.filter(|(key, _)| state.role_of(*key) == ClientRole::Application);
     let at_work = clients.filter(|(_, client)| client.is_served || state.activity_of(client).next().is_some());
-    at_work.map(|(key, _)| state.host_set(key.host)).collect()
+    let keys = at_work.map(|(key, _)| key).chain(state.evicted.clients.iter().copied());
+    keys.map(|key| state.host_set(key.host)).collect()
 }

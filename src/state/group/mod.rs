@@ -40,8 +40,10 @@ const MAX_GROUPS: usize = 100_000;
 const MAX_MEMBERS: usize = 20_000;
 /// The maximum number of partitions that are stored per group.
 const MAX_PARTITIONS: usize = 100_000;
-/// The number of groups and their partitions from which on monitoring adds no more.
-const MAX_MONITORED: usize = 30_000;
+/// The number of partitions of all groups from which on monitoring adds no more. A group counts as [`GROUP_WEIGHT`].
+const MAX_MONITORED: usize = 150_000;
+/// The number of partitions that take about as much memory as a group.
+const GROUP_WEIGHT: usize = 5;
 /// The number of groups for which a [`GroupHistory`] is kept.
 const MAX_HISTORIES: usize = 1_000;
 
@@ -70,17 +72,17 @@ impl Groups {
         })
     }
 
+    /// The number of partitions of all groups together.
+    pub(crate) fn partition_count(&self) -> usize {
+        self.partition_count.get()
+    }
+
     /// Returns whether there is room for a group or partition that is first seen in a description or an OffsetFetch
     /// response. One response to a monitoring tool may have all those of a cluster.
     pub(crate) fn admit_monitored(&mut self) -> bool {
-        let has_room = self.size() < MAX_MONITORED;
+        let has_room = self.all.len() * GROUP_WEIGHT + self.partition_count() < MAX_MONITORED;
         self.rejected += u64::from(!has_room);
         has_room
-    }
-
-    /// The number of groups and of their partitions.
-    pub(crate) fn size(&self) -> usize {
-        self.all.len() + self.partition_count.get()
     }
 
     /// Moves the progress and the assignments of topic ids to the names that they have got.
@@ -486,8 +488,8 @@ pub(crate) struct GroupFetch {
 /// The progress of a group in one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupProgress {
-    /// The lag behind the fetch position.
-    pub(crate) fetch_trend: Option<LagTrend>,
+    /// The lag behind the fetch position. It is boxed, because a partition that is only monitored has none.
+    fetch_trend: Option<Box<LagTrend>>,
     /// The response that has given `fetch_trend` its last sample.
     pub(crate) last_fetch: Option<GroupFetch>,
     /// The time of the first commit, or of the last one that advanced the offset.
@@ -579,7 +581,7 @@ impl GroupProgress {
     /// Adds the progress under another name of the partition. Fetches, commits and monitoring may each use either name.
     fn merge(&mut self, mut other: GroupProgress) {
         let offset_seen_in = |progress: &GroupProgress| progress.committed.map(|committed| committed.response.pdu);
-        let fetched_at = |progress: &GroupProgress| progress.fetch_trend.map(|trend| trend.last.time);
+        let fetched_at = |progress: &GroupProgress| progress.fetch_trend().map(|trend| trend.last.time);
         // The group's own commits tell more than the offsets that monitoring shows. Of those, the later one is added.
         let is_other_later = offset_seen_in(&other) > offset_seen_in(self);
         let takes_other = match (self.advance_count, other.advance_count) {
@@ -602,7 +604,16 @@ impl GroupProgress {
 
     /// Records how far the group has fetched.
     pub(crate) fn record_fetch_position(&mut self, sample: LagSample) {
-        self.fetch_trend = Some(LagTrend::after(self.fetch_trend, sample));
+        let trend = LagTrend::after(self.fetch_trend(), sample);
+        match &mut self.fetch_trend {
+            Some(stored) => **stored = trend,
+            None => self.fetch_trend = Some(Box::new(trend)),
+        }
+    }
+
+    /// The lag behind the fetch position. `None` if no Fetch response was captured.
+    pub(crate) fn fetch_trend(&self) -> Option<LagTrend> {
+        self.fetch_trend.as_deref().copied()
     }
 
     /// Records a successful commit. `has_backlog` is true if there are records from the committed offset on.
@@ -746,7 +757,7 @@ impl GroupProgress {
 
     /// The offset up to which the group may read, according to its last Fetch response. `None` if none was captured.
     fn log_end(&self) -> Option<i64> {
-        Some(self.fetch_trend?.last.end_offset())
+        Some(self.fetch_trend()?.last.end_offset())
     }
 
     /// The consumer lag in records as of the last Fetch response: from the committed offset to the end of the partition.
@@ -1016,7 +1027,7 @@ impl ConsumerGroup {
     pub(crate) fn is_caught_up(&self) -> bool {
         let partitions = self.partitions.all().values();
         let mut lags = partitions
-            .filter_map(|progress| progress.lag().or(Some(progress.fetch_trend?.last.lag)))
+            .filter_map(|progress| progress.lag().or(Some(progress.fetch_trend()?.last.lag)))
             .peekable();
         lags.peek().is_some() && lags.all(|lag| lag == 0)
     }

@@ -212,6 +212,11 @@ impl Rebalances {
         self.groups.evictions()
     }
 
+    /// Forgets the generation of a group. Its past rebalances stay.
+    pub(in crate::state) fn forget_group(&mut self, group: Name) {
+        self.groups.remove(&group);
+    }
+
     /// The rebalances that are no longer pending, from the oldest to the newest.
     pub(crate) fn past(&self) -> impl Iterator<Item = &Rebalance> {
         self.stored.iter()

@@ -6,7 +6,7 @@ use crate::util::name::{Endpoint, NameTable};
 use crate::util::pdu::PduRef;
 
 /// The maximum number of partitions whose end is stored: of those that groups consume, and of the others.
-const MAX_PARTITIONS: usize = 20_000;
+const MAX_PARTITIONS: usize = 100_000;
 
 /// An offset that the log of a partition had reached.
 #[derive(Clone, Copy, Debug)]

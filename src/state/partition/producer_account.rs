@@ -19,7 +19,7 @@ use crate::util::bounded::BoundedMap;
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
 
 /// The maximum number of pairs of a producer and a partition that have an account.
-const MAX_ACCOUNTS: usize = 10_000;
+const MAX_ACCOUNTS: usize = 128_000;
 /// The maximum number of unacknowledged batches in one account. Most producers have up to five in flight.
 const MAX_OPEN_BATCHES: usize = 256;
 

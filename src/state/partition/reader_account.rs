@@ -16,7 +16,7 @@ use crate::util::pdu::{ConnectionId, PduRef};
 use crate::util::ranges::OffsetRanges;
 
 /// The maximum number of pairs of a reader and a partition that have an account.
-const MAX_ACCOUNTS: usize = 10_000;
+const MAX_ACCOUNTS: usize = 200_000;
 /// The maximum number of open transactions whose records are counted in one account.
 const MAX_TRANSACTIONS: usize = 16;
 

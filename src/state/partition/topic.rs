@@ -12,8 +12,6 @@ use crate::util::time::Timestamp;
 
 /// The maximum number of topics that are stored.
 const MAX_TOPICS: usize = 100_000;
-/// The maximum number of topics whose size is stored.
-const MAX_SIZES: usize = 10_000;
 
 /// The error for a topic that does not exist.
 pub(crate) const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
@@ -32,7 +30,7 @@ pub(crate) type ConsumedTopics = BoundedMap<Name, (), MAX_TOPICS>;
 pub(crate) type FailingTopics = BoundedMap<(Name, i64), (Timestamp, PduId), MAX_TOPICS>;
 
 /// The size of each topic.
-pub(crate) type TopicSizes = BoundedMap<Name, TopicSize, MAX_SIZES>;
+pub(crate) type TopicSizes = BoundedMap<Name, TopicSize, MAX_TOPICS>;
 
 /// The size of a topic, according to Metadata responses.
 #[derive(Clone, Copy, Debug)]
@@ -88,6 +86,11 @@ impl InferredTopics {
     /// The number of entries that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.clients.evictions()
+    }
+
+    /// Forgets the clients for which `stays` is false.
+    pub(in crate::state) fn retain_clients(&mut self, stays: impl Fn(ClientKey) -> bool) {
+        self.clients.retain(|client, _| stays(client));
     }
 
     /// Stops looking for the names of the ids that have got one.

@@ -4,6 +4,8 @@
 //! lane of the timeline needs it, because the finding says more. For a repeated change only the PDU is stored, so that
 //! a filter can count it.
 
+use foldhash::HashSet;
+
 use crate::facts::client::ClientKey;
 use crate::facts::quorum::{Vote, VoterChange};
 use crate::state::cluster::process::ProcessId;
@@ -259,6 +261,13 @@ impl Changes {
     /// Drops the links from PDUs to changes. The changes themselves stay.
     pub(crate) fn evict_pdus(&mut self) {
         self.entries.clear();
+    }
+
+    /// Drops the changes of these groups.
+    pub(in crate::state) fn forget_groups(&mut self, groups: &HashSet<Name>) {
+        let stays = |change: Change| !matches!(change, Change::Group(group, _) if groups.contains(&group));
+        self.by_id.retain(|_, change| stays(*change));
+        self.ids.retain(|change, _| stays(change));
     }
 
     /// The number of changes that were evicted.

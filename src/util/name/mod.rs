@@ -60,9 +60,9 @@ impl NameKind {
 }
 
 /// The maximum number of names of one kind. The limit is per kind, so that many topics cannot crowd out client ids.
-const MAX_NAMES: usize = 200_000;
-/// The maximum total size of the names of one kind, in bytes. Only client ids and server messages can reach it.
-const MAX_BYTES: usize = MAX_NAMES * MAX_LENGTH;
+const MAX_NAMES: usize = 500_000;
+/// The maximum total size of the names of one kind, in bytes. Only names of more than 100 bytes can reach it.
+const MAX_BYTES: usize = MAX_NAMES * 100;
 /// The length in bytes at which names are truncated. Client ids are kept whole, because responses repeat them for
 /// display filters. So are server messages, whose end may be the important part.
 const MAX_LENGTH: usize = 256;

@@ -100,12 +100,13 @@ fn the_eviction_of_an_account_is_reported_if_it_had_rejected_records() {
     let evictions_after = |first_error| {
         let mut scenario = Scenario::new();
         produce_with_errors(&mut scenario, &[first_error, 0]);
-        for partition in 1..=10_100 {
-            let request = Produce {
-                partition,
-                ..Produce::default()
-            };
-            produce_records(&mut scenario, request);
+        let connection = scenario.connect(HOST_2);
+        for first in (1..=128_100).step_by(10_000) {
+            let partitions = (first..first + 10_000).map(|index| PartitionProduceData::default().with_index(index));
+            let topic = TopicProduceData::default()
+                .with_name(orders())
+                .with_partition_data(partitions.collect());
+            scenario.request(connection, 9, &ProduceRequest::default().with_topic_data(vec![topic]));
         }
         let evictions = scenario.analysis.state.evictions();
         evictions.iter().map(|(_, count)| count).sum::<u64>()

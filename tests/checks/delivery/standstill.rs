@@ -172,7 +172,7 @@ fn a_group_that_was_never_seen_working_is_stuck_if_its_log_grows() {
 fn listed_partitions_do_not_evict_the_end_of_a_consumed_one() {
     let mut scenario = stuck_group(5);
     let other = TopicName("other".into());
-    let asked = (0..20_001).map(|index| {
+    let asked = (0..100_001).map(|index| {
         ListOffsetsPartition::default()
             .with_partition_index(index)
             .with_timestamp(LATEST)
@@ -180,7 +180,7 @@ fn listed_partitions_do_not_evict_the_end_of_a_consumed_one() {
     let asked = ListOffsetsTopic::default()
         .with_name(other.clone())
         .with_partitions(asked.collect());
-    let listed = (0..20_001).map(|index| {
+    let listed = (0..100_001).map(|index| {
         ListOffsetsPartitionResponse::default()
             .with_partition_index(index)
             .with_offset(5)

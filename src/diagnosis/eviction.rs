@@ -1,0 +1,210 @@
+//! Keeps the episodes and findings within their limits. Harmless ones go first, and problems and warnings last.
+
+use std::rc::Rc;
+
+use foldhash::{HashMap, HashSet};
+
+use super::component::{Component, Status};
+use super::engine::{Engine, EvictionCounts, MAX_EPISODES};
+use super::episode::Episode;
+use super::finding::hash_of;
+use super::status::judge;
+use crate::bytes::expert::Severity;
+use crate::state::State;
+use crate::state::departed::ClientsAndGroups;
+use crate::util::pdu::FindingId;
+
+/// The maximum number of findings.
+const MAX_FINDINGS: usize = MAX_EPISODES;
+/// The maximum number of open episodes for one detail of a component. Each success of that detail looks at all of them.
+const MAX_PER_DETAIL: usize = 1000;
+/// The maximum number of components of one kind that are still counted after their client or group was evicted.
+const MAX_ONCE_WORKING: usize = 1_500_000;
+/// The number of episodes of a component that are evicted last. They suffice to show that all its partitions fail.
+const LEADING: usize = 4;
+
+/// The loss to a report if an episode is evicted, from the least to the greatest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Concern {
+    /// The episode has no entry: it is a tally, a normal step or a blip.
+    #[default]
+    Invisible,
+    /// The episode is a note.
+    Note,
+    /// The episode is a failure that has passed.
+    Resolved,
+    /// The episode is a failure that may still turn out to be serious.
+    Undecided,
+    /// The episode is a problem or a warning, whether or not it has ended.
+    Serious,
+}
+
+/// The place of an episode, and of its causes, in the order of eviction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct EvictionRank {
+    /// Whether this is one of the first failures of its component. So a flood of errors hides neither itself nor others.
+    is_leading: bool,
+    concern: Concern,
+}
+
+impl EvictionCounts {
+    const fn add(&mut self, concern: Concern) {
+        match concern {
+            Concern::Invisible => {}
+            Concern::Note | Concern::Resolved => self.harmless += 1,
+            Concern::Undecided | Concern::Serious => self.serious += 1,
+        }
+    }
+}
+
+impl Engine {
+    /// Stores an open episode.
+    pub(super) fn keep(&mut self, episode: Rc<Episode>, state: &State) {
+        if !self.is_at_end && episode.is_tally() {
+            self.drop_expired_tallies(&episode);
+        }
+        if !self.is_at_end && self.open.len() >= MAX_PER_DETAIL {
+            let of_detail = self.open.of_detail(episode.component, episode.detail);
+            if of_detail.len() >= MAX_PER_DETAIL {
+                self.evict_episodes(self.ranked(of_detail.iter(), state));
+            }
+        }
+        self.open.insert(episode);
+    }
+
+    /// Drops the tallies beside a `new` one that no further failure could continue.
+    fn drop_expired_tallies(&mut self, new: &Episode) {
+        let is_expired = |old: &&Rc<Episode>| old.is_tally() && old.has_expired(new.last.at.time);
+        let others = self.open.of_detail(new.component, new.detail).iter();
+        let expired: Vec<_> = others.filter(is_expired).cloned().collect();
+        for tally in expired {
+            self.discard(&tally);
+        }
+    }
+
+    /// Evicts an eighth of the findings or the episodes if they are at their limit.
+    pub(super) fn make_room(&mut self, state: &State) {
+        let has_max_findings = self.log.finding_count() >= MAX_FINDINGS;
+        let has_max_episodes = self.episode_count() >= MAX_EPISODES;
+        if self.is_at_end || !(has_max_findings || has_max_episodes) {
+            return;
+        }
+        let ranked = self.ranked(self.episodes(), state);
+        if has_max_findings {
+            self.evict_findings(&ranked);
+        }
+        if has_max_episodes {
+            self.evict_episodes(ranked);
+        }
+    }
+
+    /// The loss if an episode were evicted now. A violation that needs a reaction is nothing by itself.
+    pub(crate) fn concern(&self, episode: &Episode, state: &State) -> Concern {
+        if episode.is_tally() || episode.is_routine() || episode.symptom.needs_reaction {
+            return Concern::Invisible;
+        }
+        if episode.symptom.is_note() {
+            return Concern::Note;
+        }
+        let open = self.open.get(episode.component, episode);
+        let past = self.past.get(episode.component, episode);
+        let has_worked = self.has_worked(episode.component);
+        // A client that has never worked may have given up, unless it was sent to another broker.
+        let has_passed = episode.has_expired(state.now) && (has_worked || episode.is_redirect);
+        match judge(open, past, has_worked, state.now, &state.capture.clock) {
+            Some(judgment) if judgment.status <= Status::Degraded => Concern::Serious,
+            _ if episode.is_open() && !has_passed => Concern::Undecided,
+            Some(judgment) if judgment.is_notable() => Concern::Resolved,
+            _ if episode.is_open() && !episode.causes.is_empty() => Concern::Note,
+            _ => Concern::Invisible,
+        }
+    }
+
+    /// The violations of the protocol that only count because this episode has followed from them.
+    fn reacts_to(&self, episode: &Episode) -> impl Iterator<Item = FindingId> {
+        let causes = episode.causes.iter().filter_map(|id| self.log.get(*id));
+        let violations = causes.filter(|cause| cause.rule.needs_reaction && cause.rule != episode.symptom);
+        violations.map(|violation| violation.id)
+    }
+
+    /// Gives each of these episodes its place in the order of eviction.
+    fn ranked<'a>(
+        &self,
+        episodes: impl Iterator<Item = &'a Rc<Episode>>,
+        state: &State,
+    ) -> Vec<(EvictionRank, Rc<Episode>)> {
+        let with_reaction: HashSet<FindingId> = self.episodes().flat_map(|it| self.reacts_to(it)).collect();
+        let mut failures = HashMap::<(Component, bool, Concern), usize>::default();
+        let mut ranked = Vec::new();
+        for episode in episodes {
+            let mut concern = self.concern(episode, state);
+            if episode.causes.iter().any(|cause| with_reaction.contains(cause)) {
+                concern = Concern::Serious;
+            }
+            let count = failures
+                .entry((episode.component, episode.is_open(), concern))
+                .or_default();
+            *count += 1;
+            let is_leading = concern >= Concern::Undecided && *count <= LEADING;
+            // Followers have blips without any finding whenever many partitions move. No report would miss those.
+            if concern == Concern::Undecided && !is_leading && episode.causes.is_empty() {
+                concern = Concern::Invisible;
+            }
+            ranked.push((EvictionRank { is_leading, concern }, Rc::clone(episode)));
+        }
+        ranked
+    }
+
+    /// Evicts an eighth of these episodes: the lowest ranks first, and among equals the idlest.
+    fn evict_episodes(&mut self, mut ranked: Vec<(EvictionRank, Rc<Episode>)>) {
+        let count = ranked.len() / 8;
+        ranked.select_nth_unstable_by_key(count, |(rank, episode)| (*rank, episode.last.at.frame, episode.number));
+        for (rank, episode) in &ranked[..count] {
+            self.discard(episode);
+            self.evicted_episodes.add(rank.concern);
+        }
+    }
+
+    /// Evicts an eighth of the findings. Each has the highest rank of the `episodes` that it explains.
+    fn evict_findings(&mut self, episodes: &[(EvictionRank, Rc<Episode>)]) {
+        let mut ranks = HashMap::<FindingId, EvictionRank>::default();
+        for (rank, episode) in episodes {
+            for cause in &episode.causes {
+                let highest = ranks.entry(*cause).or_default();
+                *highest = (*rank).max(*highest);
+            }
+        }
+        let mut ranked = Vec::with_capacity(MAX_FINDINGS);
+        for finding in self.log.findings() {
+            let mut rank = ranks.get(&finding.id).copied().unwrap_or_default();
+            // Even without an entry, a finding has the words of an expert item.
+            rank.concern = rank.concern.max(Concern::Note);
+            let is_error = finding.rule.severity > Severity::Note;
+            ranked.push((rank, is_error, finding.occurrences.last.frame, finding.id));
+        }
+
+        let (lowest, ..) = ranked.select_nth_unstable(MAX_FINDINGS / 8);
+        for (rank, ..) in &*lowest {
+            self.evicted_findings.add(rank.concern);
+        }
+        self.log.evict(lowest.iter().map(|(.., id)| *id));
+    }
+
+    /// Keeps no more of the successes of departed clients and groups than it takes to count them.
+    pub(crate) fn evict_departed(&mut self, departed: &ClientsAndGroups) {
+        let hashes = Rc::make_mut(&mut self.once_working);
+        Rc::make_mut(&mut self.working).retain(|component, ()| {
+            // An endpoint belongs to all clients of its host.
+            let is_of_client = !matches!(component, Component::Endpoint { .. })
+                && component.client().is_some_and(|it| departed.clients.contains(&it));
+            let is_evicted = is_of_client || component.group().is_some_and(|it| departed.groups.contains(&it));
+            if is_evicted {
+                let of_kind = hashes.entry(component.kind()).or_default();
+                if of_kind.len() < MAX_ONCE_WORKING {
+                    of_kind.insert(hash_of(component.as_counted()));
+                }
+            }
+            !is_evicted
+        });
+    }
+}

@@ -1,0 +1,204 @@
+//! Evicts departed clients and empty groups, before they can crowd out those at work.
+//!
+//! Each goes as a whole, and only its key remains. One that comes back has shown that it recurs, and then stays.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::Hash;
+
+use foldhash::{HashMap, HashSet};
+
+use crate::facts::client::ClientKey;
+use crate::state::State;
+use crate::state::connection::parties::ClientRole;
+use crate::state::group::{ConsumerGroup, GroupProgress, GroupState};
+use crate::state::partition::reader_account::ReaderId;
+use crate::thresholds::WINDOW;
+use crate::util::name::Name;
+use crate::util::time::Timestamp;
+
+/// The number of partitions that take about as much memory as a client or a group itself.
+const PARTITIONS_PER_OWNER: usize = 5;
+/// The number of keys from which on nothing is evicted here. The limits of the single maps then apply.
+const MAX_EVICTED: usize = 1_000_000;
+
+/// Some clients and groups.
+#[derive(Debug, Default)]
+pub(crate) struct ClientsAndGroups {
+    pub(crate) clients: HashSet<ClientKey>,
+    pub(crate) groups: HashSet<Name>,
+}
+
+/// The size that a group had when it was evicted.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EvictedGroup {
+    /// The number of members that had exited without leaving.
+    pub(crate) members: u32,
+    /// The number of partitions with a committed offset or a position.
+    pub(crate) partitions: u32,
+}
+
+/// The clients and groups that were evicted. If one has come back, its state lacks its beginning.
+#[derive(Debug, Default)]
+pub(crate) struct Evicted {
+    pub(crate) clients: BTreeSet<ClientKey>,
+    pub(crate) groups: BTreeMap<Name, EvictedGroup>,
+    /// The number of partitions that the clients had produced to, added up.
+    pub(crate) producer_accounts: u64,
+    /// The number of partitions that the clients had consumed, added up.
+    pub(crate) reader_accounts: u64,
+}
+
+impl Evicted {
+    /// The number of clients and groups.
+    pub(crate) fn count(&self) -> usize {
+        self.clients.len() + self.groups.len()
+    }
+}
+
+impl State {
+    /// Whether a client was evicted after it had departed. It may have come back since.
+    pub(crate) fn was_evicted(&self, client: ClientKey) -> bool {
+        self.evicted.clients.contains(&client)
+    }
+
+    /// The keys of all clients, beginning with those that were evicted.
+    pub(crate) fn client_keys(&self) -> impl Iterator<Item = ClientKey> {
+        let evicted = self.evicted.clients.iter().copied();
+        let gone = evicted.filter(|client| self.clients.get(*client).is_none());
+        gone.chain(self.clients.all.iter().map(|(client, _)| client))
+    }
+
+    /// Whether a group is tracked, or was until it was evicted.
+    pub(crate) fn has_seen_group(&self, group: Name) -> bool {
+        self.groups.all.get(&group).is_some() || self.evicted.groups.contains_key(&group)
+    }
+
+    /// The evicted groups that have not come back.
+    pub(crate) fn forgotten_groups(&self) -> impl Iterator<Item = EvictedGroup> {
+        let evicted = self.evicted.groups.iter();
+        let gone = evicted.filter(|(name, _)| self.groups.all.get(name).is_none());
+        gone.map(|(_, group)| *group)
+    }
+
+    /// The size of all clients and groups with their partitions, as a number of clients.
+    pub(crate) fn population(&self) -> usize {
+        let of_clients = self.partitions.producer_accounts.len() + self.partitions.consumed.len();
+        let partitions = of_clients + self.groups.partition_count();
+        self.clients.all.len() + self.groups.all.len() + partitions / PARTITIONS_PER_OWNER
+    }
+
+    /// The departed clients and the empty groups that exceed a `limit` for each.
+    pub(crate) fn departed_beyond(&self, limit: usize) -> ClientsAndGroups {
+        if self.evicted.count() >= MAX_EVICTED {
+            return ClientsAndGroups::default();
+        }
+        let groups = self.groups.all.iter();
+        let empty = groups.filter(|(name, group)| !self.evicted.groups.contains_key(name) && self.is_deserted(group));
+        let sizes = empty.map(|(name, group)| (name, group.partitions.all().len()));
+        ClientsAndGroups {
+            clients: oldest_beyond(limit, self.departed_clients()),
+            groups: oldest_beyond(limit, sizes),
+        }
+    }
+
+    /// The applications that have had no connection for a while, oldest first, each with its number of partitions.
+    fn departed_clients(&self) -> impl DoubleEndedIterator<Item = (ClientKey, usize)> {
+        let open = self.connections().filter(|connection| !connection.is_closed());
+        let mut present: HashSet<_> = open.filter_map(|it| it.parties.recorded_client).collect();
+        for (key, breakdown) in self.latency.breakdowns.iter() {
+            if self.is_recent(breakdown.exchanges.last.time) {
+                present.insert(key.client);
+            }
+        }
+
+        let produced = self.partitions.producer_accounts.iter().map(|(key, _)| key);
+        let consumed = self.partitions.consumed.iter().map(|(key, _)| key);
+        let mut partitions = HashMap::<ClientKey, usize>::default();
+        for (client, _) in produced.chain(consumed) {
+            *partitions.entry(client).or_default() += 1;
+        }
+
+        let clients = self.clients.all.iter().map(|(client, _)| client);
+        clients
+            .filter(move |client| !present.contains(client) && !self.was_evicted(*client))
+            .filter(|client| self.role_of(*client) == ClientRole::Application)
+            .map(move |client| (client, partitions.get(&client).copied().unwrap_or(0)))
+    }
+
+    /// Whether a group has no members, and nobody has consumed or monitored it for a while.
+    fn is_deserted(&self, group: &ConsumerGroup) -> bool {
+        let is_in_use = |progress: &GroupProgress| {
+            let connection = progress.last_fetch.map(|fetch| self.connection(fetch.connection));
+            connection.is_some_and(|connection| !connection.is_closed())
+                || progress.committed.is_some_and(|it| self.is_recent(it.response.time))
+        };
+        let is_joined = group
+            .rebalance
+            .is_some_and(|it| self.is_recent(it.occurrences.last.time));
+        group.state(self.now) == GroupState::Empty
+            && !is_joined
+            && group.description(self.now).is_none()
+            && !group.partitions.all().values().any(is_in_use)
+    }
+
+    /// Whether something that was active at this time may only be restarting.
+    fn is_recent(&self, time: Timestamp) -> bool {
+        self.now - time < WINDOW
+    }
+
+    /// Evicts all state of these clients and groups.
+    pub(crate) fn evict_departed(&mut self, departed: &ClientsAndGroups) {
+        self.evict_clients(&departed.clients);
+        for &name in &departed.groups {
+            let Some(group) = self.groups.all.remove(&name) else {
+                continue;
+            };
+            let size = EvictedGroup {
+                members: group.members.all().len() as u32,
+                partitions: group.partitions.all().len() as u32,
+            };
+            self.evicted.groups.insert(name, size);
+            self.groups.rebalances.forget_group(name);
+        }
+        self.timeline.changes.forget_groups(&departed.groups);
+    }
+
+    fn evict_clients(&mut self, departed: &HashSet<ClientKey>) {
+        let stays = |client: ClientKey| !departed.contains(&client);
+        self.evicted.clients.extend(departed);
+        self.clients.all.retain(|client, _| stays(client));
+        self.clients.producers.retain(|_, producer| stays(producer.client));
+        self.latency.breakdowns.retain(|key, _| stays(key.client));
+        self.latency.patterns.retain(|client, _| stays(client));
+
+        let partitions = &mut self.partitions;
+        partitions.inferred_topics.retain_clients(stays);
+        partitions.consumed.retain(|(client, _), _| stays(client));
+        self.evicted.producer_accounts += partitions.producer_accounts.retain(|(client, _), _| stays(client));
+        self.evicted.reader_accounts += partitions.reader_accounts.retain(|(reader, _), _| match reader {
+            ReaderId::Consumer(client) => stays(client),
+            ReaderId::Replica(_) | ReaderId::ShareGroup(_) => true,
+        });
+
+        // The last append to a partition shows that records wait for its consumers.
+        let appends = partitions.produced.iter();
+        let last_producers: HashMap<_, _> = appends.map(|((client, target), _)| (target, client)).collect();
+        let is_forgotten = |client| self.clients.get(client).is_none() && self.evicted.clients.contains(&client);
+        partitions
+            .produced
+            .retain(|(client, target), _| !is_forgotten(client) || last_producers[&target] == client);
+    }
+}
+
+/// The keys that exceed a `limit` on their number, or on that of their partitions. `sizes` has the oldest first.
+fn oldest_beyond<K: Eq + Hash>(limit: usize, sizes: impl DoubleEndedIterator<Item = (K, usize)>) -> HashSet<K> {
+    let mut surplus = HashSet::default();
+    let mut newer_partitions = 0;
+    for (newer, (key, partitions)) in sizes.rev().enumerate() {
+        if newer >= limit || newer_partitions / PARTITIONS_PER_OWNER >= limit {
+            surplus.insert(key);
+        }
+        newer_partitions += partitions;
+    }
+    surplus
+}
