@@ -107,8 +107,13 @@ impl Diagnosed {
         } else {
             0
         };
+        // A stuck group is described by whichever evidence is the best so far.
+        let symptom = match (self.component, self.episode.detail) {
+            (Component::GroupPartition(..), Detail::Whole) if self.episode.symptom.is_state => "stall",
+            _ => self.episode.symptom.name,
+        };
         [
-            (self.component, self.episode.symptom.name, variant),
+            (self.component, symptom, variant),
             (self.component.as_counted(), self.headline.rule.name, variant),
         ]
     }

@@ -1,6 +1,6 @@
 //! Counts how often something has happened, and over which period.
 
-use crate::thresholds::{LATE_RESPONSE, WINDOW};
+use crate::thresholds::{LATE_RESPONSE, OFTEN, WINDOW};
 use crate::util::pdu::{FrameRef, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
 
@@ -113,7 +113,7 @@ impl RepeatedOffset {
 }
 
 /// The longest delay that is usual for a client, such as that of its commits. A single stall must not excuse all later ones,
-/// so a delay is forgotten unless a similar one follows within the [`WINDOW`].
+/// so a delay is forgotten after the [`WINDOW`], if many have followed and all were far shorter.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct UsualDelay {
     pub(crate) longest: TimeDelta,
@@ -121,18 +121,22 @@ pub(crate) struct UsualDelay {
     pub(crate) since: Timestamp,
     /// The end of the last delay that was more than half as long.
     pub(crate) confirmed_at: Timestamp,
+    /// The number of delays since then.
+    shorter_count: u32,
 }
 
 impl UsualDelay {
     /// Adds a delay that ends at `now`.
     pub(crate) fn record(&mut self, delay: TimeDelta, now: Timestamp) {
+        self.shorter_count = self.shorter_count.saturating_add(1);
+        if self.shorter_count > OFTEN && now - self.confirmed_at > WINDOW {
+            self.longest = TimeDelta::ZERO;
+            self.since = now;
+        }
         if delay * 2 > self.longest {
             self.longest = self.longest.max(delay);
             self.confirmed_at = now;
-        } else if now - self.confirmed_at > WINDOW {
-            self.longest = delay;
-            self.since = now;
-            self.confirmed_at = now;
+            self.shorter_count = 0;
         }
     }
 }

@@ -91,11 +91,44 @@ fn one_stall_does_not_excuse_the_next() {
 #[test]
 fn the_time_without_a_consumer_stays_a_warning() {
     let mut scenario = Scenario::new();
-    working(&mut scenario).consume(3..30).close(Side::A);
+    working(&mut scenario).consume(3..90).close(Side::A);
     scenario.pause(120_000);
-    append(&mut scenario, 30);
+    append(&mut scenario, 90);
     assert_eq!(reported_rules(&scenario), ["group_abandoned"]);
-    expect!["warning, 120 s: Group billing had no consumer for 120 s after worker exited without leaving, while records were produced to orders-0. It was over by 22:17:50"].assert_eq(&entries_after_recovery(&mut Consumer::join(&mut scenario, 1), 30));
+    expect!["warning, 120 s: Group billing had no consumer for 120 s after worker exited without leaving, while records were produced to orders-0. It was over by 22:22:50"].assert_eq(&entries_after_recovery(&mut Consumer::join(&mut scenario, 1), 90));
+}
+
+#[test]
+fn a_stall_that_recurs_does_not_become_the_pace_of_its_group() {
+    let mut scenario = Scenario::new();
+    let mut consumer = working(&mut scenario);
+    fetch_without_commits(consumer.consume(3..20), 20);
+    fetch_without_commits(consumer.consume(40..50), 50);
+    assert_eq!(reported_rules(&scenario), ["commits_stopped"]);
+}
+
+#[test]
+fn a_rare_record_may_wait_for_the_next_commit_of_a_timer() {
+    let mut scenario = Scenario::new();
+    let mut consumer = Consumer::join(&mut scenario, 1);
+    for (offset, waiting_rounds) in (0..).zip([1, 1, 1, 11, 1]) {
+        consumer.repeat(12 - waiting_rounds, 5, |it, _| it.fetch(offset, Vec::new(), offset));
+        consumer.fetch_record(offset);
+        consumer.repeat(waiting_rounds, 5, |it, _| it.fetch(offset + 1, Vec::new(), offset + 1));
+        consumer.commit(offset + 1);
+    }
+    assert_eq!(entries(&scenario), "");
+}
+
+#[test]
+fn a_consumer_that_has_exited_early_was_a_batch_job_unless_the_next_one_keeps_running() {
+    let mut scenario = Scenario::new();
+    working(&mut scenario).close(Side::A);
+    scenario.pause(120_000);
+    append(&mut scenario, 3);
+    let mut next = Consumer::join(&mut scenario, 1);
+    assert!(report(next.consume(3..20).scenario).resolved[0].pause);
+    assert_eq!(reported_rules(next.consume(20..90).scenario), ["[group_abandoned]"]);
 }
 
 #[test]

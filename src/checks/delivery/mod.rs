@@ -46,7 +46,7 @@ pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mu
         Transition::Reader(key, change) => reader::on_change(context, *key, *change, out),
         Transition::Duplicates(duplicates) => producer::on_duplicates(context, duplicates, out),
         Transition::GroupWaits(group, target) if !out.skips_report => {
-            stuck::on_wait(*group, *target, context.state, out)
+            stuck::on_wait(*group, *target, context.state, out);
         }
         Transition::GroupResumed(group, target) => stuck::on_resumed(*group, *target, out),
         _ => {}

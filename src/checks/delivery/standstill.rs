@@ -12,6 +12,7 @@ use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, Sentence, measured, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
+use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
 use crate::state::connection::Connection;
 use crate::state::group::{ConsumerGroup, GroupProgress, GroupState};
@@ -201,10 +202,10 @@ impl<'a> StandstillFinder<'a> {
         };
         let consumed = state.partitions.consumed.get(&(owner, target));
         if let Some(consumed @ ConsumedPartition { last: Some(last), .. }) = consumed {
-            let fetched_at = state
-                .connection(last.connection)
-                .last_fetch_of(last.key, last.response.time);
-            let waits_at_end = last.next_offset >= last.end_offset && until - fetched_at < PATIENCE;
+            let connection = state.connection(last.connection);
+            let fetched_at = connection.last_fetch_of(last.key, last.response.time);
+            let due_at = fetched_at + connection.fetch.max_wait_of(FETCH_REQUEST.key);
+            let waits_at_end = last.next_offset >= last.end_offset && until - due_at < PATIENCE;
             if waits_at_end && committed.offset >= last.end_offset {
                 return None;
             }

@@ -246,7 +246,7 @@ impl Progress<'_> {
 
         let offset = self.progress.committed?.offset;
         // An application may commit once a minute, so it takes two commits to know its pace.
-        let is_uncertain = self.progress.advance_count < 2;
+        let is_uncertain = self.progress.advance_count < 2 || self.progress.may_await_timer(waited);
         let text = say!(
             "{stuck}: {client} fetches, but has not committed for {seconds} s",
             stuck = self.describe(client, offset, is_uncertain),

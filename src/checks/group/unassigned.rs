@@ -18,7 +18,7 @@ use crate::state::partition::ProducedPartition;
 use crate::thresholds::{EPISODE_GAP, PATIENCE, STALE, WINDOW};
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;
-use crate::util::time::Timestamp;
+use crate::util::time::{TimeDelta, Timestamp};
 
 rules! {
     symptom PARTITION_UNASSIGNED = "partition_unassigned", "Partition is assigned to no member of a group", state;
@@ -30,9 +30,22 @@ const MAX_UNASSIGNED: usize = 10;
 
 /// The number of recently written partitions that are searched when a rebalance begins.
 const MAX_SEARCHED: usize = 5000;
+/// The number of partitions of the group among them that are checked then.
+const MAX_CHECKED: usize = 200;
 
 /// Adds the groups that leave records waiting.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    // A consumer that has exited early was no batch job if the next one keeps running.
+    out.revise(&[&GROUP_ABANDONED], |episode, _| {
+        if let Some(group) = episode.component.group().and_then(|name| state.groups.all.get(&name)) {
+            episode.failure.may_be_intended &= group
+                .members
+                .recent()
+                .all(|(_, member)| has_lived_at_most(member, WINDOW));
+        }
+        true
+    });
+
     let written = WrittenPartitions::new(state.partitions.produced.iter());
     for (name, group) in state.groups.current() {
         if let Some(abandoned) = Abandoned::find(name, group, &written, state) {
@@ -54,13 +67,16 @@ pub(super) fn before_rebalance(name: Name, group: &ConsumerGroup, state: &State,
         group.subscribed.get(&target.topic).is_some() || group.partitions.all().get(target).is_some()
     };
     let recent = state.partitions.produced.iter().rev().take(MAX_SEARCHED);
-    let written = WrittenPartitions::new(recent.filter(|((_, target), _)| is_of_group(target)));
+    let written = WrittenPartitions::new(recent.filter(|((_, target), _)| is_of_group(target)).take(MAX_CHECKED));
 
     let abandoned = Abandoned::find(name, group, &written, state);
     if let Some(failure) = abandoned.and_then(|it| it.until_join().without_gap(Component::Group(name), state)) {
         out.stall(Component::Group(name), failure);
     }
-    for (component, failure) in without_owner(name, group, &written, state) {
+    for (component, failure) in without_owner(name, group, &written, state)
+        .into_iter()
+        .take(MAX_UNASSIGNED)
+    {
         // Added partitions wait until the leader refreshes its metadata: by default, for up to five minutes.
         let may_await_refresh = failure.seen().duration() <= WINDOW;
         out.stall(component, failure.may_be_intended(may_await_refresh));
@@ -235,7 +251,7 @@ impl<'a> Abandoned<'a> {
         // Somebody has looked at a few records, with a group id that nobody will use again.
         let partitions = group.partitions.all();
         let has_committed = group.has_tried_commit || partitions.values().any(|it| it.committed.is_some());
-        if !has_committed && group.members.all().len() == 1 && was_short_lived(member) {
+        if !has_committed && group.members.all().len() == 1 && has_lived_at_most(member, EPISODE_GAP) {
             return None;
         }
 
@@ -275,7 +291,7 @@ impl<'a> Abandoned<'a> {
         );
         self.failure()
             .saying(text, "Unless it was stopped on purpose, see the end of its log")
-            .may_be_intended(was_short_lived(self.member))
+            .may_be_intended(has_lived_at_most(self.member, WINDOW))
     }
 
     fn failure(&self) -> Failure {
@@ -285,7 +301,7 @@ impl<'a> Abandoned<'a> {
     }
 }
 
-/// Whether a member has sent its last request soon after it joined.
-fn was_short_lived(member: &GroupMember) -> bool {
-    member.is_join_captured && member.last_request.time - member.began <= EPISODE_GAP
+/// Whether a member has sent its last request within this time after it joined.
+fn has_lived_at_most(member: &GroupMember, time: TimeDelta) -> bool {
+    member.is_join_captured && member.last_request.time - member.began <= time
 }

@@ -24,7 +24,7 @@ pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, o
         if it.is_held_up(out) {
             continue;
         }
-        if let Some(earlier) = &it.earlier_slow {
+        for earlier in &it.earlier_slow {
             out.episode(
                 it.component(),
                 high_latency(it, earlier, state).separate_for(earlier.began),

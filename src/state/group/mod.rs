@@ -26,7 +26,7 @@ use crate::state::partition::log_end::LogEnd;
 use crate::state::partition::topic::TopicSizes;
 use crate::thresholds::{
     ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG, LONG_WAIT, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, REPEATED,
-    STALE,
+    STALE, WINDOW,
 };
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, NameTable};
@@ -506,6 +506,8 @@ pub(crate) struct GroupProgress {
     pub(crate) advance_count: u32,
     /// The time that fetched records wait for such a commit.
     pub(crate) usual_commit_delay: UsualDelay,
+    /// The shortest time between two such commits. A commit timer cannot have a longer interval.
+    shortest_commit_interval: Option<TimeDelta>,
     /// The lag behind the committed offset.
     pub(crate) commit_trend: Option<Box<CommitTrend>>,
     /// The latest run of commits that moved the offset backward, without long pauses.
@@ -532,6 +534,12 @@ impl GroupProgress {
     /// How long records may wait for a commit before that is unusual for this group.
     pub(crate) fn commit_patience(&self) -> TimeDelta {
         PATIENCE.max(self.usual_commit_delay.longest * MISSED_COMMITS.into())
+    }
+
+    /// Whether a commit timer could explain this wait. If records are rare, their earlier waits were short by chance.
+    pub(crate) fn may_await_timer(&self, waited: TimeDelta) -> bool {
+        self.shortest_commit_interval
+            .is_some_and(|interval| waited < WINDOW.min(interval + STALE))
     }
 
     /// Whether records have waited for a commit so long that the checks have to look at the partition.
@@ -702,14 +710,22 @@ impl GroupProgress {
 
     /// Counts a commit that advances the offset, and restarts the wait of the records that are still uncommitted.
     fn record_advance(&mut self, has_backlog: bool, response: PduRef) {
+        /// After this many commits, a far longer delay is a stall, which must not excuse the next one.
+        const KNOWN_PACE: u32 = 10;
+
         self.advance_count = self.advance_count.saturating_add(1);
-        self.advanced_at = Some(response.time);
+        if let Some(previous) = self.advanced_at.replace(response.time) {
+            let interval = response.time - previous;
+            self.shortest_commit_interval = Some(interval.min(self.shortest_commit_interval.unwrap_or(interval)));
+        }
 
         let Some(mut backlog) = self.uncommitted_backlog.take() else {
             return;
         };
         let delay = response.time - backlog.occurrences.first.time;
-        self.usual_commit_delay.record(delay, response.time);
+        if self.advance_count <= KNOWN_PACE || delay < self.commit_patience() || self.may_await_timer(delay) {
+            self.usual_commit_delay.record(delay, response.time);
+        }
         if has_backlog {
             backlog.occurrences = Occurrences::once(response);
             self.uncommitted_backlog = Some(backlog);
@@ -912,8 +928,10 @@ pub(crate) struct ConsumerGroup {
     /// The last request of a member that had [lost its coordinator](crate::state::State::has_lost_coordinator). Its commits
     /// before that may have failed, or may have gone to another broker.
     pub(crate) reconnected_at: Option<PduId>,
-    /// The last response that has shown a member after a time without any.
+    /// The last response that has shown a member after a long time without any. A quick restart of a stuck consumer is none.
     pub(crate) occupied_since: Option<PduRef>,
+    /// The time of the last request of a member that had joined.
+    active_at: Option<Timestamp>,
     /// The client that joined last.
     pub(crate) last_joined: Option<ClientKey>,
     /// The messages since a client has begun to wait for an assignment; `None` if none waits. Unlike the history of
@@ -986,6 +1004,13 @@ impl ConsumerGroup {
     /// The member with the latest request, even if its session has expired since. `None` if all members have left.
     pub(crate) fn last_active_member(&self) -> Option<&GroupMember> {
         self.members.all().values().max_by_key(|member| member.last_request.pdu)
+    }
+
+    /// Records a response that shows a member of a group which had none.
+    fn record_first_member(&mut self, response: PduRef) {
+        if self.active_at.is_none_or(|at| response.time - at >= LONG) {
+            self.occupied_since = Some(response);
+        }
     }
 
     /// The last description of the group, unless it is out of date at `now`.

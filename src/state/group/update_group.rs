@@ -54,6 +54,9 @@ pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
     }
     if let Some(group) = state.groups.all.get_mut(&pending.group) {
         group.protocol = group.protocol.or(protocol_of(facts.kind));
+        if !pending.is_join {
+            group.active_at = Some(facts.now);
+        }
     }
     record_state(&mut state.groups, pending.group, facts.now);
     pending
@@ -293,7 +296,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
     let group = state.groups.entry(request.group);
 
     if completes_join && !group.members.is_any_live(facts.now) {
-        group.occupied_since = Some(facts.pdu_ref());
+        group.record_first_member(facts.pdu_ref());
     }
     group.has_completed_join |= completes_join;
     let joined_id = if completes_join {
@@ -369,7 +372,7 @@ pub(crate) fn on_descriptions(facts: &Facts, descriptions: Vec<DescribedGroup>, 
         let group = state.groups.entry(described.name);
         let was_empty = group.description.is_some_and(|previous| previous.members == 0);
         if was_empty && !described.members.is_empty() {
-            group.occupied_since = Some(facts.pdu_ref());
+            group.record_first_member(facts.pdu_ref());
         }
         group.description = Some(GroupDescription {
             time: facts.now,

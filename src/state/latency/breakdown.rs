@@ -3,6 +3,7 @@
 //! A broker handles the requests of a connection one after the other. Each moment therefore belongs to exactly one
 //! phase: whatever the oldest in-flight request is waiting for.
 
+use std::cmp::Reverse;
 use std::ops::{Index, IndexMut};
 
 use smallvec::SmallVec;
@@ -205,13 +206,15 @@ pub(crate) struct LatencyBreakdown {
     pub(crate) behind_fetch: Option<Box<TimedResponses>>,
     /// The latest run of slow requests.
     pub(crate) slow: Option<Box<SlowRequests>>,
-    /// The longest of the earlier runs, if any has lasted.
-    pub(crate) earlier_slow: Option<Box<SlowRequests>>,
+    /// The earlier runs that have lasted, longest first.
+    pub(crate) earlier_slow: Vec<SlowRequests>,
 }
 
 impl LatencyBreakdown {
     /// The maximum number of entries in `followers`.
     const MAX_FOLLOWERS: usize = 16;
+    /// The maximum number of entries in `earlier_slow`.
+    const MAX_EARLIER_SLOW: usize = 32;
 
     /// Creates an empty breakdown, for a first exchange that ends with `pdu` and is about to be added.
     pub(crate) fn new(pdu: PduRef) -> LatencyBreakdown {
@@ -227,7 +230,7 @@ impl LatencyBreakdown {
             followers: SmallVec::new(),
             behind_fetch: None,
             slow: None,
-            earlier_slow: None,
+            earlier_slow: Vec::new(),
         }
     }
 
@@ -257,12 +260,13 @@ impl LatencyBreakdown {
                 }
             }
             _ => {
-                let longest = self.earlier_slow.as_ref().map_or(LONG, |run| run.responses.duration());
                 if let Some(ended) = self
                     .slow
-                    .take_if(|run| run.is_sustained() && run.responses.duration() >= longest)
+                    .take_if(|run| run.is_sustained() && run.responses.duration() >= LONG)
                 {
-                    self.earlier_slow = Some(ended);
+                    self.earlier_slow.push(*ended);
+                    self.earlier_slow.sort_by_key(|run| Reverse(run.responses.duration()));
+                    self.earlier_slow.truncate(LatencyBreakdown::MAX_EARLIER_SLOW);
                 }
                 self.slow = Some(Box::new(SlowRequests {
                     responses: Occurrences::once(response),

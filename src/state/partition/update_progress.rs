@@ -39,6 +39,22 @@ impl State {
     }
 }
 
+/// The history of a client after one more Fetch response.
+fn fetch_history(previous: Option<FetchHistory>, facts: &Facts, has_redirect: bool) -> FetchHistory {
+    let last = facts.pdu_ref();
+    let mut usual_pause = UsualDelay::default();
+    if let Some(previous) = previous {
+        usual_pause = previous.usual_pause;
+        usual_pause.record(last.time - previous.last.time, last.time);
+    }
+    let is_served = facts.errors.errors.is_empty() && !has_redirect;
+    FetchHistory {
+        last,
+        connection: if is_served { Some(facts.connection) } else { None },
+        usual_pause,
+    }
+}
+
 /// Applies a Fetch response to a consumer.
 pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
     let tracker = &mut state.connection_mut(facts.connection).latency;
@@ -53,24 +69,10 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
 
     let response = facts.pdu_ref();
     let pause = pause_before_fetch(facts, state);
-    let client = state.clients.all.entry(facts.client);
-    let mut usual_pause = UsualDelay::default();
-    if let Some(previous) = client.fetches {
-        usual_pause = previous.usual_pause;
-        usual_pause.record(response.time - previous.last.time, response.time);
-    }
     let has_redirect =
         partitions.len() < facts.partitions.len() && facts.partitions.iter().any(PartitionEntry::is_redirected);
-    let connection = if facts.errors.errors.is_empty() && !has_redirect {
-        Some(facts.connection)
-    } else {
-        None
-    };
-    client.fetches = Some(FetchHistory {
-        last: response,
-        connection,
-        usual_pause,
-    });
+    let client = state.clients.all.entry(facts.client);
+    client.fetches = Some(fetch_history(client.fetches, facts, has_redirect));
     let client_group = client.group().map(|group| state.group_on(facts.connection, group));
 
     if has_redirect {

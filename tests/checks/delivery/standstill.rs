@@ -404,3 +404,19 @@ fn a_dropped_packet_only_weakens_a_standstill_around_its_time() {
     assert_eq!(rules(1), ["offset_standstill"]);
     assert_eq!(rules(24), ["(offset_standstill)"]);
 }
+
+#[test]
+fn a_quick_restart_does_not_end_a_standstill() {
+    let mut scenario = stuck_group(5);
+    scenario.client_id = "worker";
+    let connection = scenario.connect(HOST_1);
+    let leave = LeaveGroupRequest::default()
+        .with_group_id(billing())
+        .with_member_id("a".into());
+    scenario.request(connection, 2, &leave);
+    scenario.respond(connection, &LeaveGroupResponse::default());
+    scenario.pause(4000);
+    Consumer::join(&mut scenario, 1).heartbeat_after(5);
+    Scrape::stuck(5).run(&mut scenario);
+    assert_eq!(reported_rules(&scenario), ["offset_standstill"]);
+}
