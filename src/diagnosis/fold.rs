@@ -60,7 +60,11 @@ impl<'a> Diagnosis<'a> {
                 .filter(|problem| problem.status == status)
                 .collect();
             own.retain(|problem| {
-                !told_findings.contains(&finding(problem)) && !told_wordings.contains(&wording(problem))
+                // An outage of this morning is not told by one that goes on now.
+                let is_own_period = problem.episode.is_snapshot() || problem.episode.closed_as.is_some();
+                let is_repeat =
+                    told_wordings.contains(&wording(problem)) && !(is_own_period && status == Status::Degraded);
+                !told_findings.contains(&finding(problem)) && !is_repeat
             });
             told_findings.extend(own.iter().copied().map(finding));
             told_wordings.extend(own.iter().copied().map(wording));

@@ -11,6 +11,7 @@ use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Sentence, api_name, measured, say};
 use crate::state::State;
 use crate::state::latency::breakdown::{BreakdownKey, Phase, PhaseTimes, SlowRequests};
+use crate::thresholds::WINDOW;
 use crate::util::name::Endpoint;
 use crate::util::pdu::FindingId;
 
@@ -39,7 +40,10 @@ pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, o
         } else {
             out.failure(it.component(), failure)
         };
-        episode.explained_by(causes.get(&it.key).copied());
+        // A cause has the means and the times of the whole capture, which say little about a short part of it.
+        if !is_over || it.exchanges.duration() - slow.responses.duration() < WINDOW {
+            episode.explained_by(causes.get(&it.key).copied());
+        }
     }
 }
 
