@@ -50,10 +50,9 @@ def main():
 
 
 def report_runs():
-    """The arguments of each run of kraftshark. It passes a pcapng file with secrets to tshark, which is not installed everywhere."""
+    """The arguments of each run of kraftshark."""
     for capture in CAPTURES:
-        if capture.suffix == ".pcap":
-            yield ["--json", capture.as_posix()]
+        yield ["--json", capture.as_posix()]
     yield [capture.as_posix() for capture in SOME]
 
 

@@ -50,7 +50,7 @@
 //! [`decode()`] needs no capture: it decodes and checks the messages in a byte slice, for the tests of a client or broker.
 //!
 //! [`report_from`] takes any reader. A [`Reader`] merges several captures, takes other ports, and follows a live capture. The
-//! library does not decrypt TLS: the report then has [`NotReadReason::Encrypted`].
+//! library decrypts TLS with [`Reader::keys`]. Without keys, the report has [`NotReadReason::Encrypted`].
 
 // ```text
 // Wireshark (epan) ─┐  segments, PDUs, and what                 ┌─► Tape + Summary ─► protocol tree, columns, `Message`

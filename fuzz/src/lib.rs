@@ -9,7 +9,7 @@
 //! cargo +nightly fuzz run codecs -- -max_total_time=600 -max_len=8192 -malloc_limit_mb=64
 //! ```
 //!
-//! The target `capture` takes whole files (`-max_len=20000`). The others are `opening`, `batches` and `avro`. The decoder
+//! The target `capture` takes whole files (`-max_len=20000`). The others are `opening`, `batches`, `avro` and `tls`. The decoder
 //! has no unsafe code, so outside of the codecs a sanitizer can only find memory leaks. Without it, fuzzing is ten times
 //! faster. The other options reduce the work of libFuzzer itself.
 //!
@@ -28,6 +28,10 @@ pub mod connection;
 pub mod invariants;
 pub mod opening;
 pub mod pdu;
+pub mod tls;
+
+#[path = "../../tests/support/secrets_capture.rs"]
+pub mod secrets_capture;
 
 #[path = "../../tests/support/tiling.rs"]
 mod tiling;

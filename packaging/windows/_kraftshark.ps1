@@ -31,7 +31,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092')
             [CompletionResult]::new('--controller-port', '--controller-port', [CompletionResultType]::ParameterName, 'A controller port, in addition to 9093')
             [CompletionResult]::new('--session-timeout', '--session-timeout', [CompletionResultType]::ParameterName, 'broker.session.timeout.ms of the controllers, if it is not 9000')
-            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print the whole report as one JSON object')
             [CompletionResult]::new('--html', '--html', [CompletionResultType]::ParameterName, 'Print the report as one HTML page with charts')
             [CompletionResult]::new('--mask', '--mask', [CompletionResultType]::ParameterName, 'Mask ids and the names of hosts, users, clients, groups and topics')
@@ -64,7 +64,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092')
             [CompletionResult]::new('--controller-port', '--controller-port', [CompletionResultType]::ParameterName, 'A controller port, in addition to 9093')
             [CompletionResult]::new('--session-timeout', '--session-timeout', [CompletionResultType]::ParameterName, 'broker.session.timeout.ms of the controllers, if it is not 9000')
-            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print the whole report as one JSON object')
             [CompletionResult]::new('--html', '--html', [CompletionResultType]::ParameterName, 'Print the report as one HTML page with charts')
             [CompletionResult]::new('--mask', '--mask', [CompletionResultType]::ParameterName, 'Mask ids and the names of hosts, users, clients, groups and topics')
@@ -82,7 +82,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('--direction', '--direction', [CompletionResultType]::ParameterName, 'Print only the records that are produced, or only those that are fetched')
             [CompletionResult]::new('--schemas', '--schemas', [CompletionResultType]::ParameterName, 'Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder')
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, if its traffic is not recognized')
-            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break
@@ -90,14 +90,14 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
         'kraftshark;messages' {
             [CompletionResult]::new('--api', '--api', [CompletionResultType]::ParameterName, 'Print only the messages of this API, given by name or by key; repeatable')
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, if its traffic is not recognized')
-            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break
         }
         'kraftshark;baseline' {
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, if its traffic is not recognized')
-            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break
@@ -113,6 +113,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092')
             [CompletionResult]::new('--controller-port', '--controller-port', [CompletionResultType]::ParameterName, 'A controller port, in addition to 9093')
             [CompletionResult]::new('--session-timeout', '--session-timeout', [CompletionResultType]::ParameterName, 'broker.session.timeout.ms of the controllers, if it is not 9000')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')
             [CompletionResult]::new('--verify', '--verify', [CompletionResultType]::ParameterName, 'Decompress and check the records of every batch')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')

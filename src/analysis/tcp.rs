@@ -5,6 +5,7 @@
 //! The checks for TCP events run at that end, so that they see the messages of the same segment.
 
 use super::{Analysis, events};
+use crate::net::decryption::DecryptionOutcome;
 use crate::net::recognize::Side;
 use crate::net::route::Route;
 use crate::net::streams::{TcpStream, TrackedSegment};
@@ -88,6 +89,28 @@ impl Analysis {
         }
     }
 
+    /// Stops following the TLS of a stream, because its plaintext is not Kafka.
+    pub(crate) fn release_tls(&mut self, index: u32) {
+        let stream = self.state.connections.streams.stream_mut(index);
+        stream.is_surveyed = true;
+        self.state.endpoints.survey.on_dissected(index, stream);
+        if let Some(id) = stream.connection {
+            self.state.connection_mut(id).tls.reader.release();
+        }
+    }
+
+    /// Records what the offline reader could not decrypt of a stream, up to this frame. A record that fails is a gap.
+    pub(crate) fn on_decryption(&mut self, stream: u32, outcome: DecryptionOutcome, frame: FrameRef) {
+        let stream = self.state.connections.streams.stream_mut(stream);
+        let previous = stream.decryption.replace(outcome).unwrap_or_default();
+        if let (Some(id), true) = (stream.connection, outcome.failed_records > previous.failed_records) {
+            let gaps = &mut self.state.connection_mut(id).transport.gaps;
+            gaps.has_recent_gap = true;
+            gaps.count_hole();
+            self.state.record_gap(id, frame);
+        }
+    }
+
     /// Records that the payload of the current segment's stream is dissected as this connection from now on.
     pub fn attach_connection(&mut self, connection: ConnectionId) {
         let Some(segment) = &mut self.segment else { return };
@@ -116,6 +139,13 @@ impl Analysis {
         // The heuristics may only recognize a later request.
         connection.transport.gaps.lacks_start |= total_sent > u64::from(segment.header.payload_range().length());
         apply_to_connection(segment, state);
+    }
+
+    /// Whether the current segment belongs to the stream with this index.
+    pub(crate) fn is_in_stream(&self, index: u32) -> bool {
+        self.segment
+            .as_ref()
+            .is_some_and(|segment| segment.tracked.stream == index)
     }
 
     /// The stream and the sender of the current segment. Returns `None` if the frame has no TCP header.

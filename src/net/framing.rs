@@ -211,6 +211,14 @@ pub(crate) fn detect_foreign_protocol(bytes: &[u8]) -> Option<ForeignProtocol> {
     }
 }
 
+/// Whether `bytes` start with an HTTP request, or with the preface of HTTP/2. As a size prefix, each would exceed 1 GB.
+pub(crate) fn starts_with_http_request(bytes: &[u8]) -> bool {
+    const STARTS: [&str; 8] = [
+        "GET /", "POST /", "PUT /", "HEAD /", "DELETE /", "PATCH /", "OPTIONS ", "PRI * ",
+    ];
+    STARTS.iter().any(|start| bytes.starts_with(start.as_bytes()))
+}
+
 /// Whether the bytes after a `<` are the first tag of a web page.
 fn is_first_html_tag(tag: &[u8]) -> bool {
     let starts_with = |name: &[u8]| {

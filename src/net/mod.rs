@@ -4,6 +4,7 @@
 pub mod certificate;
 pub(crate) mod clock;
 pub(crate) mod correlation;
+pub mod decryption;
 pub(crate) mod dns;
 pub mod framing;
 pub mod gaps;

@@ -11,6 +11,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use foldhash::HashMap;
 
+use super::decryption::DecryptionOutcome;
 use super::gaps::StreamGaps;
 use super::half_stream::PayloadKind;
 use super::ports::Ports;
@@ -95,6 +96,8 @@ pub(crate) struct TcpStream {
     pub(crate) connection: Option<ConnectionId>,
     /// Whether the survey knows what the connection carries, and needs no further segments.
     pub(crate) is_surveyed: bool,
+    /// The result of decryption in the offline reader. `None` without TLS or without any secrets, and in the plugin.
+    pub(crate) decryption: Option<DecryptionOutcome>,
     /// The last frame that was no duplicate.
     pub(crate) last_frame: FrameRef,
     /// The address of each side.
@@ -112,6 +115,7 @@ impl TcpStream {
             tcp: TcpTracker::default(),
             connection: None,
             is_surveyed: false,
+            decryption: None,
             last_frame: frame,
             addresses: match sender {
                 Side::A => [header.source, header.destination],

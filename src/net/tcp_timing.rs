@@ -204,6 +204,12 @@ impl TcpTiming {
         }
     }
 
+    /// Records that bytes from `sender` could not be read, so that its next message has not begun with them.
+    pub(crate) fn on_unread_bytes(&mut self, sender: Side) {
+        self.halves[sender as usize].message_started_at = None;
+        self.has_missing_bytes = true;
+    }
+
     /// Adds a stall up to `now` for each window that is still closed.
     pub(crate) fn flush_zero_windows(&mut self, now: Timestamp) {
         for sender in [Side::A, Side::B] {

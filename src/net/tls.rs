@@ -8,6 +8,7 @@
 //! connection ends before it is complete. Sources: RFC 5246 and RFC 8446.
 
 use super::certificate::{Certificate, parse_host_name};
+use super::decryption::CipherSuite;
 use super::framing::{PduLength, Segment};
 use super::recognize::Side;
 use super::tls_session::TlsSession;
@@ -92,7 +93,7 @@ pub mod alert {
 }
 
 /// The content types of records.
-mod content_type {
+pub(crate) mod content_type {
     pub(crate) const CHANGE_CIPHER_SPEC: u8 = 20;
     pub(crate) const ALERT: u8 = 21;
     pub(crate) const HANDSHAKE: u8 = 22;
@@ -110,6 +111,9 @@ mod handshake_type {
     pub(crate) const CERTIFICATE: u8 = 11;
 }
 
+/// The length in bytes of the content type, the version and the length that start each record.
+pub(crate) const RECORD_HEADER_LENGTH: usize = 5;
+
 /// The possible lengths of a TLS 1.3 Finished message: a header and a SHA-256 or SHA-384 hash.
 const FINISHED_LENGTHS: [usize; 2] = [4 + 32, 4 + 48];
 
@@ -123,7 +127,6 @@ struct TlsRecord<'a> {
 }
 
 impl<'a> TlsRecord<'a> {
-    const HEADER_LENGTH: usize = 5;
     /// 16 KiB of plaintext and 2 KiB of encryption overhead.
     const MAX_LENGTH: usize = (16 + 2) * 1024;
 
@@ -134,7 +137,7 @@ impl<'a> TlsRecord<'a> {
         let mut offset = 0;
         std::iter::from_fn(move || {
             let record = TlsRecord::parse(&segment, offset)?;
-            offset += TlsRecord::HEADER_LENGTH + record.length;
+            offset += RECORD_HEADER_LENGTH + record.length;
             Some(record)
         })
     }
@@ -145,7 +148,7 @@ impl<'a> TlsRecord<'a> {
             return None;
         };
         let length = usize::from(u16::from_be_bytes([high, low]));
-        let end = offset + TlsRecord::HEADER_LENGTH + length;
+        let end = offset + RECORD_HEADER_LENGTH + length;
         if !content_type::is_valid(content_type) || length > TlsRecord::MAX_LENGTH || end > segment.length as usize {
             return None;
         }
@@ -229,7 +232,71 @@ pub(crate) fn record_length(segment: &Segment) -> PduLength {
         return PduLength::Known(segment.length);
     }
     let body_length = u16::from_be_bytes([high, low]);
-    PduLength::Known(TlsRecord::HEADER_LENGTH as u32 + u32::from(body_length))
+    PduLength::Known(RECORD_HEADER_LENGTH as u32 + u32::from(body_length))
+}
+
+/// Like [`record_length`], but bytes without a valid header only count up to the next record of application data.
+pub(crate) fn record_or_junk_length(segment: &Segment) -> PduLength {
+    let bytes = segment.captured;
+    if bytes.len() < RECORD_HEADER_LENGTH || starts_with_record(bytes) {
+        return record_length(segment);
+    }
+    let mut candidates = memchr::memchr_iter(content_type::APPLICATION_DATA, bytes);
+    let next = candidates.find(|offset| starts_with_application_data(&bytes[*offset..]));
+    PduLength::Known(next.map_or(segment.length, |offset| offset as u32))
+}
+
+/// The random bytes of a hello, or a session id.
+pub(crate) type Random = [u8; 32];
+
+/// The values of a handshake that decryption needs. Each is `None` unless it was captured.
+#[derive(Debug, Default)]
+pub(crate) struct Hellos {
+    pub(crate) client_random: Option<Random>,
+    pub(crate) server_random: Option<Random>,
+    /// The session id in the ServerHello.
+    pub(crate) session_id: Option<Random>,
+    suite: Option<CipherSuite>,
+    /// Whether the client offers an application protocol that is not Kafka (ALPN).
+    pub(crate) is_other_protocol: bool,
+}
+
+impl Hellos {
+    /// Reads a record, if it starts with a ClientHello or a ServerHello.
+    pub(crate) fn read(&mut self, record: &[u8]) {
+        // The length and the version tell a hello from an encrypted Finished message.
+        let [content_type::HANDSHAKE, _, _, _, _, message_type, 0, _, _, hello @ ..] = record else {
+            return;
+        };
+        let [3, 1..=3, after_version @ ..] = hello else { return };
+        let Some((random, rest)) = after_version.split_first_chunk() else {
+            return;
+        };
+        match *message_type {
+            handshake_type::CLIENT_HELLO => {
+                self.client_random = Some(*random);
+                self.is_other_protocol |= offers_other_protocol(hello);
+            }
+            handshake_type::SERVER_HELLO => {
+                let mut reader = HandshakeReader(rest);
+                self.server_random = Some(*random);
+                let Some(session_id) = reader.vector(1) else { return };
+                self.session_id = session_id.try_into().ok();
+                self.suite = reader.uint(2).map(|number| CipherSuite(number as u16));
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether all values of a ServerHello were captured.
+    pub(crate) const fn has_server_hello(&self) -> bool {
+        self.suite.is_some()
+    }
+
+    /// The cipher suite that the server has selected, if the offline reader cannot decrypt it.
+    pub(crate) fn unsupported_suite(&self) -> Option<CipherSuite> {
+        self.suite.filter(|suite| !suite.is_supported())
+    }
 }
 
 #[derive(Debug, Default)]
@@ -348,6 +415,11 @@ impl TlsReader {
             TlsState::Active { session, .. } => Some(session),
             TlsState::New | TlsState::Done => None,
         }
+    }
+
+    /// Stops following a connection whose plaintext shows another protocol.
+    pub(crate) fn release(&mut self) {
+        self.state = TlsState::Done;
     }
 
     /// Whether further records can reveal anything.
@@ -650,10 +722,7 @@ impl TlsHandshake {
         let from_client = sender == self.client;
         match message_type {
             handshake_type::CLIENT_HELLO if from_client => {
-                // Kafka has no ALPN name, but Istio offers its own for whatever it carries.
-                if first_alpn_protocol(body).is_some_and(|protocol| !protocol.starts_with(b"istio")) {
-                    self.is_other_protocol = true;
-                }
+                self.is_other_protocol |= offers_other_protocol(body);
                 if let Some(host) = server_name(body) {
                     self.host = Some(host);
                 }
@@ -679,6 +748,11 @@ impl TlsHandshake {
             _ => {}
         }
     }
+}
+
+/// Whether a ClientHello is for another protocol. Kafka has no ALPN name, but Istio offers its own for whatever it carries.
+fn offers_other_protocol(client_hello: &[u8]) -> bool {
+    first_alpn_protocol(client_hello).is_some_and(|protocol| !protocol.starts_with(b"istio"))
 }
 
 /// The first application protocol that a ClientHello offers (RFC 7301).

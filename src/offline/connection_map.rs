@@ -37,6 +37,10 @@ impl StreamSet {
         self.0.is_empty()
     }
 
+    pub(super) fn contains(&self, stream: u32) -> bool {
+        self.0.contains(&stream)
+    }
+
     /// Adds all DNS messages.
     pub(super) fn add_dns(&mut self) {
         self.0.insert(DNS_STREAM);

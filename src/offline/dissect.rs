@@ -5,14 +5,21 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::reassembly::{PartialPdu, Reassembler};
 use super::reorder::{ReorderBuffer, StreamChunk};
+use super::tls::SecretsId;
+use super::tls::secrets::TlsSecrets;
+use super::tls::stream::TlsStream;
 use crate::analysis::{Analysis, IncomingSegment, Pass, Pdu, SegmentProtocol, Summary, TlsSegment};
 use crate::bytes::tape::Tape;
 use crate::decode::message::RecordsWanted;
-use crate::net::framing::{PduLength, Segment, pdu_length};
-use crate::net::recognize::Side;
+use crate::net::framing::{PduLength, Segment, pdu_length, starts_with_http_request};
+use crate::net::proxy;
+use crate::net::recognize::{HEADER_TO_CLIENT_ID, Side};
 use crate::net::route::Route;
-use crate::net::tls::record_length;
+use crate::net::tls::{record_length, record_or_junk_length};
 use crate::util::pdu::ConnectionId;
+
+/// TLS on an unknown port is another protocol if its sides have taken this many turns without a Kafka request.
+const MAX_UNRECOGNIZED_TURNS: u32 = 64;
 
 /// Receives each PDU after it was dissected.
 pub trait PduObserver {
@@ -33,6 +40,9 @@ pub trait PduObserver {
 
     /// Learns what a frame contains, before any of its PDUs. This is not called for frames of other protocols.
     fn on_frame(&mut self, _: u32, _: FrameContent) {}
+
+    /// Learns which TLS secrets belong to the TCP connection with this index. This may be called for each of its records.
+    fn on_secrets(&mut self, _: u32, _: SecretsId) {}
 }
 
 /// The kind of traffic in a frame, as a [`PduObserver`] learns it.
@@ -65,6 +75,10 @@ pub struct PduSink<O> {
     pub(crate) tape: Tape,
     /// The observer, which gets each PDU after the analysis.
     pub observer: O,
+    /// The secrets for TLS.
+    pub(crate) secrets: TlsSecrets,
+    /// The buffer for the plaintext of one record.
+    pub(crate) plaintext: Vec<u8>,
 }
 
 /// How the payload of a connection is dissected.
@@ -76,6 +90,8 @@ pub(crate) enum DissectAs {
     Kafka,
     /// As TLS records.
     Tls,
+    /// As TLS records on an unknown port. The analysis only gets the connection if its plaintext turns out to be Kafka.
+    UnknownTls,
     /// Not at all, because further TLS records cannot reveal anything.
     Nothing,
 }
@@ -87,40 +103,58 @@ struct DirectionBuffers {
     reassembler: Reassembler,
 }
 
+/// The state that both directions of a connection share.
+#[derive(Debug)]
+struct StreamState {
+    /// The index that the TCP tracker has given to the connection.
+    index: u32,
+    /// The id of the connection in the analysis. `None` while it is [unknown TLS](DissectAs::UnknownTls).
+    connection: Option<ConnectionId>,
+    route: Route,
+    dissect_as: DissectAs,
+    /// `None` without TLS, and if there can be no secrets.
+    tls: Option<Box<TlsStream>>,
+}
+
 /// Reorders, reassembles and dissects the payload of one connection.
 #[derive(Debug)]
 pub(crate) struct StreamDissector {
-    /// The id of the connection in the analysis.
-    pub(crate) connection: ConnectionId,
-    route: Route,
-    dissect_as: DissectAs,
+    state: StreamState,
     /// Indexed by the sending [`Side`].
     directions: [DirectionBuffers; 2],
 }
 
 impl StreamDissector {
-    /// Adds a connection to the analysis. `first_seqs` has the sequence number at which each side's data starts, if
-    /// that is known.
+    /// Starts to dissect the TCP connection with this `index`. `first_seqs` has the sequence number at which each side's
+    /// data starts, if that is known.
     pub(crate) fn new(
+        index: u32,
         route: Route,
         dissect_as: DissectAs,
         first_seqs: [Option<u32>; 2],
         analysis: &mut Analysis,
     ) -> StreamDissector {
-        let connection = analysis.add_connection(&route);
-        if dissect_as == DissectAs::Kafka {
+        let connection = (dissect_as != DissectAs::UnknownTls).then(|| analysis.add_connection(&route));
+        if let (Some(connection), DissectAs::Kafka) = (connection, dissect_as) {
             analysis.set_client(connection, route.sender);
         }
         let directions = first_seqs.map(|first_seq| DirectionBuffers {
             reorder: ReorderBuffer::starting_at(first_seq),
             reassembler: Reassembler::default(),
         });
-        StreamDissector {
+        let state = StreamState {
+            index,
             connection,
             route,
             dissect_as,
-            directions,
-        }
+            tls: None,
+        };
+        StreamDissector { state, directions }
+    }
+
+    /// The id of the connection in the analysis, if it has one.
+    pub(crate) const fn connection(&self) -> Option<ConnectionId> {
+        self.state.connection
     }
 
     /// Adds the payload of a segment. `peer_ack` is the receiver's last acknowledgment number, if one was captured.
@@ -131,10 +165,12 @@ impl StreamDissector {
         peer_ack: Option<u32>,
         sink: &mut PduSink<impl PduObserver>,
     ) {
-        if self.dissect_as == DissectAs::Nothing {
+        if self.state.dissect_as == DissectAs::Nothing {
             return;
         }
-        sink.analysis.on_segment(self.connection, &chunk.to_segment());
+        if let Some(connection) = self.connection() {
+            sink.analysis.on_segment(connection, &chunk.to_segment());
+        }
         let (buffers, mut splitter) = self.direction(sender, sink);
         buffers.reorder.add(chunk, peer_ack, &mut |chunk| {
             splitter.reassemble(chunk, &mut buffers.reassembler);
@@ -160,19 +196,27 @@ impl StreamDissector {
             .give_up_until(ack, &mut |chunk| splitter.split(chunk));
     }
 
-    /// Dissects all segments that wait behind holes, requests first.
+    /// Dissects all segments that wait behind holes, requests first, and the TLS records that wait for their secrets.
     pub(crate) fn flush(&mut self, sink: &mut PduSink<impl PduObserver>) {
-        let client = sink
-            .analysis
-            .state
-            .connection(self.connection)
-            .client
-            .unwrap_or(self.route.sender);
+        let client = self
+            .connection()
+            .and_then(|id| sink.analysis.state.connection(id).client);
+        let client = client.unwrap_or(self.state.route.sender);
         for sender in [client, client.other()] {
             let (buffers, mut splitter) = self.direction(sender, sink);
             buffers
                 .reorder
                 .release_all(&mut |chunk| splitter.reassemble(chunk, &mut buffers.reassembler));
+        }
+        self.release_held(sink);
+    }
+
+    /// Decrypts the TLS records that wait for their secrets, as far as that is possible by now.
+    pub(crate) fn release_held(&mut self, sink: &mut PduSink<impl PduObserver>) {
+        if let Some(mut tls) = self.state.tls.take() {
+            let (_, mut splitter) = self.direction(self.state.route.sender, sink);
+            splitter.decrypt_held(&mut tls);
+            self.state.tls = Some(tls);
         }
     }
 
@@ -181,21 +225,30 @@ impl StreamDissector {
         self.directions
             .iter()
             .map(|buffers| buffers.reorder.memory_usage() + buffers.reassembler.memory_usage())
+            .chain(self.state.tls.as_deref().map(TlsStream::memory_usage))
             .sum()
+    }
+
+    fn reassemblers(&mut self) -> impl Iterator<Item = &mut Reassembler> {
+        let of_plaintext = self.state.tls.iter_mut().flat_map(|tls| &mut tls.reassemblers);
+        self.directions
+            .iter_mut()
+            .map(|buffers| &mut buffers.reassembler)
+            .chain(of_plaintext)
     }
 
     /// Frees the buffers that are empty.
     pub(crate) fn shrink(&mut self) {
-        for buffers in &mut self.directions {
-            buffers.reassembler.shrink();
+        for reassembler in self.reassemblers() {
+            reassembler.shrink();
         }
     }
 
     /// Frees all buffers. Incomplete PDUs keep only their first bytes.
     pub(crate) fn evict_buffers(&mut self, sink: &mut PduSink<impl PduObserver>) {
         self.flush(sink);
-        for buffers in &mut self.directions {
-            buffers.reassembler.truncate();
+        for reassembler in self.reassemblers() {
+            reassembler.truncate();
         }
     }
 
@@ -206,9 +259,8 @@ impl StreamDissector {
         sink: &'a mut PduSink<O>,
     ) -> (&'a mut DirectionBuffers, PduSplitter<'a, O>) {
         let splitter = PduSplitter {
-            connection: self.connection,
-            route: Route { sender, ..self.route },
-            dissect_as: &mut self.dissect_as,
+            stream: &mut self.state,
+            sender,
             sink,
         };
         (&mut self.directions[sender as usize], splitter)
@@ -217,33 +269,45 @@ impl StreamDissector {
 
 /// Splits the ordered data of one direction into PDUs or TLS records, and dissects them.
 struct PduSplitter<'a, O> {
-    connection: ConnectionId,
-    route: Route,
-    dissect_as: &'a mut DissectAs,
+    stream: &'a mut StreamState,
+    sender: Side,
     sink: &'a mut PduSink<O>,
 }
 
 impl<O: PduObserver> PduSplitter<'_, O> {
+    const fn route(&self) -> Route {
+        Route {
+            sender: self.sender,
+            ..self.stream.route
+        }
+    }
+
     /// Passes the next chunk through the reassembler, and dissects whatever becomes complete.
     fn reassemble(&mut self, chunk: StreamChunk, reassembler: &mut Reassembler) {
-        let ended_truncated_pdu = reassembler.add(chunk, &mut |chunk| self.split(chunk));
-        if ended_truncated_pdu {
-            let connection = self.sink.analysis.state.connection_mut(self.connection);
-            connection.transport.read[self.route.sender as usize].evicted_messages += 1;
+        if reassembler.add(chunk, &mut |chunk| self.split(chunk)) {
+            self.count_evicted_message();
+        }
+    }
+
+    fn count_evicted_message(&mut self) {
+        if let Some(id) = self.stream.connection {
+            self.sink.analysis.state.connection_mut(id).transport.read[self.sender as usize].evicted_messages += 1;
         }
     }
 
     /// Dissects a chunk that does not continue an earlier PDU. Returns the incomplete PDU at its end, if there is one.
     fn split(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
-        let (proxy_header_length, protocol) = match *self.dissect_as {
-            DissectAs::KafkaByPort(port) => self.classify(chunk, Some(port)),
-            DissectAs::Kafka => self.classify(chunk, None),
+        let connection = self.stream.connection;
+        let (proxy_header_length, protocol) = match self.stream.dissect_as {
+            DissectAs::KafkaByPort(port) => self.classify(connection?, chunk, Some(port)),
+            DissectAs::Kafka => self.classify(connection?, chunk, None),
             DissectAs::Tls => (0, SegmentProtocol::Tls),
+            DissectAs::UnknownTls => (proxy::header_length(chunk.captured), SegmentProtocol::Tls),
             DissectAs::Nothing => return None,
         };
         let payload = chunk.skip(proxy_header_length)?;
         let partial = match protocol {
-            SegmentProtocol::Kafka => self.split_kafka(payload)?,
+            SegmentProtocol::Kafka => self.split_kafka(connection?, payload)?,
             SegmentProtocol::Tls => self.split_tls(payload)?,
             SegmentProtocol::Other => return None,
         };
@@ -251,110 +315,258 @@ impl<O: PduObserver> PduSplitter<'_, O> {
     }
 
     /// The length of a chunk's PROXY header, and the protocol after it.
-    fn classify(&mut self, chunk: StreamChunk, found_by_port: Option<u16>) -> (u32, SegmentProtocol) {
-        let PduSink { analysis, tape, .. } = &mut *self.sink;
+    fn classify(
+        &mut self,
+        connection: ConnectionId,
+        chunk: StreamChunk,
+        found_by_port: Option<u16>,
+    ) -> (u32, SegmentProtocol) {
         let mut incoming = IncomingSegment {
             segment: chunk.to_segment(),
-            connection: self.connection,
-            sender: self.route.sender,
+            connection,
+            sender: self.sender,
             frame: chunk.frame_ref.frame,
             is_first_pass: true,
             found_by_port,
         };
-        let (proxy_header_length, protocol) = analysis.classify_segment(&incoming);
+        let (proxy_header_length, protocol) = self.sink.analysis.classify_segment(&incoming);
 
         // A connection that was found by its port and then released can still be recognized by its content.
-        if matches!(protocol, SegmentProtocol::Other) && analysis.starts_kafka(&self.route, &incoming.segment, tape) {
-            analysis.set_client(self.connection, self.route.sender);
-            *self.dissect_as = DissectAs::Kafka;
+        if matches!(protocol, SegmentProtocol::Other) && self.starts_kafka(chunk) {
+            self.sink.analysis.set_client(connection, self.sender);
+            self.stream.dissect_as = DissectAs::Kafka;
             incoming.found_by_port = None;
-            return analysis.classify_segment(&incoming);
+            return self.sink.analysis.classify_segment(&incoming);
         }
         (proxy_header_length, protocol)
     }
 
-    fn split_kafka(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
-        let stray_bytes = self
+    fn starts_kafka(&mut self, chunk: StreamChunk) -> bool {
+        self.sink
+            .analysis
+            .starts_kafka(&self.route(), &chunk.to_segment(), &mut self.sink.tape)
+    }
+
+    fn split_kafka(&mut self, connection: ConnectionId, chunk: StreamChunk) -> Option<PartialPdu> {
+        let Some(stray_bytes) = self
             .sink
             .analysis
-            .stray_bytes(self.connection, self.route.sender, &chunk.to_segment());
-        let Some(stray_bytes) = stray_bytes else {
-            return Some(PartialPdu {
-                offset: 0,
-                length: None,
-            });
+            .stray_bytes(connection, self.sender, &chunk.to_segment())
+        else {
+            return Some(PartialPdu::UNDECIDED);
         };
         if stray_bytes > 0 {
-            self.dissect(chunk, stray_bytes, true);
+            self.dissect(connection, chunk.take(stray_bytes), true);
         }
         let pdus = chunk.skip(stray_bytes)?;
-        let mut partial = for_each_pdu(pdus, pdu_length, |pdu, length| self.dissect(pdu, length, false))?;
-        if self.sink.analysis.has_candidate(self.connection, self.route.sender) {
+        let mut partial = for_each_pdu(pdus, pdu_length, |pdu| self.dissect(connection, pdu, false))?;
+        if self.sink.analysis.has_candidate(connection, self.sender) {
             partial.length = None;
         }
         Some(partial.shifted_by(stray_bytes))
     }
 
-    /// Dissects the first `length` bytes of a chunk as one PDU.
-    fn dissect(&mut self, chunk: StreamChunk, length: u32, is_stray: bool) {
-        let Route { ports, sender, .. } = self.route;
-        let server = match *self.dissect_as {
-            DissectAs::KafkaByPort(port) => [sender.other(), sender]
-                .into_iter()
-                .find(|side| ports[*side as usize] == port),
-            _ => None,
-        };
-        let captured_length = chunk.captured.len().min(length as usize);
-        let pdu = Pdu {
-            captured: &chunk.captured[..captured_length],
-            length,
-            frame: chunk.frame_ref,
-            connection: self.connection,
-            sender,
-            server,
-            is_stray,
-            wanted_records: self.sink.observer.wanted_records(),
-        };
-
+    /// Dissects a chunk as one PDU.
+    fn dissect(&mut self, connection: ConnectionId, chunk: StreamChunk, is_stray: bool) {
         let PduSink {
             analysis,
             tape,
             observer,
+            ..
         } = &mut *self.sink;
+        let sender = self.sender;
+        let server = match self.stream.dissect_as {
+            DissectAs::KafkaByPort(port) => [sender.other(), sender]
+                .into_iter()
+                .find(|side| self.stream.route.ports[*side as usize] == port),
+            DissectAs::Tls => analysis.state.connection(connection).expected_client.map(Side::other),
+            _ => None,
+        };
+        let pdu = Pdu {
+            captured: chunk.captured,
+            length: chunk.length,
+            frame: chunk.frame_ref,
+            connection,
+            sender,
+            server,
+            is_stray,
+            wanted_records: observer.wanted_records(),
+        };
         let summary = analysis.dissect(&pdu, Pass::First, tape);
         observer.on_pdu(&summary, &pdu, tape, analysis);
     }
 
     fn split_tls(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
-        let needs_more = self.sink.analysis.on_tls_segment(&TlsSegment {
-            segment: chunk.to_segment(),
-            connection: self.connection,
-            frame: chunk.frame_ref,
-            sender: self.route.sender,
+        let has_secrets = self.sink.secrets.are_given();
+        if let Some(connection) = self.stream.connection {
+            let needs_more = self.sink.analysis.on_tls_segment(&TlsSegment {
+                segment: chunk.to_segment(),
+                connection,
+                frame: chunk.frame_ref,
+                sender: self.sender,
+            });
+            // Messages count after a close, too, and on a connection whose client is unknown.
+            if !needs_more && !has_secrets {
+                self.stream.dissect_as = DissectAs::Nothing;
+                return None;
+            }
+            self.stream.dissect_as = DissectAs::Tls;
+        }
+        if !has_secrets && !self.sink.secrets.is_live {
+            // The analysis has already processed the complete records.
+            return for_each_pdu(chunk, record_length, |_| {});
+        }
+
+        let mut tls = self.stream.tls.take().unwrap_or_default();
+        let length_of = if has_secrets {
+            record_or_junk_length
+        } else {
+            record_length
+        };
+        let partial = for_each_pdu(chunk, length_of, |record| {
+            tls.decryptor.hellos.read(record.captured);
+            if tls.decryptor.hellos.is_other_protocol {
+                self.stream.dissect_as = DissectAs::Nothing;
+            } else if !tls.hold(record, self.sender, &mut self.sink.secrets) {
+                self.decrypt_held(&mut tls);
+                self.decrypt(record, &mut tls);
+            }
         });
-        if !needs_more {
-            *self.dissect_as = DissectAs::Nothing;
+        if self.stream.dissect_as == DissectAs::Nothing {
             return None;
         }
-        *self.dissect_as = DissectAs::Tls;
-        // The analysis has already processed the complete records.
-        for_each_pdu(chunk, record_length, |_, _| {})
+        self.stream.tls = Some(tls);
+        partial
+    }
+
+    /// Decrypts the records of both directions that have waited for their secrets.
+    fn decrypt_held(&mut self, tls: &mut TlsStream) {
+        for (sender, record) in tls.release() {
+            let mut splitter = PduSplitter {
+                stream: self.stream,
+                sender,
+                sink: self.sink,
+            };
+            splitter.decrypt(record.chunk(), tls);
+        }
+    }
+
+    /// Decrypts a record, and passes its data through a second reassembler.
+    fn decrypt(&mut self, record: StreamChunk, tls: &mut TlsStream) {
+        if self.stream.dissect_as == DissectAs::Nothing {
+            return;
+        }
+        if let (Some(id), true) = (self.stream.connection, tls.decryptor.follows_loss(record, self.sender)) {
+            let connection = self.sink.analysis.state.connection_mut(id);
+            connection.latency.wire.on_unread_bytes(self.sender);
+        }
+        let mut buffer = std::mem::take(&mut self.sink.plaintext);
+        if let Some(data) = tls
+            .decryptor
+            .decrypt(record, self.sender, &mut self.sink.secrets, &mut buffer)
+        {
+            let mut reassembler = std::mem::take(&mut tls.reassemblers[self.sender as usize]);
+            if reassembler.add(data, &mut |chunk| self.split_plaintext(chunk, tls)) {
+                self.count_evicted_message();
+            }
+            tls.reassemblers[self.sender as usize] = reassembler;
+            if let (Some(id), DissectAs::Tls) = (self.stream.connection, self.stream.dissect_as) {
+                self.sink
+                    .analysis
+                    .state
+                    .connection_mut(id)
+                    .tls
+                    .on_decrypted_data(self.sender);
+            }
+        }
+        self.sink.plaintext = buffer;
+
+        if self.sink.secrets.are_given() {
+            self.sink
+                .analysis
+                .on_decryption(self.stream.index, tls.decryptor.outcome(), record.frame_ref);
+        }
+        if let (Some(secrets), DissectAs::Tls) = (tls.decryptor.secrets, self.stream.dissect_as) {
+            self.sink.observer.on_secrets(self.stream.index, secrets);
+        }
+    }
+
+    /// Like [`split`](PduSplitter::split), for decrypted data.
+    fn split_plaintext(&mut self, chunk: StreamChunk, tls: &mut TlsStream) -> Option<PartialPdu> {
+        let known = self.stream.connection.map(|id| self.sink.analysis.state.connection(id));
+        if known.is_none_or(|connection| connection.client.is_none()) && starts_with_http_request(chunk.captured) {
+            self.release_tls();
+            return None;
+        }
+        let id = match self.stream.connection {
+            Some(id) => id,
+            // Some clients send the size prefix in a record of its own.
+            None if chunk.length < HEADER_TO_CLIENT_ID => return Some(PartialPdu::UNDECIDED),
+            None => self.recognize_plaintext(chunk, tls)?,
+        };
+
+        let connection = self.sink.analysis.state.connection_mut(id);
+        let transport = &mut connection.transport;
+        transport.gaps.lacks_start |= tls.decryptor.lacks_start(self.sender);
+        let is_start_of_client = !transport.gaps.lacks_start && connection.expected_client == Some(self.sender);
+        if is_start_of_client
+            && transport.flows[self.sender as usize].starts_with_other_protocol(&chunk.to_segment(), true)
+        {
+            tls.decryptor.has_skipped = true;
+            self.release_tls();
+            return None;
+        }
+        connection.tls.is_decrypted = true;
+        self.split_kafka(id, chunk)
+    }
+
+    /// Stops reading a connection whose plaintext is another protocol.
+    fn release_tls(&mut self) {
+        self.stream.dissect_as = DissectAs::Nothing;
+        self.sink.analysis.release_tls(self.stream.index);
+    }
+
+    /// Adds TLS on an unknown port to the analysis, if this plaintext shows that it is Kafka.
+    fn recognize_plaintext(&mut self, chunk: StreamChunk, tls: &mut TlsStream) -> Option<ConnectionId> {
+        // The analysis can only tie a connection to its TCP stream during one of its segments.
+        if !self.sink.analysis.is_in_stream(self.stream.index) {
+            tls.decryptor.has_skipped = true;
+            return None;
+        }
+        if !self.starts_kafka(chunk) {
+            // Without a handshake, the first data may belong to an exchange that began before the capture.
+            tls.decryptor.has_skipped |= tls.decryptor.hellos.client_random.is_some();
+            // Only a change of the sender counts, because one response may have thousands of records.
+            let previous = tls.last_unrecognized_sender.replace(self.sender);
+            tls.unrecognized_turns += u32::from(previous != Some(self.sender));
+            if tls.unrecognized_turns >= MAX_UNRECOGNIZED_TURNS {
+                tls.decryptor.has_skipped = true;
+                self.stream.dissect_as = DissectAs::Nothing;
+            }
+            return None;
+        }
+        let route = self.route();
+        let id = self.sink.analysis.add_connection(&route);
+        self.sink.analysis.set_client(id, self.sender);
+        self.stream.connection = Some(id);
+        self.stream.dissect_as = DissectAs::Tls;
+        Some(id)
     }
 }
 
 /// Follows the length fields of the PDUs or TLS records in a chunk, and returns the incomplete one at its end.
 ///
-/// For each complete one, `on_complete` gets the chunk from its first byte on, and its length.
+/// `on_complete` gets each complete one.
 fn for_each_pdu(
     chunk: StreamChunk,
     length_of: fn(&Segment) -> PduLength,
-    mut on_complete: impl FnMut(StreamChunk, u32),
+    mut on_complete: impl FnMut(StreamChunk),
 ) -> Option<PartialPdu> {
     let mut offset = 0;
     while let Some(rest) = chunk.skip(offset) {
         match length_of(&rest.to_segment()) {
             PduLength::Known(length) if length <= rest.length => {
-                on_complete(rest, length);
+                on_complete(rest.take(length));
                 offset += length;
             }
             PduLength::Known(length) => {

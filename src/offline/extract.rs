@@ -4,22 +4,26 @@
 //! second pass only copies frames.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind, Write};
 use std::ops::ControlFlow;
 use std::task::Poll;
 use std::time::Duration;
 
-use foldhash::HashSet;
+use foldhash::{HashMap, HashSet};
 use pcap_file::pcapng::PcapNgWriter;
 use pcap_file::pcapng::blocks::enhanced_packet::EnhancedPacketBlock;
 use pcap_file::pcapng::blocks::interface_description::{InterfaceDescriptionBlock, InterfaceDescriptionOption};
-use pcap_file::{DataLink, PcapError};
+use pcap_file::pcapng::blocks::unknown::UnknownBlock;
+use pcap_file::{DataLink, Endianness, PcapError};
 
 use super::connection_map::{ConnectionMap, StreamSet};
 use super::dissect::{FrameContent, PduObserver};
 use super::merge::{CaptureSource, MergedCaptures};
 use super::packet::Packet;
+use super::pcapng::{DECRYPTION_SECRETS_BLOCK, TLS_KEY_LOG};
 use super::pipeline::{Pipeline, ProgressHandler, ReaderProgress};
+use super::tls::SecretsId;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
 use crate::decode::message::RecordsWanted;
@@ -27,11 +31,11 @@ use crate::diagnosis::component::Component;
 use crate::diagnosis::fold::{Diagnosis, EntryGroup};
 use crate::diagnosis::problems::{Diagnosed, JudgedCapture};
 use crate::diagnosis::sentence::Argument;
+use crate::report::Report;
 use crate::report::entry::Entry;
 use crate::report::scope::{Labels, Narrowing, Scope};
 use crate::report::selection::TappedPdu;
 use crate::report::taps::UnfilteredTap;
-use crate::report::{NotReadReason, Report};
 use crate::state::State;
 
 /// The part of a capture that [`Reader::extract`](crate::Reader::extract) keeps.
@@ -51,6 +55,8 @@ pub struct Extract {
     pub frames: u32,
     /// The number of TCP connections that were written.
     pub connections: usize,
+    /// The number of those whose TLS secrets were written.
+    pub connections_with_secrets: usize,
     /// The report of the whole captures.
     pub source: Report,
     /// The problems that the extract should show.
@@ -105,6 +111,8 @@ fn has_problem(report: &Report, wanted: &Entry) -> bool {
 pub(super) struct ExtractPlanner {
     tap: UnfilteredTap,
     map: ConnectionMap,
+    /// The TLS secrets, by the index of their TCP connection.
+    secrets: HashMap<u32, SecretsId>,
 }
 
 impl PduObserver for ExtractPlanner {
@@ -121,6 +129,10 @@ impl PduObserver for ExtractPlanner {
     fn on_frame(&mut self, frame: u32, content: FrameContent) {
         self.map.add_frame(frame, content);
     }
+
+    fn on_secrets(&mut self, stream: u32, secrets: SecretsId) {
+        self.secrets.insert(stream, secrets);
+    }
 }
 
 /// Runs both passes. `again` are the same captures as those of `pipeline`.
@@ -135,16 +147,6 @@ pub(super) fn run(
     require_unbroken(first_pass)?;
 
     let source = pipeline.report(|planner, analysis| planner.tap.report(analysis));
-    let is_encrypted = source
-        .not_read
-        .iter()
-        .any(|entry| entry.reason == NotReadReason::Encrypted);
-    if pipeline.captures.has_secrets && is_encrypted {
-        return Err(io::Error::other(
-            "The capture has TLS keys, which only Wireshark can use. There, filter the connections by tcp.stream, and \
-             use File > Export Specified Packets",
-        ));
-    }
     let sink = &pipeline.processor.sink;
     let judged = sink.analysis.judge();
     let mut selection = StreamSelection {
@@ -157,8 +159,15 @@ pub(super) fn run(
     let connections = selection.streams.connections();
     let frames = sink.observer.map.frames_of(&selection.streams);
 
+    let mut secrets = sink.observer.secrets.clone();
+    secrets.retain(|stream, _| selection.streams.contains(*stream));
+    let mut writer = PacketWriter::new(out)?;
+    for id in BTreeSet::from_iter(secrets.values()) {
+        writer.write_secrets(&sink.secrets.lines_of(*id))?;
+    }
     Ok(Extract {
-        frames: copy_frames(again, &frames, on_progress, out)?,
+        frames: copy_frames(again, &frames, on_progress, writer)?,
+        connections_with_secrets: secrets.len(),
         connections,
         source,
         problems,
@@ -315,13 +324,12 @@ fn copy_frames(
     sources: Vec<CaptureSource>,
     is_kept: &[bool],
     on_progress: &mut ProgressHandler,
-    out: impl Write,
+    mut writer: PacketWriter<impl Write>,
 ) -> io::Result<u32> {
     let mut captures = MergedCaptures::new(sources)?;
-    let mut writer = PacketWriter::new(out)?;
     let mut count = 0;
     for is_kept in is_kept {
-        let Poll::Ready(Some(merged)) = captures.next_packet() else {
+        let Poll::Ready(Some(merged)) = captures.next_packet(&mut |_| {}) else {
             return Err(io::Error::other(
                 "A capture has changed while it was read. Copy it first",
             ));
@@ -345,9 +353,18 @@ struct PacketWriter<W: Write> {
 impl<W: Write> PacketWriter<W> {
     fn new(out: W) -> io::Result<PacketWriter<W>> {
         Ok(PacketWriter {
-            file: PcapNgWriter::new(out).map_err(write_error)?,
+            file: PcapNgWriter::with_endianness(out, Endianness::Little).map_err(write_error)?,
             interfaces: Vec::new(),
         })
+    }
+
+    /// Writes a Decryption Secrets Block.
+    fn write_secrets(&mut self, key_log: &str) -> io::Result<()> {
+        let length = key_log.len() as u32;
+        let body = [&TLS_KEY_LOG.to_le_bytes(), &length.to_le_bytes(), key_log.as_bytes()].concat();
+        let block = UnknownBlock::new(DECRYPTION_SECRETS_BLOCK, body.len() as u32, &body);
+        self.file.write_pcapng_block(block).map_err(write_error)?;
+        Ok(())
     }
 
     fn write(&mut self, packet: &Packet) -> io::Result<()> {

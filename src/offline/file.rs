@@ -24,6 +24,9 @@ const PCAP_RECORD_HEADER: usize = 16;
 
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
+/// A function that gets each TLS key log between the packets.
+pub(crate) type SecretsHandler<'a> = dyn FnMut(&[u8]) + 'a;
+
 /// A cursor over the packets of a capture file.
 pub(crate) struct CaptureFile<'a> {
     source: Box<dyn Read + 'a>,
@@ -35,8 +38,6 @@ pub(crate) struct CaptureFile<'a> {
     current: Packet<'static>,
     /// Where the bytes of the current packet are in `buffer`.
     current_bytes: Range<usize>,
-    /// Whether the file has contained TLS keys so far.
-    pub(crate) has_secrets: bool,
 }
 
 /// The kind of block that was parsed last.
@@ -76,9 +77,8 @@ impl<'a> CaptureFile<'a> {
                 length: 0,
             },
             current_bytes: 0..0,
-            has_secrets: false,
         };
-        match retry_while_blocked(|| file.next_block()) {
+        match retry_while_blocked(|| file.next_block(&mut |_| {})) {
             Ok(ParsedBlock::Packet | ParsedBlock::Other) => Ok(file),
             Err(error) if error.raw_os_error().is_some() => Err(error),
             Ok(ParsedBlock::EndOfFile) | Err(_) => Err(invalid_data(open_error_text(&magic))),
@@ -89,14 +89,19 @@ impl<'a> CaptureFile<'a> {
     ///
     /// # Errors
     /// Fails if the file is corrupt or the source fails. After [`ErrorKind::WouldBlock`], the call can be repeated.
-    pub(crate) fn advance(&mut self) -> io::Result<bool> {
+    pub(crate) fn advance(&mut self, on_secrets: &mut SecretsHandler) -> io::Result<bool> {
         loop {
-            match self.next_block()? {
+            match self.next_block(on_secrets)? {
                 ParsedBlock::Packet => return Ok(true),
                 ParsedBlock::Other => {}
                 ParsedBlock::EndOfFile => return Ok(false),
             }
         }
+    }
+
+    /// Whether the file has the only format that can contain secrets.
+    pub(crate) const fn is_pcapng(&self) -> bool {
+        matches!(self.format, FileFormat::PcapNg(_))
     }
 
     /// The packet that [`advance`](CaptureFile::advance) has moved to.
@@ -108,12 +113,14 @@ impl<'a> CaptureFile<'a> {
     }
 
     /// Parses the next header or block, reading more of the source as needed.
-    fn next_block(&mut self) -> io::Result<ParsedBlock> {
+    fn next_block(&mut self, on_secrets: &mut SecretsHandler) -> io::Result<ParsedBlock> {
         loop {
             match self.format.parse(&self.buffer[self.unread.clone()]) {
                 Ok((rest, block)) => {
                     self.unread.start = self.unread.end - rest.len();
-                    self.has_secrets |= matches!(block, FileBlock::Secrets);
+                    if let FileBlock::Secrets(lines) = block {
+                        on_secrets(lines);
+                    }
                     let FileBlock::Packet(Packet {
                         link,
                         time,

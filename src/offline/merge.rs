@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::task::Poll;
 
-use super::file::CaptureFile;
+use super::file::{CaptureFile, SecretsHandler};
 use super::packet::Packet;
 use super::ring::{FileStart, RingGap, RingWatcher};
 use crate::util::time::Timestamp;
@@ -50,7 +50,7 @@ impl CaptureSource<'_> {
     }
 
     /// The size in bytes. Returns `None` unless the source is a regular file.
-    fn size(&self) -> Option<u64> {
+    pub(super) fn size(&self) -> Option<u64> {
         let CaptureSource::Path(path) = self else {
             return None;
         };
@@ -95,8 +95,6 @@ pub(crate) struct MergedCaptures<'a> {
     pub(crate) size: Option<u64>,
     /// The files that could not be read to their end.
     pub(crate) damaged_files: Vec<DamagedFile>,
-    /// Whether any file has contained TLS keys so far.
-    pub(crate) has_secrets: bool,
     ring: RingWatcher,
 }
 
@@ -139,7 +137,7 @@ impl<'a> MergedCaptures<'a> {
     /// Reads the time of a file's first packet, and closes the file again.
     fn defer(&mut self, path: PathBuf) -> io::Result<()> {
         let mut file = OpenCapture::new(CaptureSource::Path(path.clone()), Rc::default())?.file;
-        let first_time = match file.advance() {
+        let first_time = match file.advance(&mut |_| {}) {
             Ok(true) => file.packet().time,
             Ok(false) | Err(_) => Timestamp::MIN,
         };
@@ -157,9 +155,9 @@ impl<'a> MergedCaptures<'a> {
 
     /// Moves to the next packet and returns it. Returns `Ready(None)` after the last packet, and `Pending` if a stream
     /// has no data yet.
-    pub(crate) fn next_packet(&mut self) -> Poll<Option<MergedPacket<'_>>> {
+    pub(crate) fn next_packet(&mut self, on_secrets: &mut SecretsHandler) -> Poll<Option<MergedPacket<'_>>> {
         loop {
-            if self.refill().is_pending() {
+            if self.refill(on_secrets).is_pending() {
                 return Poll::Pending;
             }
             let earliest = (0..self.open.len()).min_by_key(|index| self.open[*index].packet_time());
@@ -217,12 +215,10 @@ impl<'a> MergedCaptures<'a> {
     }
 
     /// Moves each open file to a packet that was not returned yet, or closes it at its end.
-    fn refill(&mut self) -> Poll<()> {
+    fn refill(&mut self, on_secrets: &mut SecretsHandler) -> Poll<()> {
         while let Some(index) = self.open.iter().position(|capture| !capture.has_packet) {
             let capture = &mut self.open[index];
-            let result = capture.file.advance();
-            self.has_secrets |= capture.file.has_secrets;
-            match result {
+            match capture.file.advance(on_secrets) {
                 Ok(true) => {
                     capture.has_packet = true;
                     capture.packets += 1;

@@ -5,7 +5,7 @@
 //! files ────► packets ──► segments ────► connections ──► ordered bytes ──► PDUs ──► Analysis
 //! file.rs     packet.rs   processor.rs   streams.rs      reorder.rs        reassembly.rs
 //! pcapng.rs   merge.rs    link.rs                                          dissect.rs
-//!             ring.rs     layers.rs
+//!             ring.rs     layers.rs                                        tls/
 //!                         fragments.rs
 //!                         lookahead.rs
 //! ```
@@ -36,3 +36,4 @@ pub(crate) mod records;
 mod reorder;
 mod ring;
 mod streams;
+mod tls;

@@ -22,7 +22,7 @@ pub(crate) struct Packet<'a> {
 /// A header, record or block of a capture file.
 pub(super) enum FileBlock<'a> {
     Packet(Packet<'a>),
-    /// A pcapng Decryption Secrets Block with TLS keys.
-    Secrets,
+    /// The TLS key log in a pcapng Decryption Secrets Block.
+    Secrets(&'a [u8]),
     Other,
 }

@@ -19,9 +19,10 @@ const BYTE_ORDER_MAGIC: u32 = 0x1a2b_3c4d;
 /// The length in bytes of a block without a body: its type, and its length at both ends.
 const MIN_BLOCK_LENGTH: usize = 12;
 
-const DECRYPTION_SECRETS_BLOCK: u32 = 10;
+/// The type of the block that contains a key log.
+pub(super) const DECRYPTION_SECRETS_BLOCK: u32 = 10;
 /// The secrets type of TLS keys.
-const TLS_KEY_LOG: u32 = u32::from_be_bytes(*b"TLSK");
+pub(super) const TLS_KEY_LOG: u32 = u32::from_be_bytes(*b"TLSK");
 
 /// Option codes.
 const OPT_ENDOFOPT: u16 = 0;
@@ -102,7 +103,10 @@ impl PcapNgSection {
             ENHANCED_PACKET_BLOCK => self.parse_packet(self.u32_at(body, 0)?, body),
             PACKET_BLOCK => self.parse_packet(self.u16_at(body, 0)?.into(), body),
             SIMPLE_PACKET_BLOCK => self.parse_simple_packet(body),
-            DECRYPTION_SECRETS_BLOCK if self.u32_at(body, 0)? == TLS_KEY_LOG => Some(FileBlock::Secrets),
+            DECRYPTION_SECRETS_BLOCK if self.u32_at(body, 0)? == TLS_KEY_LOG => {
+                let length = self.u32_at(body, 4)?;
+                Some(FileBlock::Secrets(body.get(8..)?.get(..length as usize)?))
+            }
             _ => Some(FileBlock::Other),
         }
     }

@@ -36,8 +36,6 @@ pub struct ReaderProgress {
     pub size: Option<u64>,
     /// Whether a stream has no data at the moment.
     pub is_waiting: bool,
-    /// Whether a capture has contained TLS keys so far. Only Wireshark can use them.
-    pub has_secrets: bool,
 }
 
 impl ReaderProgress {
@@ -46,7 +44,6 @@ impl ReaderProgress {
             position: captures.position(),
             size: captures.size,
             is_waiting,
-            has_secrets: captures.has_secrets,
         }
     }
 
@@ -76,7 +73,8 @@ impl<O: PduObserver> Pipeline<'_, O> {
         if self.processor.is_full() {
             self.captures.abort("there are more frames than can be numbered");
         }
-        match self.captures.next_packet() {
+        let secrets = &mut self.processor.sink.secrets;
+        match self.captures.next_packet(&mut |lines| secrets.add_block(lines)) {
             Poll::Ready(Some(MergedPacket { packet, follows_gap })) => {
                 if follows_gap {
                     self.processor.on_missing_file(packet.time);

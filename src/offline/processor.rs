@@ -5,6 +5,7 @@ use super::link::{PacketParser, PacketPayload, Transport};
 use super::lookahead::Lookahead;
 use super::packet::Packet;
 use super::streams::StreamTable;
+use super::tls::secrets::TlsSecrets;
 use crate::analysis::Analysis;
 use crate::bytes::tape::Tape;
 use crate::util::pdu::FrameRef;
@@ -41,13 +42,15 @@ pub struct FrameProcessor<O> {
 
 impl<O: PduObserver> FrameProcessor<O> {
     /// Creates a processor that has seen no frames.
-    pub(crate) fn new(mut analysis: Analysis, observer: O) -> FrameProcessor<O> {
+    pub(crate) fn new(mut analysis: Analysis, secrets: TlsSecrets, observer: O) -> FrameProcessor<O> {
         analysis.evicts_departed = O::EVICTS_DEPARTED;
         FrameProcessor {
             sink: PduSink {
                 analysis,
                 tape: Tape::new(),
                 observer,
+                secrets,
+                plaintext: Vec::new(),
             },
             lookahead: Lookahead::default(),
             streams: StreamTable::default(),

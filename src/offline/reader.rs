@@ -1,6 +1,5 @@
 //! The public entry points for reading capture files.
 
-use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -14,6 +13,7 @@ use super::messages::{MessageQueue, Messages};
 use super::pipeline::{Pipeline, ProgressHandler, ReadStep, ReaderProgress, require_complete};
 use super::processor::FrameProcessor;
 use super::records::{RecordReader, Records};
+use super::tls::secrets::TlsSecrets;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
 use crate::decode::message::RecordsWanted;
@@ -50,7 +50,7 @@ pub fn report_from(capture: impl Read) -> io::Result<Report> {
 /// Iterates over the requests and responses in a capture file.
 ///
 /// # Errors
-/// Fails in the same cases as [`report`], and if the capture has no readable message, for example because of TLS. If
+/// Fails in the same cases as [`report`], and if the capture has no readable message, for example because of TLS without keys. If
 /// only a part is unreadable, the iterator [panics at its end](Messages#panics).
 pub fn messages(path: impl AsRef<Path>) -> io::Result<Messages<'static>> {
     Reader::new().file(path).messages()
@@ -61,7 +61,7 @@ pub fn messages(path: impl AsRef<Path>) -> io::Result<Messages<'static>> {
 ///
 /// # Errors
 /// Fails in the same cases as [`report`], and if the capture has no readable record although it may have some, for
-/// example because of TLS. If only a part is unreadable, the iterator [panics at its end](Records#panics).
+/// example because of TLS without keys. If only a part is unreadable, the iterator [panics at its end](Records#panics).
 pub fn records(path: impl AsRef<Path>) -> io::Result<Records<'static>> {
     Reader::new().file(path).records()
 }
@@ -85,6 +85,7 @@ pub fn baseline(path: impl AsRef<Path>) -> io::Result<Baseline> {
 #[must_use = "it reads nothing until it is asked for a report, messages or records"]
 pub struct Reader<'a> {
     sources: Vec<CaptureSource<'a>>,
+    key_logs: Vec<PathBuf>,
     analysis: Analysis,
     mask: Option<NameMasker>,
     record_filter: RecordFilter,
@@ -113,8 +114,18 @@ impl<'a> Reader<'a> {
         self
     }
 
+    /// Adds a key log in the format of `SSLKEYLOGFILE`, to decrypt TLS 1.2 and 1.3 with AES-GCM or ChaCha20-Poly1305 on any
+    /// port. While a [stream](Reader::stream) is read, the file may still grow. Reading fails if it is no key log.
+    ///
+    /// The secrets in a pcapng capture are used without this. In a file they may stand anywhere, and in a stream they apply
+    /// from where they stand.
+    pub fn keys(mut self, key_log: impl AsRef<Path>) -> Self {
+        self.key_logs.push(key_log.as_ref().to_owned());
+        self
+    }
+
     /// Adds a broker port, in addition to 9092. Plaintext Kafka is detected on any port by its first request, so this
-    /// is only needed for connections that start before the capture, that fail, or that use TLS.
+    /// is only needed for connections that start before the capture, that fail, or that use TLS without keys.
     pub fn port(mut self, port: u16) -> Self {
         self.analysis.state.capture.ports.brokers.push(port);
         self
@@ -277,10 +288,11 @@ impl<'a> Reader<'a> {
     }
 
     /// Writes a pcapng file with the whole connections of a problem, or of some clients, groups or topics, and with those
-    /// that name their topic ids. The captures are read twice. Nothing in the file is masked.
+    /// that name their topic ids. The captures are read twice. Nothing in the file is masked, and it has the TLS secrets of
+    /// those connections.
     ///
     /// # Errors
-    /// Fails in the same cases as [`report`], if a capture is a stream or needs its TLS keys, if the target matches
+    /// Fails in the same cases as [`report`], if a capture is a stream, if the target matches
     /// nothing, and if `out` fails.
     pub fn extract(mut self, target: &ExtractTarget, out: impl Write) -> io::Result<Extract> {
         let again = self
@@ -331,9 +343,19 @@ impl<'a> Reader<'a> {
     /// Fails in the same cases as [`report`].
     #[doc(hidden)]
     pub fn observe<O: PduObserver>(self, observer: O) -> io::Result<Pipeline<'a, O>> {
+        let mut secrets = TlsSecrets::default();
+        for path in &self.key_logs {
+            secrets.add_key_log(path)?;
+        }
+        for source in &self.sources {
+            match source {
+                CaptureSource::Path(path) if source.size().is_some() => secrets.add_capture(path.clone()),
+                _ => secrets.is_live = true,
+            }
+        }
         Ok(Pipeline {
             captures: MergedCaptures::new(self.sources)?,
-            processor: FrameProcessor::new(self.analysis, observer),
+            processor: FrameProcessor::new(self.analysis, secrets, observer),
         })
     }
 }
@@ -354,24 +376,6 @@ impl IncrementalReader<'_> {
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
     pub fn progress(&self) -> (u64, Option<u64>) {
         self.pipeline.progress()
-    }
-
-    /// Whether a capture has contained TLS keys so far. Only Wireshark can use them.
-    pub fn has_secrets(&self) -> bool {
-        self.pipeline.captures.has_secrets
-    }
-
-    /// The ports on which servers have responded to unencrypted requests so far, except for the default and the
-    /// configured ones, in ascending order. Wireshark needs *Decode As* if such a port belongs to another protocol.
-    pub fn detected_ports(&self) -> Vec<u16> {
-        let state = &self.pipeline.processor.sink.analysis.state;
-        let mut ports = BTreeSet::new();
-        for (address, server) in state.endpoints.servers.all.iter() {
-            if server.is_plaintext && !state.capture.ports.is_server_port(address.port) {
-                ports.insert(address.port);
-            }
-        }
-        ports.into_iter().collect()
     }
 
     /// The problems that have started or were resolved since the last call. This takes about as long as a report.

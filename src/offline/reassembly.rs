@@ -20,6 +20,12 @@ pub(crate) struct PartialPdu {
 }
 
 impl PartialPdu {
+    /// A whole segment that has to be passed again, together with the next one.
+    pub(crate) const UNDECIDED: PartialPdu = PartialPdu {
+        offset: 0,
+        length: None,
+    };
+
     /// This PDU relative to a segment that has `count` more bytes at its start.
     pub(crate) fn shifted_by(self, count: u32) -> PartialPdu {
         PartialPdu {

@@ -86,11 +86,6 @@ impl<'a> RecordReader<'a> {
         self.pipeline.processor.sink.observer.write_records(out)
     }
 
-    /// Whether a capture has contained TLS keys so far. Only Wireshark can use them.
-    pub fn has_secrets(&self) -> bool {
-        self.pipeline.captures.has_secrets
-    }
-
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
     pub fn progress(&self) -> (u64, Option<u64>) {
         self.pipeline.progress()

@@ -44,6 +44,21 @@ impl<'a> StreamChunk<'a> {
         })
     }
 
+    /// The first `length` bytes of the chunk, which must have that many.
+    pub(crate) fn take(self, length: u32) -> StreamChunk<'a> {
+        let captured = &self.captured[..self.captured.len().min(length as usize)];
+        StreamChunk {
+            captured,
+            length,
+            ..self
+        }
+    }
+
+    /// Whether all bytes were captured.
+    pub(crate) const fn is_whole(&self) -> bool {
+        self.captured.len() == self.length as usize
+    }
+
     /// The sequence number after the last byte.
     pub(crate) const fn end(&self) -> u32 {
         self.sequence.wrapping_add(self.length)

@@ -7,10 +7,11 @@ use foldhash::{HashMap, HashSet};
 use super::dissect::{DissectAs, FrameContent, PduObserver, PduSink, StreamDissector};
 use super::reorder::{OwnedChunk, StreamChunk};
 use crate::analysis::Analysis;
+use crate::net::proxy;
 use crate::net::recognize::Side;
 use crate::net::route::Route;
 use crate::net::tcp::TcpHeader;
-use crate::net::tls::starts_with_record;
+use crate::net::tls::{starts_with_application_data, starts_with_client_hello, starts_with_record};
 use crate::util::pdu::{ConnectionId, FrameRef};
 use crate::util::time::{TimeDelta, Timestamp};
 
@@ -106,6 +107,7 @@ impl StreamTable {
 
         let sides = [Side::A, Side::B];
         let position = StreamPosition {
+            index: tracked.stream,
             route,
             first_bytes: sides.map(|side| tcp_stream.tcp.first_byte(side)),
             acks: sides.map(|side| tcp_stream.tcp.ack_for(side)),
@@ -241,6 +243,8 @@ impl StreamTable {
 
 /// The state of the TCP tracker of a connection after a segment. Arrays are indexed by the sending [`Side`].
 struct StreamPosition {
+    /// The index of the connection.
+    index: u32,
     /// The addresses and the sender of the segment.
     route: Route,
     /// The sequence number of each side's first byte. `None` if its SYN was not captured.
@@ -253,7 +257,7 @@ struct StreamPosition {
 #[derive(Debug)]
 struct StreamPayload {
     last_frame: FrameRef,
-    /// `None` until the connection is recognized as Kafka or as TLS on a Kafka port.
+    /// `None` until the connection is recognized as Kafka, as TLS on a Kafka port, or as TLS that may be decrypted.
     dissector: Option<Box<StreamDissector>>,
     /// Until there is a dissector: the segments that overtook the first segment of their sender.
     out_of_order_segments: Vec<(Side, OwnedChunk)>,
@@ -273,7 +277,7 @@ impl StreamPayload {
 
     /// The id of the connection in the analysis, if it is dissected.
     fn connection(&self) -> Option<ConnectionId> {
-        Some(self.dissector.as_ref()?.connection)
+        self.dissector.as_ref()?.connection()
     }
 
     fn on_segment(
@@ -294,6 +298,9 @@ impl StreamPayload {
             return;
         };
 
+        if header.is_fin {
+            dissector.release_held(sink);
+        }
         if header.is_rst {
             dissector.flush(sink);
         } else if let Some(ack) = header.ack {
@@ -348,7 +355,12 @@ impl StreamPayload {
         sink: &mut PduSink<impl PduObserver>,
     ) -> Option<StreamDissector> {
         let route = position.route;
-        let PduSink { analysis, tape, .. } = sink;
+        let PduSink {
+            analysis,
+            tape,
+            secrets,
+            ..
+        } = sink;
         let ports = &analysis.state.capture.ports;
         let candidates = [route.server_port, Some(route.ports[0]), Some(route.ports[1])];
         let server_port = candidates
@@ -362,11 +374,19 @@ impl StreamPayload {
             DissectAs::Tls
         } else if analysis.starts_kafka(&route, &chunk.to_segment(), tape) {
             DissectAs::Kafka
+        } else if starts_tls(chunk.captured) && (secrets.is_live || secrets.are_given()) {
+            DissectAs::UnknownTls
         } else {
             return None;
         };
         let first_seqs = [Side::A, Side::B].map(|side| self.first_byte(side, position));
-        Some(StreamDissector::new(route, dissect_as, first_seqs, analysis))
+        Some(StreamDissector::new(
+            position.index,
+            route,
+            dissect_as,
+            first_seqs,
+            analysis,
+        ))
     }
 
     fn eviction_class(
@@ -392,6 +412,12 @@ impl StreamPayload {
             EvictionClass::Idle
         }
     }
+}
+
+/// Whether a payload starts a TLS handshake, or continues a TLS connection.
+fn starts_tls(captured: &[u8]) -> bool {
+    let payload = &captured[proxy::header_length(captured) as usize..];
+    starts_with_client_hello(payload) || starts_with_application_data(payload)
 }
 
 fn describe_segment(header: &TcpHeader, stream: u32, route: Route) -> FrameContent {

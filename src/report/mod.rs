@@ -139,7 +139,7 @@ pub struct CaptureSummary {
     pub frames: u32,
     /// The number of requests and responses.
     pub messages: u64,
-    /// The number of those messages that Wireshark has decrypted from TLS.
+    /// The number of those messages that were decrypted from TLS.
     #[serde(default)]
     pub messages_decrypted: u64,
     /// The number of records that producers have sent, excluding those that were rejected.

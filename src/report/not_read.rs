@@ -4,6 +4,7 @@ use super::entry::{MAX_ENTRIES, build_text};
 use super::{NotRead, NotReadReason, unnamed_topics};
 use crate::analysis::Analysis;
 use crate::diagnosis::sentence::{Sentence, say};
+use crate::net::decryption::DecryptionFailure;
 use crate::schema;
 use crate::state::State;
 use crate::state::capture::coverage::{ByteAccount, Frontend, UnreadBytes, UnreadExample, UnreadReason};
@@ -189,6 +190,8 @@ impl NotReadList<'_> {
         let count = unread.count;
         match reason {
             UnreadReason::Encrypted => self.add_encrypted(count, unread.first),
+            UnreadReason::NotDecrypted(failure) => self.add_not_decrypted(failure, count, unread.first),
+            UnreadReason::FailedRecords => self.add_failed_records(count, unread.first),
             UnreadReason::DecryptionStopped => self.add_decryption_stopped(count, unread.first),
             UnreadReason::OneDirection => self.add_one_direction(count),
             UnreadReason::Truncated => self.add_truncated(count),
@@ -216,6 +219,57 @@ impl NotReadList<'_> {
         };
         let remedy =
             "Capture again with TLS key logging: kraftshark capture FILE -- PROGRAM. For other ways, see docs/tls.md";
+        self.push(NotReadReason::Encrypted, count, text, remedy);
+    }
+
+    fn add_not_decrypted(&mut self, failure: DecryptionFailure, count: u64, first: UnreadExample) {
+        let (what, remedy) = describe_failure(failure);
+        let server = first.server;
+        let (subject, example) = match (count, self.account.tls_connections) {
+            (1, 1) => (say!("The TLS connection to {server} has ", server), None),
+            (1, all) => (
+                say!("1 of {all} connections has ", all = all as i64),
+                Some(say!("It goes to {server}", server)),
+            ),
+            (_, all) => (
+                say!(
+                    "{count} of {all} connections have ",
+                    count = count as i64,
+                    all = all as i64
+                ),
+                Some(say!("The first one goes to {server}", server)),
+            ),
+        };
+        let text = build_text(|out| {
+            subject.write(&self.state.names, out);
+            out.text.push_str(&what);
+            if let Some(example) = example {
+                example.write_next(&self.state.names, out);
+            }
+        });
+        self.entries.push(NotRead {
+            reason: NotReadReason::Encrypted,
+            text,
+            remedy: remedy.to_owned(),
+            count,
+        });
+    }
+
+    fn add_failed_records(&mut self, count: u64, first: UnreadExample) {
+        let server = first.server;
+        let text = match count {
+            1 => say!(
+                "A TLS record could not be decrypted, on a connection to {server} whose other records were",
+                server
+            ),
+            _ => say!(
+                "{count} TLS records could not be decrypted, some on a connection to {server} whose other records were",
+                count = count as i64,
+                server
+            ),
+        };
+        let remedy = "Such records are damaged, follow a long gap or a renegotiation, or came before their secrets were \
+                      found. If the capture came from a pipe, save it and read the file";
         self.push(NotReadReason::Encrypted, count, text, remedy);
     }
 
@@ -534,6 +588,36 @@ fn connections_to(count: u64, first: UnreadExample) -> Sentence {
             "{count} connections, the first one to {server}",
             count = count as i64,
             server
+        ),
+    }
+}
+
+/// The object of "These connections have", and the remedy.
+fn describe_failure(failure: DecryptionFailure) -> (String, &'static str) {
+    match failure {
+        DecryptionFailure::NoKeys => (
+            "no keys".to_owned(),
+            "The TLS key log lacks a secret of each such handshake. Log the keys of all clients, or those of the broker, during the capture. See docs/tls.md",
+        ),
+        DecryptionFailure::UnsupportedSuite(suite) => (
+            format!("the cipher suite {}, which kraftshark does not decrypt", suite.name()),
+            "Use the plugin: tshark -q -r FILE -z kraft,report. If the keys are not in the file, add -o tls.keylog_file:KEYLOG",
+        ),
+        DecryptionFailure::WrongKeys => (
+            "TLS records that the secrets of the handshake do not open".to_owned(),
+            "Check that neither the key log nor the capture was changed, and that no packets are missing",
+        ),
+        DecryptionFailure::NoHandshake => (
+            "no complete TLS handshake in the capture, and no key that fits".to_owned(),
+            "Without a handshake, only TLS 1.3 with AES-GCM can be read, and only if its keys were logged when it began. Otherwise, let the clients reconnect during the capture",
+        ),
+        DecryptionFailure::SearchLimit => (
+            "no TLS handshake in the capture, and there are too many keys to try".to_owned(),
+            "Use a shorter key log, capture for longer, or let the clients reconnect during the capture",
+        ),
+        DecryptionFailure::CutRecords => (
+            "TLS records that were not captured whole".to_owned(),
+            "Capture without a snap length, and with a larger buffer: tcpdump -s 0 -B 65536",
         ),
     }
 }

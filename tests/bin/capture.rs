@@ -17,7 +17,7 @@ const PROBLEM_TEXT: &str = "Two brokers have node.id 1";
 /// A stand-in for dumpcap. Like the real one, it writes the last packets when it is stopped.
 const DUMPCAP: &str =
     r#"trap 'kill $!; tail -c +101 "$CAPTURE"; exit' TERM; sleep 60 >&- 2>&- & head -c 100 "$CAPTURE"; wait"#;
-const LOGS_A_KEY: &str = r#"echo CLIENT_RANDOM 1 2 >>"$SSLKEYLOGFILE""#;
+const LOGS_A_KEY: &str = r#"printf 'CLIENT_RANDOM %064d %096d\n' 1 2 >>"$SSLKEYLOGFILE""#;
 
 /// An empty directory to capture into. The PATH contains only its parent directory, which holds the stand-ins.
 struct Sandbox {
@@ -168,7 +168,10 @@ fn capture_and_keys_are_kept_if_editcap_is_missing_or_fails() {
             "{stdout}{stderr}"
         );
         assert_eq!(sandbox.files(), ["out", "out.keys"]);
-        assert!(sandbox.has_the_whole_capture() && sandbox.read("out.keys") == b"CLIENT_RANDOM 1 2\n");
+        assert!(
+            sandbox.has_the_whole_capture()
+                && sandbox.read("out.keys") == format!("CLIENT_RANDOM {:064} {:096}\n", 1, 2).as_bytes()
+        );
     }
 }
 

@@ -2,17 +2,15 @@
 
 use std::fs;
 use std::io::Write;
-use std::process::{Child, Command};
+use std::process::Child;
 
-use kraft::{NotReadReason, Report, Verdict};
+use kraft::Report;
 
 use crate::support::command::{Outcome, read_line, run, send_signal, start, wait_for};
 
 const WITH_PROBLEM: &str = "captures/faults/problem-duplicate-id.pcap";
 
 const HEALTHY: &str = "captures/healthy/v4-kafka-4.4.pcap";
-
-const WITH_SECRETS: &str = "captures/healthy/tls13-kafka-4.4.pcapng";
 
 /// Writes the capture at `path` to the command's standard input.
 fn feed(child: &mut Child, path: &str) {
@@ -208,87 +206,6 @@ fn follow_does_not_change_the_json_output() {
     let Outcome { stdout, stderr, .. } = run(&["--follow", "--json", WITH_PROBLEM]);
     assert_eq!(stdout, run(&["--json", WITH_PROBLEM]).stdout);
     assert!(stderr.contains("have node.id 1, change one"), "{stderr}");
-}
-
-#[test]
-fn unusable_tls_secrets_are_reported_with_a_remedy() {
-    for (files, expected_text) in [
-        (&[WITH_SECRETS][..], "Install it with the plugin"),
-        (&[WITH_SECRETS; 2], "mergecap"),
-    ] {
-        let report = Report::from_json(run(&[&["--json"], files].concat()).stdout.as_bytes()).expect("it is JSON");
-        assert_eq!(
-            (report.verdict, report.not_read[0].reason),
-            (Verdict::Incomplete, NotReadReason::Encrypted)
-        );
-        assert!(report.not_read[0].remedy.contains(expected_text), "{report}");
-    }
-}
-
-/// The report of [`WITH_PROBLEM`] with a key log, if tshark is this shell script. `folder` is the only one in the PATH.
-#[cfg(unix)]
-fn report_with_tshark(folder: &std::path::Path, script: &str) -> Report {
-    // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
-    let write = r#"printf '#!/bin/sh\n%s\n' "$0" >tshark && chmod +x tshark"#;
-    let written = Command::new("sh")
-        .args(["-c", write, script])
-        .current_dir(folder)
-        .status();
-    assert!(written.is_ok_and(|status| status.success()));
-
-    let output = Command::new(env!("CARGO_BIN_EXE_kraftshark"))
-        .args(["--json", "--keys", "LICENSE", WITH_PROBLEM])
-        .env("PATH", folder)
-        .output()
-        .expect("cargo should have built kraftshark");
-    Report::from_json(&output.stdout).expect("the output should be a JSON report")
-}
-
-#[test]
-#[cfg(unix)]
-fn a_plugin_that_does_not_count_decrypted_messages_does_not_replace_the_report() {
-    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("older-plugin");
-    fs::create_dir_all(&folder).expect("the target directory should be writable");
-    let expected = report(WITH_PROBLEM).capture;
-    let mut other = report(HEALTHY);
-    other.capture.frames = expected.frames;
-    other.capture.messages = expected.messages + 1;
-    let json = serde_json::to_string(&other).expect("a report should serialize");
-    fs::write(folder.join("other.json"), json.replace("messages_decrypted", "unknown"))
-        .expect("the target directory should be writable");
-    assert_eq!(
-        report_with_tshark(&folder, r#"/bin/cat "$PATH/other.json""#).capture,
-        expected
-    );
-}
-
-#[test]
-#[cfg(unix)]
-fn a_tshark_that_fails_or_stops_early_does_not_replace_the_report() {
-    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("failing-tshark");
-    fs::create_dir_all(&folder).expect("the target directory should be writable");
-    let whole = fs::read(WITH_PROBLEM).expect("the bundled capture should be readable");
-    let mut json = Vec::new();
-    kraft::report_from(&whole[..2000])
-        .and_then(|start| start.write_json(&mut json))
-        .expect("the start of the capture should be readable");
-    fs::write(folder.join("start.json"), json).expect("the target directory should be writable");
-
-    for (script, expected_text) in [
-        (r#"/bin/cat "$PATH/start.json"; exit 2"#, "of the 242 frames"),
-        ("kill -KILL $$", "whose report cannot be read"),
-        (
-            "echo 'tshark: Invalid -z argument kraft,json' >&2",
-            "does not load the plugin",
-        ),
-    ] {
-        let printed = report_with_tshark(&folder, script);
-        assert_eq!(
-            (printed.verdict, printed.capture),
-            (Verdict::Problems, report(WITH_PROBLEM).capture)
-        );
-        assert!(printed.not_read[0].remedy.contains(expected_text), "{printed}");
-    }
 }
 
 #[test]

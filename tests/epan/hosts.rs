@@ -14,18 +14,20 @@ use crate::support::corpus::{all_captures, in_parallel, name, regression_capture
 use crate::support::encapsulation::{ENCAPSULATIONS, fragments, vxlan};
 use crate::support::frames::{frames, pcap, replace_frames};
 use crate::support::registration::{request, response};
+use crate::support::secrets_capture::SecretsCapture;
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::json_of;
 use crate::support::worst_cases::TrafficWriter;
 
 /// Captures in which the offline reader finds more messages, because tshark drops those with gaps, overlaps or reordered
 /// segments. It reports that under *Not read*, and finds the same problems.
-const MORE_MESSAGES_OFFLINE: [&str; 5] = [
+const MORE_MESSAGES_OFFLINE: [&str; 6] = [
     "slow-loss-and-sync.pcap",
     "slow-packet-loss.pcap",
     "tcp-lost-segment.pcap",
     "tcp-out-of-order.pcap",
     "tcp-overlap.pcap",
+    "tls-keys-packet-missing.pcapng",
 ];
 
 fn report_of_tshark(capture: &Path) -> Report {
@@ -37,15 +39,9 @@ fn json(report: &Report) -> String {
 }
 
 #[test]
-fn both_hosts_give_the_same_report_unless_there_are_secrets() {
+fn both_hosts_give_the_same_report() {
     let compared = in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
-        let mut reading = kraft::Reader::new()
-            .file(capture)
-            .start()
-            .expect("the bundled capture should be readable");
-        while reading.step() != kraft::ReadStep::End {}
-        let has_secrets = reading.has_secrets();
-        let offline = reading.report();
+        let offline = kraft::report(capture).expect("the bundled capture should be readable");
         let plugin = report_of_tshark(capture);
         if name(capture) == "response-first.pcap" {
             assert_eq!(
@@ -64,7 +60,7 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
                 (verdict, offline.problems.len()),
                 (plugin.verdict, plugin.problems.len())
             );
-        } else if !has_secrets {
+        } else {
             let offline = json(&offline);
             let plugin = json(&plugin);
             assert_eq!(
@@ -75,9 +71,8 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
                 None
             );
         }
-        !has_secrets
     });
-    assert!(compared.into_iter().filter(|is_compared| *is_compared).count() > 190);
+    assert!(compared.len() > 190);
 }
 
 #[test]
@@ -179,7 +174,7 @@ fn command_report(arguments: &[&str]) -> Report {
 }
 
 #[test]
-fn the_command_runs_tshark_for_a_file_with_secrets() {
+fn the_command_decrypts_a_file_with_secrets() {
     let capture = Path::new("captures/healthy/tls13-kafka-4.4.pcapng");
     let whole = fs::read(capture).expect("the bundled capture should be readable");
     let expected = report_of_tshark(capture);
@@ -198,21 +193,12 @@ fn the_command_runs_tshark_for_a_file_with_secrets() {
 
 /// Writes a capture without its secrets, and the secrets as a key log. Returns both paths.
 fn split_off_secrets(capture: &Path, name: &str) -> (String, String) {
-    let mut bytes = fs::read(capture).expect("the bundled capture should be readable");
-    // A Decryption Secrets Block has a block type, a block size, a secrets type, a secrets length, and the key log.
-    let at = bytes
-        .windows(4)
-        .position(|kind| kind == b"KSLT")
-        .expect("the capture should have TLS secrets");
-    let length = u32::from_le_bytes(
-        *bytes[at + 4..]
-            .first_chunk()
-            .expect("the block should have a secrets length"),
-    );
-    let keys = tshark().write(&format!("{name}.keys"), &bytes[at + 8..][..length as usize]);
-    let size = u32::from_le_bytes(*bytes[..at].last_chunk().expect("the block should have a size"));
-    bytes.drain(at - 8..at - 8 + size as usize);
-    (tshark().write(&format!("{name}.pcapng"), &bytes), keys)
+    let parts = SecretsCapture::parse(&fs::read(capture).expect("the bundled capture should be readable"));
+    let keys = tshark().write(&format!("{name}.keys"), parts.key_log.as_bytes());
+    (
+        tshark().write(&format!("{name}.pcapng"), &parts.without_secrets()),
+        keys,
+    )
 }
 
 #[test]
@@ -239,7 +225,7 @@ fn a_recording_contains_the_keys_of_its_program() {
 }
 
 #[test]
-fn the_command_passes_a_key_log_on() {
+fn the_command_decrypts_with_a_key_log() {
     let capture = Path::new("captures/healthy/tls13-kafka-4.4.pcapng");
     let (file, keys) = split_off_secrets(capture, "apart");
     assert_eq!(command_report(&[&file]).capture.messages, 0);
@@ -267,7 +253,7 @@ fn both_hosts_give_the_same_page() {
 }
 
 #[test]
-fn what_tshark_decrypts_for_the_command_is_masked_too() {
+fn what_the_command_decrypts_is_masked_too() {
     let file = tshark().readable_copy(Path::new("captures/healthy/tls13-kafka-4.4.pcapng"));
     let report = command_report(&["--mask", &file]);
     assert!(report.masked && report.capture.messages > 0, "{report}");

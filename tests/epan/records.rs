@@ -1,6 +1,5 @@
 //! Tests `tshark -z kraft,records`, and its relatives `kraft,messages` and `kraft,baseline`.
 
-use std::fs;
 use std::path::Path;
 
 use crate::support::batches::{batch, record};
@@ -99,56 +98,6 @@ fn run_records(arguments: &[&str]) -> (Option<i32>, String, String) {
 }
 
 #[test]
-fn the_command_decrypts_with_the_secrets_in_the_file_or_with_a_key_log() {
-    let with_secrets = readable(WITH_SECRETS);
-    let (status, lines, messages) = run_records(&[&with_secrets]);
-    assert_eq!((status, lines.lines().count(), &*messages), (Some(0), 100, ""));
-
-    let capture = fs::read(Path::new("captures").join(WITH_SECRETS)).expect("the capture is readable");
-    let (stripped, key_log) = split_off_secrets(&capture);
-    let file = tshark().write("records-without-secrets.pcapng", &stripped);
-    let keys = tshark().write("records.keys", &key_log);
-    assert_eq!(run_records(&["--keys", &keys, &file]), (Some(0), lines, String::new()));
-
-    let key_log = String::from_utf8(key_log).expect("a key log is text");
-    let last_line = key_log.lines().last().expect("there are secrets");
-    let last_session = last_line.split(' ').nth(1).expect("a line has the client random");
-    for left_out in ["", "SERVER_TRAFFIC_SECRET_0", last_session] {
-        let kept: Vec<&str> = key_log.lines().filter(|line| !line.contains(left_out)).collect();
-        let keys = tshark().write("records-wrong.keys", (kept.join("\n") + "\n").as_bytes());
-        let (status, _, messages) = run_records(&["--keys", &keys, &file]);
-        assert_eq!(status, Some(3), "{left_out}");
-        assert!(messages.contains("The secrets do not match"), "{left_out}: {messages}");
-    }
-    assert_eq!(run_records(&["--keys", "/dev/null", &file]).0, Some(2));
-}
-
-/// A little-endian pcapng file without its Decryption Secrets Blocks, and their key log.
-fn split_off_secrets(mut capture: &[u8]) -> (Vec<u8>, Vec<u8>) {
-    const SECRETS_BLOCK: usize = 10;
-    let number = |bytes: &[u8]| u32::from_le_bytes(*bytes.first_chunk().expect("a whole block")) as usize;
-    let mut stripped = Vec::new();
-    let mut key_log = Vec::new();
-    while !capture.is_empty() {
-        let (block, rest) = capture.split_at(number(&capture[4..]));
-        if number(block) == SECRETS_BLOCK {
-            key_log.extend(&block[16..][..number(&block[12..])]);
-        } else {
-            stripped.extend(block);
-        }
-        capture = rest;
-    }
-    (stripped, key_log)
-}
-
-#[test]
-fn the_command_says_that_it_cannot_use_the_secrets_of_several_files() {
-    let (status, _, messages) = run_records(&[&readable(WITH_SECRETS), &readable("records/shop.pcap")]);
-    assert_eq!(status, Some(3));
-    assert!(messages.contains("which reads one file"), "{messages}");
-}
-
-#[test]
 fn both_passes_stop_at_the_same_record() {
     let records: Vec<Vec<u8>> = (0..95_000).map(|delta| record(delta, b"")).collect();
     let request = produce::request_with_batches(9, 1, "app", batch(0, 0, &records));
@@ -183,11 +132,11 @@ fn both_passes_stop_at_the_same_record() {
 }
 
 #[test]
-fn the_command_says_where_decryption_has_stopped() {
+fn the_command_decrypts_beyond_a_missing_packet() {
     let (status, lines, messages) = run_records(&[&readable("incomplete/tls-keys-packet-missing.pcapng")]);
-    assert_eq!((status, lines.is_empty()), (Some(3), false));
+    assert_eq!((status, lines.lines().count()), (Some(3), 12));
     assert!(
-        messages.contains("kraftshark: Decryption stopped at a gap"),
+        messages.starts_with("kraftshark: Packets are missing") && messages.lines().count() == 1,
         "{messages}"
     );
 }

@@ -154,10 +154,6 @@ fn the_command_overwrites_nothing_and_leaves_no_file_after_an_error() {
         (["--group", "biling", SHOP], "Similar: billing"),
         (["--problem", "1", "missing.pcap"], "missing.pcap"),
         (["--problem", "1", "-"], "read only once"),
-        (
-            ["--client", "x", "captures/records/tls-java-with-keys.pcapng"],
-            "TLS keys",
-        ),
     ] {
         let outcome = run_with_input(&[&["extract", "-w", out], &arguments[..]].concat(), &three_producers());
         assert!(outcome.status == 2 && outcome.stderr.contains(message), "{outcome:?}");

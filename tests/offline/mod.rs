@@ -4,3 +4,4 @@ mod encapsulation;
 mod extract;
 mod files;
 mod tcp;
+mod tls;

@@ -33,8 +33,8 @@ pub fn bundled(file: &str) -> PathBuf {
     paths.remove(0)
 }
 
-/// The part of [`all_captures`] that can be read offline. Those with `tls` or `ssl` in their name are excluded, because
-/// only Wireshark can decrypt them. The exception is a capture in which one broker fails to connect with TLS and the
+/// The part of [`all_captures`] whose TCP payload is Kafka. Those with `tls` or `ssl` in their name are
+/// excluded. The exception is a capture in which one broker fails to connect with TLS and the
 /// rest is plaintext.
 pub fn captures() -> Vec<PathBuf> {
     all_captures().into_iter().filter(|path| !is_encrypted(path)).collect()
@@ -149,7 +149,7 @@ fn is_encrypted(path: &Path) -> bool {
     !is_plain && (name(path).contains("tls") || name(path).contains("ssl"))
 }
 
-fn list_folder(folder: &Path) -> Vec<PathBuf> {
+pub fn list_folder(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     entries
         .map(|entry| entry.expect("the folder should be readable").path())

@@ -43,6 +43,7 @@ pub mod reports;
 pub mod rows;
 pub mod scenario;
 pub mod scenes;
+pub mod secrets_capture;
 pub mod sections;
 pub mod standalone;
 pub mod tiling;

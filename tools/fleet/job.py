@@ -17,6 +17,7 @@ import tempfile
 from datetime import datetime
 
 COMMAND = "kraftshark"
+KEY_LOG = "kraftshark.keys"
 PASSED_ON = "--port", "--controller-port", "--session-timeout"
 REPORT_FORMAT = 3
 CAPTURES_IN_A_PARQUET_FILE = 10_000
@@ -129,11 +130,14 @@ def parse_arguments():
     add("--command", metavar="FILE", default=shutil.which(COMMAND), help=f"the {COMMAND} to send to the executors (default: that in PATH)")
     add("--timeout", metavar="SECONDS", type=int, default=3600, help="the time after which a file is given up (default: %(default)s)")
     add("--conf", metavar="KEY=VALUE", action="append", default=[], help="a setting of Spark; may be repeated")
+    add("--keys", metavar="KEYLOG", help="a TLS key log for all captures. It is sent to the executors")
     for option in PASSED_ON:
         add(option, dest=option, metavar="VALUE", help=f"as in {COMMAND}")
     arguments = parser.parse_args()
     if not arguments.command or not os.path.isfile(arguments.command):
         parser.error(f"{arguments.command or COMMAND} was not found. Install {COMMAND} with ./install.sh, or name its file with --command")
+    if arguments.keys and not os.path.isfile(arguments.keys):
+        parser.error(f"The key log {arguments.keys} was not found")
     if not all("=" in setting for setting in arguments.conf):
         parser.error("--conf needs KEY=VALUE")
     return arguments
@@ -174,8 +178,13 @@ def table_of(spark, files, arguments):
     from pyspark import SparkFiles
     options = [f"{option}={vars(arguments)[option]}" for option in PASSED_ON if vars(arguments)[option]]
     timeout = arguments.timeout
-    rows = spark.sparkContext.parallelize(files, len(files)).flatMap(
-        lambda file: rows_of(file, [SparkFiles.get(COMMAND), *options], timeout))
+    has_keys = bool(arguments.keys)
+
+    def rows_on_executor(file):
+        keys = ["--keys", SparkFiles.get(KEY_LOG)] if has_keys else []
+        return rows_of(file, [SparkFiles.get(COMMAND), *options, *keys], timeout)
+
+    rows = spark.sparkContext.parallelize(files, len(files)).flatMap(rows_on_executor)
     # Without this shuffle, each task would write a tiny file.
     return spark.createDataFrame(rows, SCHEMA).repartition(1 + len(files) // CAPTURES_IN_A_PARQUET_FILE)
 
@@ -211,6 +220,8 @@ def main():
             sys.exit(f"error: {arguments.output} already exists. Remove it, or name another --output")
         # The executors find the file by its name.
         spark.sparkContext.addFile(shutil.copy(arguments.command, os.path.join(folder, COMMAND)))
+        if arguments.keys:
+            spark.sparkContext.addFile(shutil.copy(arguments.keys, os.path.join(folder, KEY_LOG)))
         table = table_of(spark, files, arguments).cache()
         table.write.parquet(output)
         summarize(table)

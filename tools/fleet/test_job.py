@@ -102,6 +102,13 @@ class WithSpark(InFolder):
         self.assertIn("already exists", self.start(*words, status=1).stderr)
         self.assertEqual(sorted(self.folder.glob("*/*.parquet")), written)
 
+    def test_the_executors_get_the_key_log(self):
+        capture = (CAPTURES / "tls/late-start.pcapng").read_bytes()
+        (self.folder / "keys").write_bytes(b"".join(re.findall(rb"(?:CLIENT|SERVER)_TRAFFIC_SECRET_0 .*\n", capture)))
+        (self.folder / "bare.pcapng").write_bytes(capture.replace(b"KSLT", b"NONE"))
+        printed = self.start("--command", COMMAND, "--keys", "keys", "--output", "table", "bare.pcapng").stdout
+        self.assertIn("records_rejected", printed)
+
     def test_two_workers_read_good_and_bad_files(self):
         good, bad = self.make_fleet()
         (self.folder / "list").write_text("".join(f"{file}\n" for file in [*good, *bad] if not file.startswith(str(self.folder / "fleet"))))

@@ -152,7 +152,7 @@ pub enum Action {
     /// Write a small capture with the connections of one problem, client, group or topic
     ///
     /// The file has the whole connections of the component, those of its proof, and those that name its topic ids. It is
-    /// pcapng, and is not masked. The input is read twice, so it cannot be a pipe.
+    /// pcapng, has the TLS secrets of these connections, and is not masked. The input is read twice, so it cannot be a pipe.
     #[command(after_help = EXTRACT_EXAMPLES_AND_EXIT_STATUS)]
     Extract(ExtractArguments),
 
@@ -185,30 +185,19 @@ pub struct ExportInput {
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Vec<u16>,
 
-    /// Decrypt TLS with this key log; needs tshark with the plugin
-    ///
-    /// Decryption is done by tshark, and works on a single file. A pcapng file that contains its secrets is passed to
-    /// tshark without this option.
-    #[arg(long, value_name = "KEYLOG")]
-    pub keys: Option<PathBuf>,
+    #[command(flatten)]
+    pub keys: KeyOptions,
 }
 
-impl ExportInput {
-    /// The arguments for a report that reads the same traffic.
-    pub fn for_report(&self) -> ReportArguments {
-        ReportArguments {
-            files: self.files.clone(),
-            options: ReportOptions {
-                analysis: AnalysisOptions {
-                    port: self.port.clone(),
-                    ..AnalysisOptions::default()
-                },
-                ..ReportOptions::default()
-            },
-            follow: false,
-            keys: self.keys.clone(),
-        }
-    }
+/// The option of all subcommands that read captures.
+#[derive(Debug, Args)]
+pub struct KeyOptions {
+    /// Decrypt TLS with this key log; repeatable
+    ///
+    /// The file has the format of SSLKEYLOGFILE. While a capture is read from a pipe, it may still grow. The secrets in
+    /// a pcapng capture are used without this option.
+    #[arg(long, value_name = "KEYLOG")]
+    pub keys: Vec<PathBuf>,
 }
 
 /// The arguments of `kraftshark messages`.
@@ -243,6 +232,9 @@ pub struct ExtractArguments {
 
     #[command(flatten)]
     pub analysis: AnalysisOptions,
+
+    #[command(flatten)]
+    pub keys: KeyOptions,
 }
 
 /// The arguments of `kraftshark records`.
@@ -328,16 +320,12 @@ pub struct ReportArguments {
     #[arg(long, conflicts_with_all = ["client", "group", "topic"])]
     pub follow: bool,
 
-    /// Decrypt TLS with this key log; needs tshark with the plugin
-    ///
-    /// Decryption is done by tshark, and works on a single file. A pcapng file that contains its secrets is passed to
-    /// tshark without this option.
-    #[arg(long, value_name = "KEYLOG")]
-    pub keys: Option<PathBuf>,
+    #[command(flatten)]
+    pub keys: KeyOptions,
 }
 
 /// The options of all subcommands that print a report.
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Args)]
 pub struct ReportOptions {
     /// Print the whole report as one JSON object
     #[arg(long)]
@@ -384,7 +372,7 @@ pub struct ReportOptions {
 }
 
 /// The options that the diagnosis depends on.
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Args)]
 pub struct AnalysisOptions {
     /// Decompress and check the records of every batch
     ///
@@ -396,7 +384,7 @@ pub struct AnalysisOptions {
     /// A broker port, in addition to 9092
     ///
     /// Unencrypted Kafka is recognized on any port by its first request. Give the port if connections fail or
-    /// use TLS, or if the report asks for it. Separate several ports with commas.
+    /// use TLS without keys, or if the report asks for it. Separate several ports with commas.
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Vec<u16>,
 
@@ -410,7 +398,7 @@ pub struct AnalysisOptions {
 }
 
 /// The options that select some clients, groups or topics.
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Args)]
 pub struct NameOptions {
     /// Keep only what concerns this client; repeatable
     ///

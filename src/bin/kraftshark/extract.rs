@@ -33,13 +33,14 @@ pub fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
     let file = create_beside(path)?;
 
     let mut bar = DelayedBar::new("");
-    let reader = with_options(reader_of(&arguments.files)?, &arguments.analysis).on_progress(move |progress| {
-        bar.update((progress.position, progress.size));
-        if pipe::was_interrupted() {
-            return ControlFlow::Break(());
-        }
-        ControlFlow::Continue(())
-    });
+    let reader =
+        with_options(reader_of(&arguments.files, &arguments.keys)?, &arguments.analysis).on_progress(move |progress| {
+            bar.update((progress.position, progress.size));
+            if pipe::was_interrupted() {
+                return ControlFlow::Break(());
+            }
+            ControlFlow::Continue(())
+        });
     let extract = reader.extract(&target, BufWriter::new(&file))?;
     let written = diagnose(with_options(Reader::new().file(file.path()), &arguments.analysis))?;
     let size = file.as_file().metadata()?.len();
@@ -60,6 +61,11 @@ pub fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
     }
     for sentence in extract.differences(&written) {
         print_message(sentence);
+    }
+    if let count @ 1.. = extract.connections_with_secrets {
+        print_message(format_args!(
+            "The file has the TLS secrets of {count} of its connections, so whoever gets it can decrypt them."
+        ));
     }
     print_message(NOT_MASKED);
     Ok(ExitCode::SUCCESS)

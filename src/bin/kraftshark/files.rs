@@ -5,16 +5,20 @@ use std::path::{Path, PathBuf};
 
 use kraft::Reader;
 
+use crate::arguments::KeyOptions;
 use crate::messages::open;
 use crate::pipe::Pipe;
 
-/// Returns a reader for files, named pipes, and `-` for standard input.
+/// Returns a reader for files, named pipes, and `-` for standard input, with their key logs.
 ///
 /// # Errors
 /// If the list has a mistake, or a named pipe cannot be opened.
-pub fn reader_of<'a>(files: &[PathBuf]) -> io::Result<Reader<'a>> {
+pub fn reader_of<'a>(files: &[PathBuf], options: &KeyOptions) -> io::Result<Reader<'a>> {
     check_files(files)?;
     let mut reader = Reader::new();
+    for key_log in &options.keys {
+        reader = reader.keys(key_log);
+    }
     for file in files {
         reader = if is_stdin(file) {
             reader.stream("The standard input", Pipe::new(io::stdin()))

@@ -19,7 +19,6 @@ mod printed;
 mod progress;
 mod records;
 mod report;
-mod tshark;
 
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, Write};
@@ -56,7 +55,7 @@ fn main() -> ExitCode {
 
 fn run(action: Action) -> io::Result<ExitCode> {
     match action {
-        Action::Report(arguments) => print_and_check(&report::build(&arguments)?.report, &arguments),
+        Action::Report(arguments) => print_and_check(&report::build(&arguments)?, &arguments),
         Action::Records(arguments) => records::run(&arguments),
         Action::Messages(arguments) => export::run_messages(&arguments),
         Action::Baseline(input) => export::run_baseline(&input),
@@ -116,9 +115,11 @@ fn run_capture(arguments: CaptureArguments) -> io::Result<ExitCode> {
         files: vec![arguments.file],
         options: arguments.options,
         follow: false,
-        keys: outcome.separate_keys,
+        keys: arguments::KeyOptions {
+            keys: Vec::from_iter(outcome.separate_keys),
+        },
     };
-    let mut report = report::build(&arguments)?.report;
+    let mut report = report::build(&arguments)?;
     if let Some(entry) = outcome.early_end {
         report.add_not_read(entry);
     }

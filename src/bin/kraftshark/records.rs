@@ -1,18 +1,15 @@
 //! The subcommand `records`, which prints each record as a line of JSON.
 
-use std::ffi::OsString;
 use std::io::{self, BufWriter, IsTerminal, Write};
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use kraft::{ReadStep, Reader, RecordDirection, RecordReader};
 
 use crate::arguments::{DirectionArgument, RecordsArguments};
-use crate::export::{self, OUTPUT_BUFFER_SIZE, Output, OwnExport, is_live};
+use crate::export::{self, ExportSummary, OUTPUT_BUFFER_SIZE, Output, is_live};
 use crate::pipe;
 use crate::progress::DelayedBar;
-use crate::tshark::{TsharkExport, arguments_of};
 
 /// The longest time for which a record from a live capture stays in the output buffer while packets keep arriving.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
@@ -34,31 +31,13 @@ pub fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
         [] => None,
         _ => Some("No record matches --topic. To see the topics: kraftshark --table topics FILE"),
     };
-    export::run(&arguments.input, &tshark_export(arguments), if_empty, |reader| {
+    export::run(&arguments.input, if_empty, |reader| {
         let mut reader = with_filter(reader, arguments).start_records()?;
-        Ok(OwnExport {
+        Ok(ExportSummary {
             has_lines: print_records(&mut reader, is_live(&arguments.input))? > 0,
             not_read: reader.not_read(),
-            has_secrets: reader.has_secrets(),
         })
     })
-}
-
-/// The export of tshark that selects the same records as the command line.
-fn tshark_export(arguments: &RecordsArguments) -> TsharkExport {
-    let direction = match arguments.direction {
-        Some(DirectionArgument::Produce) => ",direction=produce",
-        Some(DirectionArgument::Fetch) => ",direction=fetch",
-        None => "",
-    };
-    // The user's preferences may name another folder.
-    let mut schemas = OsString::from("kraft.schemas:");
-    schemas.push(arguments.schemas.as_deref().unwrap_or(Path::new("")));
-    TsharkExport {
-        name: "records",
-        arguments: arguments_of("topic", &arguments.topic) + direction,
-        options: vec!["-o".into(), schemas],
-    }
 }
 
 fn with_filter<'a>(mut reader: Reader<'a>, arguments: &RecordsArguments) -> Reader<'a> {

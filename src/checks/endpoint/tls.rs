@@ -31,7 +31,12 @@ fn unreadable(context: &EventContext, has_start: bool, out: &mut Recorder) {
     let Some(session) = context.connection.and_then(Connection::undecrypted) else {
         return;
     };
-    let lacks = if has_start {
+    let has_tried = context
+        .connection
+        .is_some_and(|it| context.state.decryption_of(it).is_some());
+    let lacks = if has_tried {
+        "this one could not be decrypted"
+    } else if has_start {
         "the capture has no TLS secrets for this one"
     } else {
         "the capture lacks the start of this one"

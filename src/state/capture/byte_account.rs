@@ -5,10 +5,13 @@
 
 use std::net::SocketAddr;
 
+use crate::net::decryption::{DecryptionFailure, DecryptionOutcome};
 use crate::net::framing::Framer;
 use crate::net::payload::SentPayload;
+use crate::net::ports::is_well_known_port;
 use crate::net::recognize::Side;
 use crate::net::streams::TcpStream;
+use crate::net::tls_session::TlsSession;
 use crate::state::State;
 use crate::state::capture::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
 use crate::state::connection::Connection;
@@ -63,6 +66,10 @@ impl State {
             return;
         }
 
+        if let (None, Some(outcome)) = (connection, stream.decryption) {
+            add_unrecognized_tls(outcome, unsettled, halves[0].example(), account);
+            return;
+        }
         let defect = connection.and_then(|connection| self.add_defects(connection, account));
         if let Some(unread) = defect.and_then(|reason| account.unread.get_mut(&reason)) {
             unread.bytes += unsettled;
@@ -92,7 +99,16 @@ impl State {
                 return Some(connection.likely_client());
             }
         }
-        let initiator = stream.route(Side::A).initiator();
+        let route = stream.route(Side::A);
+        let initiator = route.initiator();
+        // The user has logged the secrets of this connection, and only its plaintext could rule out Kafka.
+        let is_unsupported = matches!(
+            stream.decryption.and_then(|it| it.failure),
+            Some(DecryptionFailure::UnsupportedSuite(_))
+        );
+        if is_unsupported && route.server_port.is_some_and(|port| !is_well_known_port(port)) {
+            return initiator;
+        }
         let mut candidates = [Side::B, Side::A]
             .into_iter()
             .filter(|side| initiator != Some(side.other()));
@@ -117,6 +133,20 @@ impl State {
         // TLS at an advertised address is reported from the survey.
         self.endpoints.servers.get(server).is_kafka
             || (is_advertised && self.endpoints.survey.tls.get(&address).is_none())
+    }
+
+    /// The result of decrypting a connection, if the offline reader has tried that.
+    pub(crate) fn decryption_of(&self, connection: &Connection) -> Option<DecryptionOutcome> {
+        self.connections.streams.get(connection.transport.stream?)?.decryption
+    }
+
+    /// Whether a direction of a connection may have messages, and none of it was decrypted.
+    fn is_left_encrypted(&self, connection: &Connection) -> bool {
+        let may_hide_messages = connection.undecrypted().is_some_and(TlsSession::may_hide_messages);
+        match self.decryption_of(connection) {
+            Some(outcome) => outcome.failure.is_some() && (may_hide_messages || outcome.failed_records > 0),
+            None => may_hide_messages || self.has_encrypted_responses(connection),
+        }
     }
 
     /// Whether only the requests of a connection were decrypted, because the key log lacks the secret of the server.
@@ -149,14 +179,7 @@ impl State {
         let gaps = connection.transport.gaps;
         let has_messages = connection.usage.first_request_at.is_some() || connection.transport.has_server_data;
         if has_messages {
-            account.connections += 1;
-            account.without_tcp += u64::from(gaps.lacks_tcp);
-            let hosts = connection.endpoints.map(|endpoint| endpoint.host);
-            if gaps.lacks_direction() {
-                account.one_way_hosts.extend(hosts);
-            } else if !gaps.is_one_sided() {
-                account.two_way_hosts.extend(hosts);
-            }
+            count_connection(connection, account);
         }
 
         let client = connection.likely_client();
@@ -173,15 +196,20 @@ impl State {
         };
 
         let has_fragments = gaps.holes > 0 || !connection.transport.flows.iter().all(Framer::is_between_messages);
+        let outcome = self.decryption_of(connection);
+        let is_encrypted = self.is_left_encrypted(connection);
+        account.tls_connections += u64::from(is_encrypted || connection.tls.is_decrypted);
+        let failed_records = match outcome {
+            Some(outcome) if connection.tls.is_decrypted && !is_encrypted => outcome.failed_records,
+            _ => 0,
+        };
+        // The offline reader goes on after a gap, so the gap or the failed records say it all.
+        let is_loss_listed = outcome.is_some_and(|it| it.failed_records > 0 || gaps.missing() > 0);
+        let has_stopped = connection.tls.has_stopped_decrypting() && !is_loss_listed;
         let counts = [
-            (
-                UnreadReason::Encrypted,
-                (session.is_some() || self.has_encrypted_responses(connection)).into(),
-            ),
-            (
-                UnreadReason::DecryptionStopped,
-                connection.tls.has_stopped_decrypting().into(),
-            ),
+            (encryption_reason(outcome), is_encrypted.into()),
+            (UnreadReason::FailedRecords, failed_records),
+            (UnreadReason::DecryptionStopped, has_stopped.into()),
             (
                 UnreadReason::OneDirection,
                 (has_messages && gaps.lacks_direction()).into(),
@@ -199,8 +227,44 @@ impl State {
             account.add_unread(reason, count.into(), 0, example);
             gravest.get_or_insert(reason);
         }
+        if gravest.is_none() && outcome.is_some_and(|it| it.has_skipped) {
+            account.add_unread(UnreadReason::Unrecognized, 1, 0, example);
+            return Some(UnreadReason::Unrecognized);
+        }
         gravest
     }
+}
+
+/// Adds the `bytes` of a TLS connection to a Kafka server in which no request was recognized.
+fn add_unrecognized_tls(outcome: DecryptionOutcome, bytes: u64, example: UnreadExample, account: &mut ByteAccount) {
+    if let Some(failure) = outcome.failure {
+        account.tls_connections += 1;
+        account.add_unread(UnreadReason::NotDecrypted(failure), 1, bytes, example);
+    } else if outcome.has_skipped || outcome.failed_records > 0 {
+        account.add_unread(UnreadReason::Unrecognized, 1, bytes, example);
+    } else {
+        account.decoded += bytes;
+    }
+}
+
+/// Counts a connection that carries messages.
+fn count_connection(connection: &Connection, account: &mut ByteAccount) {
+    let gaps = connection.transport.gaps;
+    account.connections += 1;
+    account.without_tcp += u64::from(gaps.lacks_tcp);
+    let hosts = connection.endpoints.map(|endpoint| endpoint.host);
+    if gaps.lacks_direction() {
+        account.one_way_hosts.extend(hosts);
+    } else if !gaps.is_one_sided() {
+        account.two_way_hosts.extend(hosts);
+    }
+}
+
+/// The reason for a connection that was not decrypted.
+fn encryption_reason(outcome: Option<DecryptionOutcome>) -> UnreadReason {
+    outcome
+        .and_then(|outcome| outcome.failure)
+        .map_or(UnreadReason::Encrypted, UnreadReason::NotDecrypted)
 }
 
 /// One direction of a stream, while its bytes are accounted for.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use foldhash::HashSet;
 
+use crate::net::decryption::DecryptionFailure;
 use crate::util::name::{Endpoint, Name};
 use crate::util::time::Timestamp;
 
@@ -49,6 +50,10 @@ pub(crate) enum Frontend {
 pub enum UnreadReason {
     /// Connections use TLS, and were not decrypted.
     Encrypted,
+    /// Connections use TLS, and the offline reader could not decrypt them with the secrets that it has.
+    NotDecrypted(DecryptionFailure),
+    /// TLS records could not be opened, although others of their connections were.
+    FailedRecords,
     /// Connections were decrypted, but only up to a gap.
     DecryptionStopped,
     /// Connections were captured in one direction only.
@@ -119,7 +124,9 @@ pub struct ByteAccount {
     pub(crate) connections: u64,
     /// The number of those without TCP headers.
     pub(crate) without_tcp: u64,
-    /// The hosts of those that were captured in both directions.
+    /// The number of TLS connections with data, decrypted or not.
+    pub(crate) tls_connections: u64,
+    /// The hosts of the connections with messages that were captured in both directions.
     pub(crate) two_way_hosts: HashSet<Name>,
     /// The hosts of those that lack a direction.
     pub(crate) one_way_hosts: HashSet<Name>,

@@ -49,7 +49,7 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
@@ -91,7 +91,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s t -l to
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
@@ -104,14 +104,14 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l direct
 fetch\t'From brokers to consumers'"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder' -r -f -a "(__fish_complete_directories)"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l api -d 'Print only the messages of this API, given by name or by key; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s w -l write -d 'The pcapng file to create. It must not exist' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l problem -d 'Keep the problem with this number in the report of the same files and options' -r
@@ -121,6 +121,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s t -l t
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Decompress and check the records of every batch'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l java-agent -d 'The agent that logs the TLS keys of a Java program' -r -F

@@ -1,0 +1,145 @@
+//! Reads and writes key logs in the format of `SSLKEYLOGFILE` (RFC 9850).
+
+use std::fmt::Write;
+use std::ops::Index;
+
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
+use foldhash::HashMap;
+
+use super::keys::Secret;
+use crate::net::tls::Random;
+
+/// The labels for the client and for the server in TLS 1.3.
+const TRAFFIC_LABELS: [&str; 2] = ["CLIENT_TRAFFIC_SECRET_0", "SERVER_TRAFFIC_SECRET_0"];
+const HANDSHAKE_LABELS: [&str; 2] = ["CLIENT_HANDSHAKE_TRAFFIC_SECRET", "SERVER_HANDSHAKE_TRAFFIC_SECRET"];
+/// The label of a master secret in TLS 1.2.
+const MASTER_LABEL: &str = "CLIENT_RANDOM";
+/// Java's agents log a master secret by the session id, with this label and these prefixes.
+const SESSION_LABEL: &str = "RSA";
+const SESSION_ID_PREFIX: &str = "Session-ID:";
+const MASTER_KEY_PREFIX: &str = "Master-Key:";
+
+/// Identifies the secrets of one handshake in a [`KeyLog`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SecretsId(u32);
+
+/// The value of a handshake by which its secrets are logged.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum HandshakeId {
+    ClientRandom(Random),
+    SessionId(Random),
+}
+
+/// The secrets of one handshake. Arrays have that of the client first.
+pub(super) struct LoggedSecrets {
+    handshake_id: HandshakeId,
+    pub(super) master: Option<Secret>,
+    pub(super) handshake: [Option<Secret>; 2],
+    pub(super) traffic: [Option<Secret>; 2],
+}
+
+impl LoggedSecrets {
+    /// Whether there is a secret for the data of both directions.
+    pub(super) fn is_complete(&self) -> bool {
+        self.master.is_some() || self.traffic.iter().all(Option::is_some)
+    }
+
+    /// Writes the secrets as lines of a key log.
+    pub(super) fn write(&self, out: &mut String) {
+        let of_handshake = HANDSHAKE_LABELS.into_iter().zip(self.handshake);
+        let of_traffic = TRAFFIC_LABELS.into_iter().zip(self.traffic);
+        for (label, secret) in of_handshake.chain(of_traffic).chain([(MASTER_LABEL, self.master)]) {
+            let Some(secret) = secret else { continue };
+            let secret = HEXLOWER.encode(secret.as_bytes());
+            let _ = match self.handshake_id {
+                HandshakeId::ClientRandom(random) => writeln!(out, "{label} {} {secret}", HEXLOWER.encode(&random)),
+                HandshakeId::SessionId(id) => {
+                    let id = HEXLOWER.encode(&id);
+                    writeln!(
+                        out,
+                        "{SESSION_LABEL} {SESSION_ID_PREFIX}{id} {MASTER_KEY_PREFIX}{secret}"
+                    )
+                }
+            };
+        }
+    }
+}
+
+/// The secrets of all key logs.
+#[derive(Default)]
+pub(super) struct KeyLog {
+    handshakes: Vec<LoggedSecrets>,
+    ids: HashMap<HandshakeId, SecretsId>,
+    /// Whether any secret is logged by its session id.
+    pub(super) has_session_ids: bool,
+    /// The handshake and the index of each traffic secret, in the order in which they were logged.
+    pub(super) traffic_secrets: Vec<(SecretsId, u8)>,
+}
+
+impl Index<SecretsId> for KeyLog {
+    type Output = LoggedSecrets;
+
+    fn index(&self, id: SecretsId) -> &LoggedSecrets {
+        &self.handshakes[id.0 as usize]
+    }
+}
+
+impl KeyLog {
+    pub(super) fn is_empty(&self) -> bool {
+        self.handshakes.is_empty()
+    }
+
+    /// The secrets of a handshake, if any were logged.
+    pub(super) fn find(&self, handshake: HandshakeId) -> Option<SecretsId> {
+        self.ids.get(&handshake).copied()
+    }
+
+    /// Adds a line, and returns whether it has a secret. It replaces an earlier one, which may have been only half written.
+    pub(super) fn add_line(&mut self, line: &[u8]) -> bool {
+        let Some((label, handshake_id, secret)) = parse_line(line) else {
+            return false;
+        };
+        self.has_session_ids |= label == SESSION_LABEL;
+        let new_id = SecretsId(self.handshakes.len() as u32);
+        let id = *self.ids.entry(handshake_id).or_insert(new_id);
+        if id == new_id {
+            self.handshakes.push(LoggedSecrets {
+                handshake_id,
+                master: None,
+                handshake: [None; 2],
+                traffic: [None; 2],
+            });
+        }
+
+        let secrets = &mut self.handshakes[id.0 as usize];
+        if label == MASTER_LABEL || label == SESSION_LABEL {
+            secrets.master = Some(secret);
+        } else if let Some(index) = HANDSHAKE_LABELS.iter().position(|known| *known == label) {
+            secrets.handshake[index] = Some(secret);
+        } else if let Some(index) = TRAFFIC_LABELS.iter().position(|known| *known == label) {
+            if secrets.traffic[index].replace(secret).is_none() {
+                self.traffic_secrets.push((id, index as u8));
+            }
+        }
+        true
+    }
+}
+
+/// The label, the handshake and the secret in a line.
+fn parse_line(line: &[u8]) -> Option<(&str, HandshakeId, Secret)> {
+    let mut words = std::str::from_utf8(line).ok()?.split_ascii_whitespace();
+    let label = words.next()?;
+    let id = words.next()?;
+    let mut secret = words.next()?;
+    let handshake_id = if label == SESSION_LABEL {
+        secret = secret.strip_prefix(MASTER_KEY_PREFIX)?;
+        HandshakeId::SessionId(from_hex(id.strip_prefix(SESSION_ID_PREFIX)?)?.try_into().ok()?)
+    } else {
+        HandshakeId::ClientRandom(from_hex(id)?.try_into().ok()?)
+    };
+    Some((label, handshake_id, Secret::new(&from_hex(secret)?)?))
+}
+
+fn from_hex(text: &str) -> Option<Vec<u8>> {
+    HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()
+}

@@ -1,0 +1,15 @@
+//! Decrypts TLS 1.2 and 1.3 with the secrets of a key log. The plugin leaves this to Wireshark.
+//!
+//! There is no state machine for the handshake. If the current key does not open a record, the other keys that it may have
+//! are tried, and its authentication tag decides. That covers resumption, KeyUpdate, HelloRetryRequest, client
+//! certificates and gaps alike.
+//!
+//! Nothing here prints a secret, not even with `Debug`.
+
+mod key_log;
+mod keys;
+pub(super) mod secrets;
+mod session;
+pub(super) mod stream;
+
+pub(super) use key_log::SecretsId;

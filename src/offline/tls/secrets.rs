@@ -1,0 +1,244 @@
+//! Collects the secrets from key logs and captures, and searches them for a connection whose handshake is missing.
+
+use std::fmt;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, ErrorKind, Read};
+use std::path::{Path, PathBuf};
+
+use super::key_log::{KeyLog, SecretsId};
+use super::keys::WriteKey;
+use crate::net::decryption::DecryptionFailure;
+use crate::offline::file::CaptureFile;
+
+/// No line of a key log has this many bytes.
+const MAX_LINE_LENGTH: u64 = 4096;
+/// A file that begins with this many lines of other text is no key log.
+const MAX_FOREIGN_LINES: u32 = 1000;
+
+/// The work that searches may still do, in bytes that are hashed. It grows with the input, so no input makes them quadratic.
+pub(super) struct SearchBudget(u64);
+
+impl Default for SearchBudget {
+    fn default() -> SearchBudget {
+        SearchBudget(256 << 20)
+    }
+}
+
+impl SearchBudget {
+    /// Adds the work that these bytes of TLS records or of a key log pay for.
+    pub(super) fn earn(&mut self, bytes: &[u8]) {
+        const WORK_PER_BYTE: u64 = 64;
+        self.0 += WORK_PER_BYTE * bytes.len() as u64;
+    }
+
+    /// The number of times that a record can still be tried.
+    pub(super) fn attempts_for(&self, record: &[u8]) -> u64 {
+        self.0 / SearchBudget::cost_of(record)
+    }
+
+    /// Subtracts one attempt to open a record.
+    pub(super) fn spend(&mut self, record: &[u8]) {
+        self.0 = self.0.saturating_sub(SearchBudget::cost_of(record));
+    }
+
+    /// Subtracts the derivation of all keys that a record may have. Returns false if the budget lacks that.
+    pub(super) fn pay_for_derivation(&mut self) -> bool {
+        const COST: u64 = 256 << 10;
+        let rest = self.0.checked_sub(COST);
+        self.0 = rest.unwrap_or(self.0);
+        rest.is_some()
+    }
+
+    fn cost_of(record: &[u8]) -> u64 {
+        /// The setup of a key takes about as long as hashing this many bytes.
+        const SETUP: u64 = 512;
+        SETUP + record.len() as u64
+    }
+}
+
+/// A key log file that may still grow.
+struct KeyLogFile {
+    reader: BufReader<File>,
+    /// The last line, until it is complete.
+    line: Vec<u8>,
+    has_secrets: bool,
+    /// The number of lines with anything but a secret or a comment.
+    foreign_lines: u32,
+}
+
+impl KeyLogFile {
+    /// Adds the lines that were written since the last call.
+    fn read_new_lines(&mut self, log: &mut KeyLog, budget: &mut SearchBudget) -> io::Result<()> {
+        while self.has_secrets || self.foreign_lines < MAX_FOREIGN_LINES {
+            if self
+                .reader
+                .by_ref()
+                .take(MAX_LINE_LENGTH)
+                .read_until(b'\n', &mut self.line)?
+                == 0
+            {
+                break;
+            }
+            if log.add_line(&self.line) {
+                self.has_secrets = true;
+                budget.earn(&self.line);
+            } else if !matches!(self.line.trim_ascii(), [] | [b'#', ..]) {
+                self.foreign_lines = self.foreign_lines.saturating_add(1);
+            }
+            if self.line.ends_with(b"\n") || self.line.len() as u64 >= MAX_LINE_LENGTH {
+                self.line.clear();
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The TLS secrets for all captures of a reader.
+#[derive(Default)]
+pub(crate) struct TlsSecrets {
+    pub(super) log: KeyLog,
+    pub(super) budget: SearchBudget,
+    files: Vec<KeyLogFile>,
+    /// The capture files that were not scanned for secrets yet. Without TLS, they never are.
+    unscanned: Vec<PathBuf>,
+    /// Whether a capture is a stream, so that more secrets may come at any time.
+    pub(crate) is_live: bool,
+    /// The keys of the first [traffic secrets](KeyLog::traffic_secrets). They are derived when a search needs them.
+    search_keys: Vec<(SecretsId, WriteKey)>,
+}
+
+impl fmt::Debug for TlsSecrets {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.debug_struct("TlsSecrets").finish_non_exhaustive()
+    }
+}
+
+impl TlsSecrets {
+    /// Reads a key log, which may still be empty.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read, or is no key log. The message names it, and quotes nothing of it.
+    pub(crate) fn add_key_log(&mut self, path: &Path) -> io::Result<()> {
+        let name = path.display();
+        let unreadable = |error: io::Error| io::Error::new(error.kind(), format!("{name} cannot be read: {error}"));
+        let mut file = KeyLogFile {
+            reader: BufReader::new(File::open(path).map_err(unreadable)?),
+            line: Vec::new(),
+            has_secrets: false,
+            foreign_lines: 0,
+        };
+        file.read_new_lines(&mut self.log, &mut self.budget)
+            .map_err(unreadable)?;
+        if !file.has_secrets && file.foreign_lines > 0 {
+            let message = format!(
+                "{name} is not a TLS key log, whose lines begin with a label such as CLIENT_TRAFFIC_SECRET_0. \
+                 A private key or a keystore cannot be used. See docs/tls.md"
+            );
+            return Err(io::Error::new(ErrorKind::InvalidData, message));
+        }
+        self.files.push(file);
+        Ok(())
+    }
+
+    /// Adds a capture file, whose secrets apply wherever they stand.
+    pub(crate) fn add_capture(&mut self, path: PathBuf) {
+        self.unscanned.push(path);
+    }
+
+    /// Adds the lines in a Decryption Secrets Block.
+    pub(crate) fn add_block(&mut self, lines: &[u8]) {
+        self.budget.earn(lines);
+        for line in lines.split(|byte| *byte == b'\n') {
+            self.log.add_line(line);
+        }
+    }
+
+    /// Whether there is a key log, or any secret in a capture. The first call scans the capture files.
+    pub(crate) fn are_given(&mut self) -> bool {
+        while let Some(path) = self.unscanned.pop() {
+            // The pass that reads the packets reports any damage.
+            let Ok(mut capture) = File::open(path).and_then(CaptureFile::open) else {
+                continue;
+            };
+            while capture.is_pcapng() && capture.advance(&mut |lines| self.add_block(lines)).unwrap_or(false) {}
+        }
+        !self.files.is_empty() || !self.log.is_empty()
+    }
+
+    /// During a live capture, reads what was appended to the key logs.
+    pub(super) fn refresh(&mut self) {
+        if !self.is_live {
+            return;
+        }
+        for file in &mut self.files {
+            // The next record tries again, and its connection is reported as without keys until then.
+            let _ = file.read_new_lines(&mut self.log, &mut self.budget);
+        }
+    }
+
+    /// Whether there are so few secrets that a search may be repeated.
+    pub(super) fn is_search_cheap(&self) -> bool {
+        const FEW_SECRETS: usize = 200;
+        self.log.traffic_secrets.len() <= FEW_SECRETS
+    }
+
+    /// Finds the handshake that a TLS 1.3 record with AES-GCM belongs to, newest first. `tried` is the number of traffic
+    /// secrets that are ruled out already, and is updated.
+    ///
+    /// # Errors
+    /// Fails if no secret fits, or if the budget does not allow to try all.
+    pub(super) fn search(&mut self, record: &[u8], tried: &mut usize) -> Result<SecretsId, DecryptionFailure> {
+        /// Most connections soon have a record of at most this many bytes.
+        const SMALL_RECORD: usize = 1024;
+
+        // One search leaves most of the budget to others, above all if a smaller record would do the same for less.
+        let share = if record.len() <= SMALL_RECORD { 2 } else { 16 };
+        let untried = self.log.traffic_secrets.len() - *tried;
+        if untried as u64 > self.budget.attempts_for(record) / share {
+            return Err(DecryptionFailure::SearchLimit);
+        }
+
+        for &(id, index) in &self.log.traffic_secrets[self.search_keys.len()..] {
+            let secret = self.log[id].traffic[usize::from(index)].expect("only logged secrets are listed");
+            self.search_keys.push((id, WriteKey::for_aes(&secret)));
+        }
+        for (id, key) in self.search_keys[*tried..].iter().rev() {
+            self.budget.spend(record);
+            if key.number_of(record).is_some() {
+                return Ok(*id);
+            }
+        }
+        *tried = self.search_keys.len();
+        Err(DecryptionFailure::NoHandshake)
+    }
+
+    /// The key log of one handshake.
+    pub(crate) fn lines_of(&self, id: SecretsId) -> String {
+        let mut lines = String::new();
+        self.log[id].write(&mut lines);
+        lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn searches_stop_at_their_budget_and_try_no_secret_twice() {
+        let mut secrets = TlsSecrets::default();
+        for number in 0..10 {
+            secrets.add_block(format!("CLIENT_TRAFFIC_SECRET_0 {number:064x} {number:064x}").as_bytes());
+        }
+        let record = [0; 100];
+        secrets.budget = SearchBudget(25 * SearchBudget::cost_of(&record));
+
+        let mut tried = 0;
+        for _ in 0..3 {
+            assert_eq!(secrets.search(&record, &mut tried), Err(DecryptionFailure::NoHandshake));
+        }
+        assert_eq!(secrets.search(&record, &mut 0), Err(DecryptionFailure::SearchLimit));
+        secrets.budget.earn(&record);
+        assert_eq!(secrets.search(&record, &mut 0), Err(DecryptionFailure::NoHandshake));
+    }
+}

@@ -1,0 +1,269 @@
+//! Tests decryption without Wireshark. `tests/epan/decryption.rs` compares it with the plugin.
+
+use std::fmt::Write;
+use std::fs;
+use std::io::ErrorKind;
+
+use expect_test::expect;
+use kraft::{NotRead, ReadStep, Reader, Report, Verdict, report_from};
+
+use crate::docs::testing_page::empty_folder;
+use crate::support::command::{run, run_with_input};
+use crate::support::random::Random;
+use crate::support::recordings::{only_alarm, read_capture};
+use crate::support::secrets_capture::SecretsCapture;
+
+const VARIETY: &str = "captures/tls/variety.pcapng";
+const VARIETY_RECORDS: usize = 378;
+const LATE_START: &str = "captures/tls/late-start.pcapng";
+/// 100 records on a port that is not known to be Kafka's.
+const ON_OTHER_PORT: &str = "captures/records/tls-java-with-keys.pcapng";
+
+fn parts_of(path: &str) -> SecretsCapture {
+    SecretsCapture::parse(&read_capture(path))
+}
+
+/// Writes a file with a name of its own, and returns its path.
+fn write(name: &str, content: impl AsRef<[u8]>) -> String {
+    let path = empty_folder(&format!("tls-{name}")).join(name);
+    fs::write(&path, content).expect("the folder should be writable");
+    path.display().to_string()
+}
+
+fn report_of(capture: &SecretsCapture) -> Report {
+    report_from(&capture.with_secrets_after(0)[..]).expect("it is a capture")
+}
+
+fn texts(not_read: &[NotRead]) -> String {
+    Vec::from_iter(not_read.iter().map(|entry| &*entry.text)).join("\n")
+}
+
+/// The key log of this many other connections with TLS 1.3.
+fn unrelated_keys(connections: u32) -> String {
+    let mut lines = String::new();
+    for number in 0..connections {
+        for label in [
+            "CLIENT_HANDSHAKE_TRAFFIC_SECRET",
+            "CLIENT_TRAFFIC_SECRET_0",
+            "SERVER_TRAFFIC_SECRET_0",
+        ] {
+            let _ = writeln!(lines, "{label} {number:064x} {number:096x}");
+        }
+    }
+    lines
+}
+
+#[test]
+fn all_sources_of_secrets_give_all_records() {
+    for (path, count) in [(VARIETY, VARIETY_RECORDS), (ON_OTHER_PORT, 100)] {
+        let expected = run(&["records", path]);
+        assert_eq!(
+            (expected.status, expected.stdout.lines().count(), &*expected.stderr),
+            (0, count, "")
+        );
+
+        let mut capture = parts_of(path);
+        let keys = write("sources.keys", capture.key_log.trim_end().replace('\n', "\r\n"));
+        let bare = write("bare.pcapng", capture.without_secrets());
+        assert_eq!(run(&["records", "--keys", &keys, &bare]), expected);
+        assert_eq!(
+            run_with_input(&["records", "--keys", &keys, "-"], &capture.without_secrets()),
+            expected
+        );
+        assert_eq!(run_with_input(&["records", "-"], &read_capture(path)), expected);
+
+        // The secrets are at the end of the second file.
+        let later = capture.packets.split_off(capture.packets.len() / 2);
+        let first = write("first.pcapng", capture.without_secrets());
+        capture.packets = later;
+        let second = write("second.pcapng", capture.with_secrets_after(capture.packets.len()));
+        assert!(run(&["records", &first, &second]).stdout == expected.stdout);
+    }
+}
+
+#[test]
+fn in_a_stream_the_secrets_apply_from_where_they_stand() {
+    let capture = parts_of(VARIETY);
+    let report = report_from(&capture.with_secrets_after(capture.packets.len() / 2)[..]).expect("it is a capture");
+    assert!((1..report_of(&capture).capture.messages).contains(&report.capture.messages));
+    expect![[r#"
+        6 connections are encrypted, the first one to 10.87.0.1:9094
+        A TLS record could not be decrypted, on a connection to 10.87.0.1:9094 whose other records were"#]]
+    .assert_eq(&texts(&report.not_read));
+}
+
+#[test]
+fn a_key_log_may_grow_after_the_first_records_of_a_connection() {
+    let capture = parts_of(VARIETY);
+    let packets = capture.without_secrets();
+    let first_request = kraft::messages(VARIETY)
+        .expect("it is a capture")
+        .next()
+        .expect("it has messages")
+        .frame();
+
+    let keys = write("growing.keys", "");
+    let mut reader = Reader::new()
+        .stream("", &packets[..])
+        .keys(&keys)
+        .start()
+        .expect("an empty key log is valid");
+    for frame in 1.. {
+        // At first, a line is only half written.
+        if frame == first_request {
+            fs::write(&keys, &capture.key_log[..120]).expect("the file is writable");
+        } else if frame == first_request + 4 {
+            fs::write(&keys, &capture.key_log).expect("the file is writable");
+        }
+        if reader.step() == ReadStep::End {
+            break;
+        }
+    }
+    let report = reader.report();
+    assert_eq!(texts(&report.not_read), "");
+    assert_eq!(report.capture, report_of(&capture).capture);
+}
+
+#[test]
+fn connections_that_are_older_than_the_capture_show_their_fault() {
+    let mut capture = parts_of(LATE_START);
+    capture.key_log += &unrelated_keys(100);
+    let report = report_of(&capture);
+    assert_eq!(only_alarm(&report).rule, "records_rejected");
+    assert_eq!(texts(&report.not_read), "");
+}
+
+#[test]
+fn a_damaged_packet_costs_few_records_and_is_reported() {
+    let original = parts_of(VARIETY);
+    let (all, _) = original.read_values();
+    let mut random = Random::new();
+    let mut lost = 0;
+    for kind in 0..40 {
+        let mut capture = original.clone();
+        // Half of the damage is in the header of a record.
+        let byte = random.below(if kind < 20 { 5 } else { 10_000 });
+        capture.damage(kind, random.below(10_000), byte);
+        let (values, not_read) = capture.read_values();
+        assert!(values.iter().all(|value| all.contains(value)), "{kind}");
+        assert!(values.len() == all.len() || !not_read.is_empty(), "{kind}");
+        lost += all.len() - values.len();
+    }
+    expect!["53"].assert_eq(&lost.to_string());
+}
+
+#[test]
+fn tls_1_3_needs_no_client_hello() {
+    let mut capture = parts_of(VARIETY);
+    let messages = report_of(&capture).capture.messages;
+    capture.damage(0, 0, 0);
+    assert_eq!(report_of(&capture).capture.messages, messages);
+}
+
+#[test]
+fn the_time_of_an_unreadable_record_is_not_added_to_the_next_message() {
+    let mut capture = parts_of(LATE_START);
+    for packet in (0..400).step_by(3) {
+        capture.damage(1, packet, 20);
+    }
+    let report = report_of(&capture);
+    assert_eq!(only_alarm(&report).rule, "records_rejected");
+    assert!(report.resolved.is_empty(), "{report}");
+}
+
+#[test]
+fn each_reason_is_named_with_its_count() {
+    let not_read = |path, change: fn(&str) -> String| {
+        let mut capture = parts_of(path);
+        capture.key_log = capture.key_log.lines().map(|line| change(line) + "\n").collect();
+        texts(&report_of(&capture).not_read)
+    };
+    let without_tls_1_2 = |line: &str| line.replace("RSA ", "# ").replace("CLIENT_RANDOM", "#");
+    let without_server = |line: &str| line.replace("SERVER_TRAFFIC", "OTHER");
+    let wrong = |line: &str| format!("{}00000000", &line[..line.len().saturating_sub(8)]);
+
+    expect!["8 of 18 connections have no keys. The first one goes to 10.87.0.1:9094"]
+        .assert_eq(&not_read(VARIETY, without_tls_1_2));
+    expect!["10 of 18 connections have no keys. The first one goes to 10.87.0.1:9094"]
+        .assert_eq(&not_read(VARIETY, without_server));
+    expect!["18 of 18 connections have TLS records that the secrets of the handshake do not open. The first one goes to 10.87.0.1:9094"].assert_eq(&not_read(VARIETY, wrong));
+    expect!["4 of 4 connections have no complete TLS handshake in the capture, and no key that fits. The first one goes to 10.87.0.1:9094"].assert_eq(&not_read(LATE_START, wrong));
+    expect!["5 of 5 connections have no keys. The first one goes to 127.0.0.1:32094"]
+        .assert_eq(&not_read(ON_OTHER_PORT, without_server));
+    expect!["The traffic to 127.0.0.1:32094 is encrypted. A broker runs on that host, and none of its clients was served in readable traffic"].assert_eq(&not_read(ON_OTHER_PORT, |_| unrelated_keys(1)));
+}
+
+#[test]
+fn another_cipher_suite_is_named_with_the_command_that_reads_it() {
+    let outcome = run(&["records", "captures/tls/cbc.pcapng"]);
+    assert_eq!(outcome.status, 3);
+    expect![[r#"
+        kraftshark: 2 of 2 connections have the cipher suite TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA384, which kraftshark does not decrypt. The first one goes to 10.87.0.1:9094. Use the plugin: tshark -q -r FILE -z kraft,report. If the keys are not in the file, add -o tls.keylog_file:KEYLOG
+    "#]].assert_eq(&outcome.stderr);
+}
+
+#[test]
+fn other_protocols_stay_out_of_the_report() {
+    const HTTPS: &str = "captures/tls/https.pcapng";
+    for reader in [Reader::new().file(HTTPS), Reader::new().file(HTTPS).port(443)] {
+        let report = reader.report().expect("it is a capture");
+        assert_eq!(report.verdict, Verdict::NoKafka, "{report}");
+        assert!(!report.to_string().contains("443"), "{report}");
+    }
+
+    // Each session is decrypted, also the resumed ones. They use a port of Kafka for something else.
+    let report = kraft::report("captures/tls/resumed.pcapng").expect("it is a capture");
+    assert_eq!(report.capture.messages, 0);
+    expect!["10483 bytes could not be read as Kafka requests or their responses, on 4 connections, the first one to 10.87.0.1:9094"].assert_eq(&texts(&report.not_read));
+}
+
+#[test]
+fn a_file_that_is_no_key_log_is_an_error_that_quotes_nothing() {
+    let private_key = write("key.pem", "-----BEGIN PRIVATE KEY-----\nc2VjcmV0\n");
+    for path in [&*private_key, "captures/records/shop.pcap"] {
+        let error = Reader::new()
+            .file(VARIETY)
+            .keys(path)
+            .report()
+            .expect_err("it is no key log");
+        assert_eq!(error.kind(), ErrorKind::InvalidData);
+        assert!(!error.to_string().contains("c2VjcmV0"));
+    }
+}
+
+#[test]
+fn a_key_log_of_100_000_connections_takes_less_than_100_mb() {
+    let keys = write("large.keys", unrelated_keys(100_000));
+    let memory = allocation_counter::measure(|| {
+        let records = Reader::new().file(VARIETY).keys(&keys).records();
+        assert_eq!(records.expect("it is a capture").count(), VARIETY_RECORDS);
+    });
+    assert!(memory.bytes_max < 100_000_000, "{}", memory.bytes_max);
+}
+
+#[test]
+fn an_extract_has_only_the_secrets_of_its_connections() {
+    let out = empty_folder("tls-extract").join("out.pcapng");
+    let path = out.to_str().expect("the path is UTF-8");
+    let outcome = run(&["extract", "--client", "hello-retry", VARIETY, "-w", path]);
+    assert!(
+        outcome.stderr.contains("The file has the TLS secrets of"),
+        "{outcome:?}"
+    );
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::PermissionsExt;
+        assert_eq!(
+            out.metadata().expect("it was written").permissions().mode() & 0o777,
+            0o600
+        );
+    }
+    assert_eq!(kraft::records(path).expect("it is a capture").count(), 9);
+
+    let with_those_keys = SecretsCapture {
+        key_log: parts_of(path).key_log,
+        ..parts_of(VARIETY)
+    };
+    let extracted = report_of(&parts_of(path));
+    assert_eq!(report_of(&with_those_keys).capture.messages, extracted.capture.messages);
+}
