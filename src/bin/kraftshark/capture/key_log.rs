@@ -15,18 +15,18 @@ use crate::messages::open;
 /// It is in a [`private_directory`], and not beside the capture. A child that outlives the program may create the file
 /// again after it was removed, and would make it readable by all. The path is absolute, because the program may change
 /// its working directory.
-pub struct KeyLog(PathBuf);
+pub struct ProgramKeyLog(PathBuf);
 
-impl KeyLog {
+impl ProgramKeyLog {
     /// Names a new key log, without creating the file.
     ///
     /// # Errors
     /// If there is no private directory.
-    pub fn new() -> io::Result<KeyLog> {
+    pub fn new() -> io::Result<ProgramKeyLog> {
         // In a container, each run may have the same process id.
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let name = format!("{}-{}.keys", now.as_millis(), process::id());
-        Ok(KeyLog(private_directory()?.join(name)))
+        Ok(ProgramKeyLog(private_directory()?.join(name)))
     }
 
     /// The absolute path of the key log.

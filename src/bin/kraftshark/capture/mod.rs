@@ -17,7 +17,7 @@ use kraft::{NotRead, NotReadReason};
 use nix::sys::signal::Signal;
 
 use self::dumpcap::Dumpcap;
-use self::key_log::KeyLog;
+use self::key_log::ProgramKeyLog;
 use self::program::Interrupts;
 use self::system::{create_private, remove};
 use crate::arguments::CaptureArguments;
@@ -44,7 +44,7 @@ pub struct Outcome {
 pub fn run(arguments: &CaptureArguments) -> io::Result<Outcome> {
     let file = &arguments.file;
     let name = file.display();
-    let keys = KeyLog::new()?;
+    let keys = ProgramKeyLog::new()?;
     let redirects_stdout = arguments.options.reserves_stdout() || arguments.options.mask;
     let mut command = program::command(&arguments.program, redirects_stdout);
     command.envs(keys.environment(arguments.java_agent.as_deref())?);
@@ -102,7 +102,7 @@ fn print_failure(status: ExitStatus) {
 }
 
 /// Moves the keys from the key log into the capture. If that fails, keeps the key log and returns its path.
-fn add_keys(file: &Path, keys: &KeyLog, has_program_run: bool) -> Option<PathBuf> {
+fn add_keys(file: &Path, keys: &ProgramKeyLog, has_program_run: bool) -> Option<PathBuf> {
     match keys.inject(file) {
         Ok(0) if has_program_run => print_message(NO_KEYS),
         Ok(_) => {}
