@@ -48,8 +48,8 @@ type AliasTable = [(&'static str, &'static [AliasSource])];
 /// The last two are also the names of a few decoded fields, so without an alias they would be valid and find little.
 const GUESSED_NAMES: &AliasTable = &[
     (generated::REQUEST, &[Message(Request)]),
-    ("kraft.response", &[Message(Response)]),
-    ("kraft.topic_name", &[Subject(FieldSubject::Topic)]),
+    (generated::RESPONSE, &[Message(Response)]),
+    (generated::TOPIC_ALIAS, &[Subject(FieldSubject::Topic)]),
 ];
 
 /// The everyday names of `packet-kafka.c`. `docs/built-in.md` lists them.

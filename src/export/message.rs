@@ -17,6 +17,7 @@ use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::decode::sasl;
 use crate::diagnosis::log::ExpertItem;
 use crate::facts::partitions::HIGH_WATERMARK;
+use crate::net::pdus::PduKind;
 use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, generated, header};
@@ -41,6 +42,8 @@ use crate::util::time::Timestamp;
 /// A message has all fields that are on the wire, including those of records and of the message inside an Envelope. A
 /// null field is replaced by `kraft.null`. Secrets are [`Value::Hidden`].
 ///
+/// As in a display filter, each response has `kraft.response`, and `kraft.topic_name` has the topics of any message.
+///
 /// A message also has generated fields such as `kraft.error`, `kraft.topic.name`, `kraft.time` and `kraft.expert.NAME`.
 /// As in tshark without `-2`, these depend only on earlier frames: a topic id has no name until a message has revealed
 /// it. The following fields never exist:
@@ -51,8 +54,7 @@ use crate::util::time::Timestamp;
 /// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](crate::report::Report)
 ///   has these, and what `kraft.problem`, `kraft.warning` and `kraft.diagnosis` show.
 /// - `kraft.avro`, `kraft.avro.field` and the notes about Avro. Records have the decoded keys and values.
-/// - The aliases for display filters: `kraft.request`, and `kraft.response` and `kraft.topic_name` where they are not on
-///   the wire. Use [`is_request`](Message::is_request) and `kraft.topic.name`.
+/// - `kraft.request`. Use [`is_request`](Message::is_request).
 /// - `kraft` itself, `kraft.expert.internal_error`, and the names of other dissectors, such as `kafka.topic_name` and
 ///   `tcp.port`.
 ///
@@ -85,6 +87,8 @@ struct MessageData {
     api: Option<(i16, i16)>,
     info: String,
     fields: Vec<(Cow<'static, str>, Value)>,
+    /// The index of the first alias in `fields`. Aliases come last, and are only found by name.
+    aliases_start: usize,
     /// The object tree of the body, or why there is none.
     body: Result<DecodedField, &'static str>,
     /// An estimate of the memory that all this takes, in bytes.
@@ -112,6 +116,8 @@ impl Message {
                 collector.add_finding(finding);
             }
         }
+        let aliases_start = collector.fields.len();
+        collector.add_aliases();
 
         let mut info = String::new();
         summary.write_line(pdu.captured, tape, analysis, &mut info);
@@ -132,6 +138,7 @@ impl Message {
             api,
             info,
             fields: collector.fields,
+            aliases_start,
             body,
             // The list of fields has the same values as the tree.
             memory_usage: size_of::<MessageData>() + pdu.captured.len() + 2 * (TREE_BUDGET - tree.budget),
@@ -327,9 +334,11 @@ impl Message {
             .map(|(_, value)| value)
     }
 
-    /// All fields with their filter names, in wire order. Generated fields about the whole message come last.
+    /// All fields with their filter names, in wire order. Generated fields about the whole message come last. As in
+    /// the packet details, `kraft.response` and `kraft.topic_name` are only listed where they are on the wire.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &Value)> {
-        self.content.fields.iter().map(|(name, value)| (&**name, value))
+        let listed = &self.content.fields[..self.content.aliases_start];
+        listed.iter().map(|(name, value)| (&**name, value))
     }
 }
 
@@ -573,6 +582,28 @@ impl FieldCollector<'_> {
                 FieldValue::Text { prefix } => self.add(name, lossy_text(payload(self.pdu.captured, at, len, prefix))),
                 _ => {}
             }
+        }
+    }
+
+    /// Adds the values that the plugin has as hidden items, under names that some messages also have on the wire.
+    fn add_aliases(&mut self) {
+        if self.summary.direction == Direction::Response && self.summary.kind == PduKind::Message {
+            self.add(generated::RESPONSE, Value::Struct);
+        }
+        for (id, at, len, value) in subject::values_outside_records(self.tape.events()) {
+            let Some((field, name)) = field_with_filter_name(id) else {
+                continue;
+            };
+            if subject_of(field) != Some(FieldSubject::Topic) || name == generated::TOPIC_ALIAS {
+                continue;
+            }
+            let bytes = payload(self.pdu.captured, at, len, value.prefix());
+            let topic = match value {
+                FieldValue::Text { .. } => Some(lossy_text(bytes)),
+                FieldValue::Uuid => self.analysis.read_topic_name(to_uuid(bytes), lossy_text),
+                _ => None,
+            };
+            self.add(generated::TOPIC_ALIAS, topic);
         }
     }
 

@@ -11,6 +11,10 @@ pub(crate) const SECRET: &str = "kraft.secret";
 pub(crate) const UUID: &str = "kraft.uuid";
 /// Marks each request.
 pub(crate) const REQUEST: &str = "kraft.request";
+/// Marks each response. Some structs on the wire have this name, too.
+pub(crate) const RESPONSE: &str = "kraft.response";
+/// An alias for the topics of any message. Some fields on the wire have this name, too.
+pub(crate) const TOPIC_ALIAS: &str = "kraft.topic_name";
 /// The frame of the response.
 pub(crate) const RESPONSE_IN: &str = "kraft.response_in";
 /// The frame of the request.

@@ -61,6 +61,42 @@ fn first_pass_messages_have_the_on_demand_fields() {
 }
 
 #[test]
+fn topic_name_and_response_have_the_values_of_tshark() {
+    for capture in [
+        "records/shop.pcap",
+        "records/coordinators.pcap",
+        "kafka/all-4.4.pcap",
+        "kafka/old-3.9.pcap",
+    ] {
+        let file = tshark().readable_copy(&Path::new("captures").join(capture));
+        let fields = ["-eframe.number", "-ekraft.topic_name", "-ekraft.response"];
+        let json = tshark().run(&[&["-r", &file, "-Tjson"][..], &fields].concat());
+        let packets: Vec<serde_json::Value> = serde_json::from_str(&json).expect("tshark prints JSON");
+        let all: Vec<Message> = messages(capture).collect();
+        assert!(all.iter().any(|message| message.has("kraft.topic_name")), "{capture}");
+
+        for (frame, packet) in (1..).zip(&packets) {
+            let plugin = |name: &str| packet["_source"]["layers"][name].as_array().into_iter().flatten();
+            let in_frame = all.iter().filter(|message| message.frame() == frame);
+            let library = |name| in_frame.clone().flat_map(move |message| message.values(name));
+            // Some versions of tshark leave out empty strings.
+            let ours = library("kraft.topic_name")
+                .filter_map(Value::as_str)
+                .filter(|topic| !topic.is_empty());
+            let theirs = plugin("kraft.topic_name")
+                .filter_map(serde_json::Value::as_str)
+                .filter(|topic| !topic.is_empty());
+            assert_eq!(Vec::from_iter(ours), Vec::from_iter(theirs), "{capture}, frame {frame}");
+            assert_eq!(
+                library("kraft.response").count(),
+                plugin("kraft.response").count(),
+                "{capture}, frame {frame}"
+            );
+        }
+    }
+}
+
+#[test]
 fn messages_know_every_name_of_the_plugin() {
     let message = messages("faults/errors-v4.pcap")
         .next()
