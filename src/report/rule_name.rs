@@ -9,6 +9,7 @@ use std::str::FromStr;
 use super::scope::similar_names;
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
 use crate::checks::all_rules;
+use crate::schema::error_codes::ERROR_CODES;
 
 /// The diagnostics of [`decode()`](crate::decode()) that are neither faults nor rules.
 const DECODER_CHECKS: [&str; 6] = [
@@ -79,7 +80,10 @@ impl FromStr for RuleName {
         if let Some(name) = known.iter().find(|known| **known == name) {
             return Ok(RuleName::of_entry(name));
         }
+        let is_error_code = ERROR_CODES.iter().any(|error| error.name.eq_ignore_ascii_case(name));
         let advice = match similar_names(name, &known)[..] {
+            // A rule with a similar name may be about something else.
+            _ if is_error_code => "That is a Kafka error code. --json has the rule of each entry".to_owned(),
             [] => "--json has the rule of each entry".to_owned(),
             ref similar => format!("Similar: {}", similar.join(", ")),
         };

@@ -208,6 +208,13 @@ fn the_check_passes_if_all_problems_are_allowed() {
     assert_eq!((with_both.status, &*with_both.stdout), (0, &*with_one.stdout));
     assert_eq!(check(&["--client", "10.20.0.12"]).status, 0);
 
+    let error_code = check(&["--allow", "MESSAGE_TOO_LARGE"]);
+    assert_eq!(error_code.status, 2);
+    assert!(
+        error_code.stderr.contains("no such rule. That is a Kafka error code"),
+        "{error_code:?}"
+    );
+
     let misspelled = check(&["--allow", "duplicate_registraton"]);
     assert_eq!(misspelled.status, 2);
     assert!(
