@@ -47,7 +47,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('records', 'records', [CompletionResultType]::ParameterValue, 'Print each record that a client has produced or consumed, as a line of JSON')
             [CompletionResult]::new('messages', 'messages', [CompletionResultType]::ParameterValue, 'Print each request and response as a line of JSON')
             [CompletionResult]::new('baseline', 'baseline', [CompletionResultType]::ParameterValue, 'Print how the programs behave, as lines that stay the same from run to run')
-            [CompletionResult]::new('extract', 'extract', [CompletionResultType]::ParameterValue, 'Write a small capture with the connections of one problem, client, group or topic')
+            [CompletionResult]::new('extract', 'extract', [CompletionResultType]::ParameterValue, 'Write a small capture with the connections of one problem, warning, client, group or topic')
             [CompletionResult]::new('capture', 'capture', [CompletionResultType]::ParameterValue, 'Capture the traffic and TLS keys of a program, then print the report (Linux only)')
             [CompletionResult]::new('decode', 'decode', [CompletionResultType]::ParameterValue, 'Decode and check messages from hex or raw bytes, without a capture')
             [CompletionResult]::new('help', 'help', [CompletionResultType]::ParameterValue, 'Print this message or the help of the given subcommand(s)')
@@ -81,6 +81,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('--topic', '--topic', [CompletionResultType]::ParameterName, 'Print only the records of this topic, given by name or by id; repeatable')
             [CompletionResult]::new('--direction', '--direction', [CompletionResultType]::ParameterName, 'Print only the records that are produced, or only those that are fetched')
             [CompletionResult]::new('--schemas', '--schemas', [CompletionResultType]::ParameterName, 'Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder')
+            [CompletionResult]::new('--client', '--client', [CompletionResultType]::ParameterName, 'Print only the lines of this client; repeatable')
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, if its traffic is not recognized')
             [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
@@ -89,6 +90,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
         }
         'kraftshark;messages' {
             [CompletionResult]::new('--api', '--api', [CompletionResultType]::ParameterName, 'Print only the messages of this API, given by name or by key; repeatable')
+            [CompletionResult]::new('--client', '--client', [CompletionResultType]::ParameterName, 'Print only the lines of this client; repeatable')
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, if its traffic is not recognized')
             [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
@@ -96,8 +98,10 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             break
         }
         'kraftshark;baseline' {
+            [CompletionResult]::new('--client', '--client', [CompletionResultType]::ParameterName, 'Print only the lines of this client; repeatable')
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, if its traffic is not recognized')
             [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; repeatable')
+            [CompletionResult]::new('--api-versions', '--api-versions', [CompletionResultType]::ParameterName, 'List each API with the highest version that the client has used')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break
@@ -106,6 +110,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('-w', '-w', [CompletionResultType]::ParameterName, 'The pcapng file to create. It must not exist')
             [CompletionResult]::new('--write', '--write', [CompletionResultType]::ParameterName, 'The pcapng file to create. It must not exist')
             [CompletionResult]::new('--problem', '--problem', [CompletionResultType]::ParameterName, 'Keep the problem with this number in the report of the same files and options')
+            [CompletionResult]::new('--warning', '--warning', [CompletionResultType]::ParameterName, 'Keep the warning with this number')
             [CompletionResult]::new('--client', '--client', [CompletionResultType]::ParameterName, 'Keep only what concerns this client; repeatable')
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Keep only what concerns this group and its members; repeatable')
             [CompletionResult]::new('-t', '-t', [CompletionResultType]::ParameterName, 'Keep only what concerns this topic, its producers and its consumers; repeatable')
@@ -158,7 +163,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('records', 'records', [CompletionResultType]::ParameterValue, 'Print each record that a client has produced or consumed, as a line of JSON')
             [CompletionResult]::new('messages', 'messages', [CompletionResultType]::ParameterValue, 'Print each request and response as a line of JSON')
             [CompletionResult]::new('baseline', 'baseline', [CompletionResultType]::ParameterValue, 'Print how the programs behave, as lines that stay the same from run to run')
-            [CompletionResult]::new('extract', 'extract', [CompletionResultType]::ParameterValue, 'Write a small capture with the connections of one problem, client, group or topic')
+            [CompletionResult]::new('extract', 'extract', [CompletionResultType]::ParameterValue, 'Write a small capture with the connections of one problem, warning, client, group or topic')
             [CompletionResult]::new('capture', 'capture', [CompletionResultType]::ParameterValue, 'Capture the traffic and TLS keys of a program, then print the report (Linux only)')
             [CompletionResult]::new('decode', 'decode', [CompletionResultType]::ParameterValue, 'Decode and check messages from hex or raw bytes, without a capture')
             [CompletionResult]::new('help', 'help', [CompletionResultType]::ParameterValue, 'Print this message or the help of the given subcommand(s)')

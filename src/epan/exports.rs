@@ -1,5 +1,5 @@
 //! The options `-z kraft,records`, `kraft,messages` and `kraft,baseline`, which print the lines of these subcommands of
-//! `kraftshark`. The command uses them for TLS.
+//! `kraftshark`.
 //!
 //! Only the records take a display filter. While a packet is dissected, the batches of its PDUs are stored. They are exported
 //! if the packet then matches. A Produce response need not match.
@@ -18,6 +18,7 @@ use crate::export::records::export::RecordExport;
 use crate::export::records::transfer::{RecordFilter, Transfer};
 use crate::report::NotRead;
 use crate::report::not_read::{self, ResetLoss};
+use crate::report::scope::ClientFilter;
 use crate::state::State;
 
 /// Whether `-z kraft,messages` prints records. The decoder asks for that while the plugin's state is borrowed.
@@ -53,11 +54,13 @@ impl Exports {
                 return Ok(());
             }
             sys::KRAFT_MESSAGES => {
-                let export = MessageExport::new(arguments.take_apis()?, BufWriter::new(io::stdout()));
+                let mut clients = ClientFilter::default();
+                let apis = arguments.take_apis(&mut clients)?;
+                let export = MessageExport::new(apis, clients, BufWriter::new(io::stdout()));
                 PRINTS_ALL_RECORDS.store(export.needs_records(), Ordering::Relaxed);
                 self.messages = Some(export);
             }
-            _ => self.baseline = Some(BaselineBuilder::default()),
+            _ => self.baseline = Some(BaselineBuilder::new(arguments.take_baseline_options())),
         }
         if !arguments.rest.is_empty() {
             return Err("This option takes no display filter".to_owned());
@@ -103,7 +106,7 @@ impl Exports {
             export.end_session(state);
         }
         if let Some(builder) = &mut self.baseline {
-            *builder = BaselineBuilder::default();
+            *builder = BaselineBuilder::new(std::mem::take(&mut builder.options));
         }
         let is_running = self.records.is_some() || self.messages.is_some() || self.baseline.is_some();
         if is_running { Some(self) } else { None }
@@ -125,10 +128,11 @@ impl Exports {
             sys::KRAFT_RECORDS => self.records.take().map(|printer| printer.finish(of_capture, state)),
             sys::KRAFT_MESSAGES => self.messages.take().map(|mut export| {
                 export.finish(state)?;
+                export.clients.require_known(state)?;
                 Ok(export.not_read(of_capture))
             }),
             _ => self.baseline.take().map(|builder| {
-                let baseline = builder.finish(of_capture, state);
+                let baseline = builder.finish(of_capture, state)?;
                 write!(io::stdout(), "{baseline}")?;
                 Ok(baseline.not_read)
             }),
@@ -137,6 +141,8 @@ impl Exports {
             Some(Ok(not_read)) => not_read.iter().map(ToString::to_string).collect(),
             // A reader that has closed the pipe does not want more.
             Some(Err(error)) if error.kind() == ErrorKind::BrokenPipe => Vec::new(),
+            // A selected client is not in the capture.
+            Some(Err(error)) if error.kind() == ErrorKind::InvalidInput => vec![error.to_string()],
             Some(Err(error)) => vec![format!("The output cannot be written: {error}")],
             // A panic has lost the export, or the option was given twice.
             None => vec!["The output may be incomplete. Use kraftshark".to_owned()],
@@ -218,9 +224,10 @@ impl RecordPrinter {
     fn finish(mut self, of_capture: Vec<NotRead>, state: &State) -> io::Result<Vec<NotRead>> {
         self.export.finish(state);
         self.print();
-        match self.failure {
-            Some(error) => Err(error),
-            None => Ok(self.export.not_read(of_capture, state)),
+        if let Some(error) = self.failure {
+            return Err(error);
         }
+        self.export.require_known_clients(state)?;
+        Ok(self.export.not_read(of_capture, state))
     }
 }

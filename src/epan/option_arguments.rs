@@ -1,9 +1,10 @@
 //! Parses the arguments of `-z kraft,NAME` that precede the display filter, such as `,topic=orders`.
 
+use crate::export::baseline::BaselineOptions;
 use crate::export::message_json::find_api;
 use crate::export::records::record::RecordDirection;
 use crate::export::records::transfer::RecordFilter;
-use crate::report::scope::Narrowing;
+use crate::report::scope::{ClientFilter, Narrowing};
 use crate::schema::Api;
 
 /// The text after the name of an option, of which arguments are taken from the start.
@@ -13,20 +14,23 @@ pub(super) struct OptionArguments<'a> {
 }
 
 impl OptionArguments<'_> {
-    /// Takes `,topic=NAME` and `,direction=DIRECTION`.
+    /// Takes `,client=ID`, `,topic=NAME` and `,direction=DIRECTION`.
     ///
     /// # Errors
     /// If the direction is neither `produce` nor `fetch`, or is given twice.
     pub(super) fn take_record_filter(&mut self) -> Result<RecordFilter, String> {
         let mut filter = RecordFilter::default();
         loop {
+            self.take_clients(&mut filter.clients);
             if let Some(topic) = self.take(",topic=") {
                 filter.topics.push(topic);
             } else if let Some(direction) = self.take(",direction=") {
                 filter.direction = Some(match (filter.direction, &*direction) {
                     (None, "produce") => RecordDirection::Produce,
                     (None, "fetch") => RecordDirection::Fetch,
-                    _ => return Err("Use [,topic=NAME]...[,direction=produce|fetch][,FILTER]".to_owned()),
+                    _ => {
+                        return Err("Use [,client=ID]...[,topic=NAME]...[,direction=produce|fetch][,FILTER]".to_owned());
+                    }
                 });
             } else {
                 return Ok(filter);
@@ -50,16 +54,36 @@ impl OptionArguments<'_> {
         }
     }
 
-    /// Takes `,api=NAME`.
+    /// Takes `,api=NAME`, and adds each `,client=ID` among them to `clients`.
     ///
     /// # Errors
     /// If an API is unknown.
-    pub(super) fn take_apis(&mut self) -> Result<Vec<&'static Api>, String> {
+    pub(super) fn take_apis(&mut self, clients: &mut ClientFilter) -> Result<Vec<&'static Api>, String> {
         let mut apis = Vec::new();
+        self.take_clients(clients);
         while let Some(name) = self.take(",api=") {
             apis.push(find_api(&name).map_err(|error| error.to_string())?);
+            self.take_clients(clients);
         }
         Ok(apis)
+    }
+
+    /// Takes `,client=ID` and `,api-versions`.
+    pub(super) fn take_baseline_options(&mut self) -> BaselineOptions {
+        let mut options = BaselineOptions::default();
+        self.take_clients(&mut options.clients);
+        if let Some(rest) = self.rest.strip_prefix(",api-versions") {
+            self.rest = rest;
+            options.has_api_versions = true;
+        }
+        self.take_clients(&mut options.clients);
+        options
+    }
+
+    fn take_clients(&mut self, clients: &mut ClientFilter) {
+        while let Some(client) = self.take(",client=") {
+            clients.add(client);
+        }
     }
 
     /// If the rest starts with `prefix`, takes it and the value up to the next comma. In a value, `%2C` is a comma and

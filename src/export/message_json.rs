@@ -14,9 +14,11 @@ use super::object_tree::{field_name, spec_of};
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::expert::{ExpertGroup, Severity};
 use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
+use crate::facts::client::ClientKey;
 use crate::net::pdus::PduKind;
 use crate::net::recognize::Side;
 use crate::report::not_read::{CountedItems, describe_oversized_messages};
+use crate::report::scope::ClientFilter;
 use crate::report::{NotRead, NotReadReason};
 use crate::schema::error_codes::ErrorCode;
 use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
@@ -25,6 +27,7 @@ use crate::schema::{self, APIS, Api, Direction, FieldType, header};
 use crate::state::State;
 use crate::state::capture::coverage::count_with_example;
 use crate::state::connection::copies::{CopyStatus, OriginalsOnly};
+use crate::util::pdu::PduId;
 use crate::util::text::kafka_uuid;
 
 /// Looks up an API that the user has named: `Metadata` in any case, or an API key in decimal.
@@ -47,6 +50,8 @@ pub(crate) struct MessageExport<W> {
     out: W,
     /// The APIs whose messages are written; empty for all.
     apis: Vec<&'static Api>,
+    /// The clients whose requests and responses are written.
+    pub(crate) clients: ClientFilter,
     /// The lines of the messages that may be copies of others.
     suspects: OriginalsOnly<Vec<u8>>,
     /// The error that has ended the output.
@@ -61,10 +66,11 @@ pub(crate) struct MessageExport<W> {
 
 impl<W: Write> MessageExport<W> {
     /// Creates an export of the messages of some APIs, or of all if `apis` is empty.
-    pub(crate) fn new(apis: Vec<&'static Api>, out: W) -> MessageExport<W> {
+    pub(crate) fn new(apis: Vec<&'static Api>, clients: ClientFilter, out: W) -> MessageExport<W> {
         MessageExport {
             out,
             apis,
+            clients,
             suspects: OriginalsOnly::default(),
             failure: None,
             damaged: None,
@@ -109,6 +115,9 @@ impl<W: Write> MessageExport<W> {
         if !self.is_selected(summary) || copies.status(id) == CopyStatus::Copy {
             return Ok(());
         }
+        if !self.is_of_selected_client(summary.request.unwrap_or(id), summary, pdu, &analysis.state) {
+            return Ok(());
+        }
         if tape.is_limited() {
             count_with_example(&mut self.oversized, pdu.frame.frame);
         } else if is_damaged(summary, tape) {
@@ -135,6 +144,21 @@ impl<W: Write> MessageExport<W> {
         let key = summary.api.map(|(key, _)| key);
         let is_of_api = self.apis.is_empty() || self.apis.iter().any(|api| Some(api.request.key) == key);
         is_of_api && summary.kind != PduKind::Stray
+    }
+
+    /// Whether a selected client has sent `request`, or a broker has forwarded it for one.
+    fn is_of_selected_client(&mut self, request: PduId, summary: &Summary, pdu: &Pdu, state: &State) -> bool {
+        let sender = state
+            .connection(pdu.connection)
+            .client_key(summary.client_side(pdu.sender), request);
+        if self.clients.selects(sender, state) {
+            return true;
+        }
+        let Some(forwarded) = state.capture.pdus.forwarded_header(request) else {
+            return false;
+        };
+        let id = forwarded.client_id;
+        self.clients.selects(ClientKey { id, ..sender }, state)
     }
 
     /// Writes the messages that were held back. Call this once, after the last frame.

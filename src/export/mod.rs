@@ -8,5 +8,4 @@ pub mod message;
 pub(crate) mod message_json;
 pub(crate) mod object_tree;
 pub(crate) mod records;
-mod stable_name;
 pub mod value;

@@ -131,7 +131,7 @@ impl SampledBatch {
 }
 
 /// The `acks` of a Produce request: 0, 1, or -1 for all in-sync replicas; `None` if it was not captured.
-pub(crate) fn acks(request: &StructView) -> Option<i16> {
+fn acks(request: &StructView) -> Option<i16> {
     request.int(ACKS)?.try_into().ok()
 }
 

@@ -43,6 +43,8 @@ use crate::state::State;
 pub enum ExtractTarget {
     /// The problem with this [number](Entry::number).
     Problem(u32),
+    /// The warning with this [number](Entry::number).
+    Warning(u32),
     /// Some clients, groups or topics.
     Names(Narrowing),
 }
@@ -59,7 +61,7 @@ pub struct Extract {
     pub connections_with_secrets: usize,
     /// The report of the whole captures.
     pub source: Report,
-    /// The problems that the extract should show.
+    /// The problems, or the warning, that the extract should show.
     pub problems: Vec<Entry>,
 }
 
@@ -68,16 +70,25 @@ impl Extract {
     /// lacks or adds, and for each new part that is not read. A problem may need traffic that belongs to nobody in it.
     pub fn differences(&self, written: &Report) -> Vec<String> {
         let mut sentences = Vec::new();
-        for problem in self.problems.iter().filter(|problem| !has_problem(written, problem)) {
-            sentences.push(format!(
-                "The extract does not show this problem in the same way: {}.",
-                problem.text
-            ));
+        for entry in &self.problems {
+            let is_warning = self.source.warnings.contains(entry);
+            let shown = if is_warning {
+                &written.warnings
+            } else {
+                &written.problems
+            };
+            if !has_entry(shown, entry) {
+                let noun = if is_warning { "warning" } else { "problem" };
+                sentences.push(format!(
+                    "The extract does not show this {noun} in the same way: {}.",
+                    entry.text
+                ));
+            }
         }
         for problem in written
             .problems
             .iter()
-            .filter(|problem| !has_problem(&self.source, problem))
+            .filter(|problem| !has_entry(&self.source.problems, problem))
         {
             sentences.push(format!(
                 "Only the extract has this problem, so ignore it: {}.",
@@ -96,9 +107,9 @@ impl Extract {
     }
 }
 
-/// Whether a report has a problem with the same cause and party, whatever its numbers are.
-fn has_problem(report: &Report, wanted: &Entry) -> bool {
-    let mut entries = report.problems.iter().flat_map(Entry::with_related);
+/// Whether a list has an entry with the same cause and party, whatever its numbers are.
+fn has_entry(list: &[Entry], wanted: &Entry) -> bool {
+    let mut entries = list.iter().flat_map(Entry::with_related);
     entries.any(|entry| {
         let has_same_party =
             entry.component == wanted.component || entry.who.iter().any(|who| wanted.who.contains(who));
@@ -196,13 +207,10 @@ impl StreamSelection<'_> {
         let mut problems = Vec::new();
         match target {
             ExtractTarget::Problem(number) => {
-                let mut numbered = diagnosis.problems.iter().zip(&report.problems);
-                let Some((group, entry)) = numbered.find(|(_, entry)| entry.number == Some(*number)) else {
-                    return Err(unknown_problem(*number, report));
-                };
-                self.add_components(group);
-                self.add_proof(group, entry);
-                problems.push(entry.clone());
+                problems.push(self.add_numbered("problem", *number, &diagnosis.problems, &report.problems)?);
+            }
+            ExtractTarget::Warning(number) => {
+                problems.push(self.add_numbered("warning", *number, &diagnosis.warnings, &report.warnings)?);
             }
             ExtractTarget::Names(narrowing) => {
                 let scope = Scope::new(narrowing, self.state)?;
@@ -222,6 +230,17 @@ impl StreamSelection<'_> {
         }
         self.map.add_topic_namers(&mut self.streams);
         Ok(problems)
+    }
+
+    /// Selects the connections for the entry with a number in one list of the report, and returns it.
+    fn add_numbered(&mut self, noun: &str, number: u32, groups: &[EntryGroup], entries: &[Entry]) -> io::Result<Entry> {
+        let mut numbered = groups.iter().zip(entries);
+        let Some((group, entry)) = numbered.find(|(_, entry)| entry.number == Some(number)) else {
+            return Err(unknown_entry(noun, number, entries.len()));
+        };
+        self.add_components(group);
+        self.add_proof(group, entry);
+        Ok(entry.clone())
     }
 
     /// Whether an entry is about something in the scope, as opposed to the cluster.
@@ -310,11 +329,11 @@ impl StreamSelection<'_> {
     }
 }
 
-fn unknown_problem(number: u32, report: &Report) -> io::Error {
-    let message = match report.problems.len() {
-        0 => "The report has no problems".to_owned(),
-        1 => format!("There is no problem {number}: the report has only problem 1"),
-        count => format!("There is no problem {number}: the report has the problems 1 to {count}"),
+fn unknown_entry(noun: &str, number: u32, count: usize) -> io::Error {
+    let message = match count {
+        0 => format!("The report has no {noun}s"),
+        1 => format!("There is no {noun} {number}: the report has only {noun} 1"),
+        _ => format!("There is no {noun} {number}: the report has the {noun}s 1 to {count}"),
     };
     io::Error::new(ErrorKind::InvalidInput, message)
 }

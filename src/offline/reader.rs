@@ -17,7 +17,7 @@ use super::tls::secrets::TlsSecrets;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
 use crate::decode::message::RecordsWanted;
-use crate::export::baseline::{Baseline, BaselineBuilder};
+use crate::export::baseline::{Baseline, BaselineBuilder, BaselineOptions};
 use crate::export::message_json::{MessageExport, find_api};
 use crate::export::records::export::RecordExport;
 use crate::export::records::record::RecordDirection;
@@ -91,6 +91,7 @@ pub struct Reader<'a> {
     record_filter: RecordFilter,
     schema_folder: Option<PathBuf>,
     allows_incomplete: bool,
+    has_api_versions: bool,
     on_progress: Option<Box<ProgressHandler<'a>>>,
 }
 
@@ -164,6 +165,20 @@ impl<'a> Reader<'a> {
     /// encrypted connections and missing packets. A test can then no longer tell that something was never sent.
     pub fn allow_incomplete(mut self) -> Self {
         self.allows_incomplete = true;
+        self
+    }
+
+    /// Limits [`records`](Reader::records), [`write_messages`](Reader::write_messages) and [`baseline`](Reader::baseline) to
+    /// a client, which is named as in [`Narrowing::clients`]. They fail if it is not in the captures. Call this again to add
+    /// another client. It does not affect [`messages`](Reader::messages) or the report.
+    pub fn client(mut self, client: &str) -> Self {
+        self.record_filter.clients.add(client.to_owned());
+        self
+    }
+
+    /// Lists each API of a client in the [`baseline`](Reader::baseline) with the highest version that it has used.
+    pub fn api_versions(mut self) -> Self {
+        self.has_api_versions = true;
         self
     }
 
@@ -250,7 +265,8 @@ impl<'a> Reader<'a> {
             .collect::<io::Result<_>>()?;
         self.analysis.engine.skips_report = true;
         let mut on_progress = self.take_progress_handler();
-        let mut pipeline = self.observe(MessageExport::new(apis, out))?;
+        let clients = std::mem::take(&mut self.record_filter.clients);
+        let mut pipeline = self.observe(MessageExport::new(apis, clients, out))?;
         let _ = pipeline.run(|progress, export| {
             if export.has_failed() {
                 ControlFlow::Break(())
@@ -262,6 +278,7 @@ impl<'a> Reader<'a> {
         let of_capture = pipeline.not_read();
         let sink = &mut pipeline.processor.sink;
         sink.observer.finish(&sink.analysis.state)?;
+        sink.observer.clients.require_known(&sink.analysis.state)?;
         Ok(WrittenMessages {
             count: sink.observer.count,
             not_read: sink.observer.not_read(of_capture),
@@ -276,11 +293,15 @@ impl<'a> Reader<'a> {
         let allows_incomplete = self.allows_incomplete;
         self.analysis.engine.skips_report = true;
         let mut on_progress = self.take_progress_handler();
-        let mut pipeline = self.observe(BaselineBuilder::default())?;
+        let options = BaselineOptions {
+            clients: std::mem::take(&mut self.record_filter.clients),
+            has_api_versions: self.has_api_versions,
+        };
+        let mut pipeline = self.observe(BaselineBuilder::new(options))?;
         let _ = pipeline.run(|progress, _| on_progress(progress));
 
         let sink = &pipeline.processor.sink;
-        let baseline = sink.observer.finish(pipeline.not_read(), &sink.analysis.state);
+        let baseline = sink.observer.finish(pipeline.not_read(), &sink.analysis.state)?;
         if !allows_incomplete {
             require_complete(&baseline.not_read)?;
         }

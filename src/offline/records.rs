@@ -98,6 +98,15 @@ impl<'a> RecordReader<'a> {
         sink.observer.not_read(self.pipeline.not_read(), &sink.analysis.state)
     }
 
+    /// Checks the names that were given to [`Reader::client`](crate::Reader::client). Call this after the last step.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::InvalidInput`] if a name matches no client in the captures.
+    pub fn require_known_clients(&self) -> io::Result<()> {
+        let sink = &self.pipeline.processor.sink;
+        sink.observer.require_known_clients(&sink.analysis.state)
+    }
+
     /// Reads until there is a record. Returns `None` after the last one.
     fn read_record(&mut self) -> Option<Record> {
         loop {
@@ -118,6 +127,7 @@ impl<'a> RecordReader<'a> {
 /// # Panics
 /// After the last record, if a part of the captures could not be read. Otherwise, a test that a record was never sent
 /// would pass on an encrypted capture. [`Reader::allow_incomplete`](crate::Reader::allow_incomplete) turns this off.
+/// Also if one of several [clients](crate::Reader::client) is not in the captures.
 pub struct Records<'a> {
     reader: RecordReader<'a>,
     /// The record that was read to see if there is any.
@@ -131,6 +141,9 @@ impl<'a> Records<'a> {
         let first = reader.read_record();
         if first.is_none() && !allows_incomplete {
             require_complete(&reader.not_read())?;
+        }
+        if first.is_none() {
+            reader.require_known_clients()?;
         }
         Ok(Records {
             reader,
@@ -152,6 +165,11 @@ impl Iterator for Records<'_> {
         let record = self.first.take().or_else(|| self.reader.read_record());
         if record.is_none() && !self.allows_incomplete {
             assert_complete(&self.not_read());
+        }
+        if record.is_none() {
+            if let Err(error) = self.reader.require_known_clients() {
+                panic!("{error}");
+            }
         }
         record
     }

@@ -232,16 +232,7 @@ impl LabelKind {
         let mut spellings = Vec::new();
         match self {
             LabelKind::Client => {
-                for client in state.client_keys() {
-                    let labels = Labels::client(client);
-                    let host = Some(client.host);
-                    spellings.extend(client.id.map(|id| spell(id, labels)));
-                    spellings.extend(client.id.map(|id| Spelling {
-                        host,
-                        ..spell(id, labels)
-                    }));
-                    spellings.push(spell(client.host, labels));
-                }
+                spellings.extend(state.client_keys().flat_map(Spelling::of_client));
                 spellings.extend(names.all(NameKind::Client).map(|id| spell(id, Labels::default())));
             }
             LabelKind::Group => {
@@ -266,6 +257,23 @@ struct Spelling {
 }
 
 impl Spelling {
+    /// The ways to name a client: `ID`, `ID@ADDRESS` and `ADDRESS`.
+    fn of_client(client: ClientKey) -> impl Iterator<Item = Spelling> {
+        let labels = Labels::client(client);
+        let parts = [
+            (client.id, None),
+            (client.id, Some(client.host)),
+            (Some(client.host), None),
+        ];
+        parts.into_iter().filter_map(move |(name, host)| {
+            Some(Spelling {
+                name: name?,
+                host,
+                labels,
+            })
+        })
+    }
+
     fn text(&self, state: &State) -> String {
         let mut bytes = state.names.bytes(self.name).to_vec();
         if let Some(host) = self.host {
@@ -288,6 +296,50 @@ impl Spelling {
             out.text().push('@');
             state.names.write(host, out);
         }
+    }
+}
+
+/// Selects clients by the names of [`Narrowing::clients`] while a capture is read. The default selects all.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ClientFilter {
+    /// Each name, and whether it has selected a client.
+    names: Vec<(String, bool)>,
+}
+
+impl ClientFilter {
+    /// Adds a client id, `ID@ADDRESS` or an address.
+    pub(crate) fn add(&mut self, name: String) {
+        self.names.push((name, false));
+    }
+
+    /// Whether no client is named, so that all are selected.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.names.is_empty()
+    }
+
+    /// Whether a client is selected.
+    pub(crate) fn selects(&mut self, client: ClientKey, state: &State) -> bool {
+        let mut is_selected = self.is_empty();
+        for (name, has_selected) in &mut self.names {
+            if Spelling::of_client(client).any(|spelling| spelling.matches(name, state)) {
+                *has_selected = true;
+                is_selected = true;
+            }
+        }
+        is_selected
+    }
+
+    /// Checks the names at the end of the capture.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::InvalidInput`] if a name matches nothing.
+    pub(crate) fn require_known(&self, state: &State) -> io::Result<()> {
+        for (name, has_selected) in &self.names {
+            if !has_selected {
+                Scope::default().look_up(LabelKind::Client, std::slice::from_ref(name), state)?;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -143,15 +143,26 @@ fn the_output_of_the_program_stays_out_of_json() {
 
 #[test]
 fn a_key_log_with_only_a_comment_is_reported_with_a_remedy() {
+    let encrypted = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/healthy/tls-healthy.pcap");
     let sandbox = Sandbox::new("empty")
-        .with("dumpcap", DUMPCAP)
+        .with("dumpcap", &DUMPCAP.replace("$CAPTURE", encrypted))
         .with("app", r##"echo "# TLS secrets" >>"$SSLKEYLOGFILE""##);
     let Outcome { stdout, stderr, .. } = sandbox.run(&[]);
     assert!(
-        stdout.contains(PROBLEM_TEXT) && stderr.contains("no TLS keys") && stderr.contains("--java-agent"),
+        stdout.contains("are encrypted") && stderr.contains("no TLS keys") && stderr.contains("--java-agent"),
         "{stdout}{stderr}"
     );
     assert_eq!(sandbox.files(), ["out"]);
+}
+
+#[test]
+fn keys_are_not_mentioned_after_a_capture_without_tls() {
+    let sandbox = Sandbox::new("plaintext").with("dumpcap", DUMPCAP).with("app", "true");
+    let Outcome { stdout, stderr, .. } = sandbox.run(&[]);
+    assert!(
+        stdout.contains(PROBLEM_TEXT) && !stderr.contains("TLS"),
+        "{stdout}{stderr}"
+    );
 }
 
 #[test]

@@ -40,6 +40,15 @@ fn tshark_prints_the_messages_and_the_baseline_of_the_command() {
         (&["messages"][..], "kraft,messages"),
         (&["messages", "--api", "Fetch"], "kraft,messages,api=Fetch"),
         (&["baseline"], "kraft,baseline"),
+        (
+            &["baseline", "--api-versions", "--client", "boss"],
+            "kraft,baseline,api-versions,client=boss",
+        ),
+        (
+            &["messages", "--api", "Produce", "--client", "boss"],
+            "kraft,messages,api=Produce,client=boss",
+        ),
+        (&["records", "--client", "boss"], "kraft,records,client=boss"),
     ] {
         let expected = tshark().run_command(&[arguments, &[&file]].concat());
         for passes in [&[][..], &["-2"]] {

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 
 use kraft::Reader;
 
-use crate::support::batches::{batch, batch_with_payload};
+use crate::support::batches::{batch, batch_with_payload, keyed_record, record};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::command::{run, run_with_input};
 use crate::support::produce;
@@ -30,11 +30,11 @@ fn a_changed_producer_differs_only_in_what_has_changed() {
     assert_eq!(
         differences("runs/checkout-1.pcapng", "runs/checkout-changed.pcapng"),
         [
-            "-client checkout: API InitProducerId v4",
+            "-client checkout: API InitProducerId",
             "-client checkout: acks all",
             "-client checkout: codec zstd",
             "-client checkout: idempotence on",
-            "-client checkout: produces invoices with header traceparent",
+            "-client checkout: produces invoices with header traceparent on all records",
             "+client checkout: acks 1",
             "+client checkout: codec none",
             "+client checkout: idempotence off",
@@ -43,14 +43,93 @@ fn a_changed_producer_differs_only_in_what_has_changed() {
 }
 
 #[test]
+fn each_regression_of_an_integration_test_is_named() {
+    let mut all = lines("runs/orders.pcap");
+    for change in ["header-on-half", "no-close", "reset-latest"] {
+        all.push(format!("{change}:"));
+        all.extend(differences("runs/orders.pcap", &format!("runs/orders-{change}.pcap")));
+    }
+    expect_test::expect![[r#"
+        client billing: API ApiVersions
+        client billing: API Fetch
+        client billing: API FindCoordinator
+        client billing: API JoinGroup
+        client billing: API Metadata
+        client billing: API OffsetCommit
+        client billing: API OffsetFetch
+        client billing: API SyncGroup
+        client billing: authentication none
+        client billing: client.rack az-a
+        client billing: consumes orders-<uuid>
+        client billing: fetch.max.bytes 52428800
+        client billing: fetch.max.wait.ms 500
+        client billing: fetch.min.bytes 1
+        client billing: group billing-<uuid>
+        client billing: group billing-<uuid> starts at the earliest offset
+        client billing: group.protocol classic
+        client billing: isolation read_committed
+        client billing: leaves group billing-<uuid>
+        client billing: max.partition.fetch.bytes 1048576
+        client billing: max.poll.interval.ms 600000
+        client billing: partition.assignment.strategy cooperative-sticky
+        client billing: session.timeout.ms 45000
+        client checkout: API ApiVersions
+        client checkout: API InitProducerId
+        client checkout: API Metadata
+        client checkout: API Produce
+        client checkout: acks all
+        client checkout: allow.auto.create.topics true
+        client checkout: authentication none
+        client checkout: codec zstd
+        client checkout: idempotence on
+        client checkout: produces orders-<uuid>
+        client checkout: produces orders-<uuid> with a Schema Registry prefix on all values
+        client checkout: produces orders-<uuid> with a Schema Registry prefix on no keys
+        client checkout: produces orders-<uuid> with a key on all records
+        client checkout: produces orders-<uuid> with header traceparent on all records
+        client checkout: request.timeout.ms 30000
+        client setup: API ApiVersions
+        client setup: API CreateTopics
+        client setup: API Metadata
+        client setup: authentication none
+        client setup: creates topic orders-<uuid> with partitions 3
+        client setup: creates topic orders-<uuid> with replication factor 1
+        client setup: creates topic orders-<uuid> with retention.ms=-1
+        header-on-half:
+        -client checkout: produces orders-<uuid> with header traceparent on all records
+        +client checkout: produces orders-<uuid> with header traceparent on some records
+        no-close:
+        -client billing: leaves group billing-<uuid>
+        +client billing: does not leave group billing-<uuid>
+        reset-latest:
+        -client billing: group billing-<uuid> starts at the earliest offset
+        +client billing: group billing-<uuid> starts at the latest offset"#]]
+    .assert_eq(&all.join("\n"));
+}
+
+#[test]
+fn another_release_of_the_library_only_shows_with_api_versions() {
+    assert_eq!(lines("runs/orders.pcap"), lines("runs/orders-oldlib.pcap"));
+    for (capture, version) in [("orders", 13), ("orders-oldlib", 12)] {
+        let outcome = run(&["baseline", "--api-versions", &format!("captures/runs/{capture}.pcap")]);
+        assert!(
+            outcome
+                .stdout
+                .contains(&format!("client setup: API Metadata v{version}\n")),
+            "{outcome:?}"
+        );
+    }
+}
+
+#[test]
 fn five_runs_of_an_application_with_a_group_have_one_baseline() {
     let first = lines("runs/billing-1.pcap");
     for expected in [
-        "client billing-<uuid>: API JoinGroup v9",
+        "client billing-<uuid>: API JoinGroup",
         "client billing-<uuid>: consumes orders",
         "client billing-<uuid>: group billing",
         "client billing-<uuid>: isolation read_uncommitted",
-        "client order-service: produces orders with header trace-id",
+        "client order-service: produces orders with header trace-id on all records",
     ] {
         assert!(first.iter().any(|line| line == expected), "{expected}: {first:#?}");
     }
@@ -121,7 +200,7 @@ fn what_a_capture_shows_only_in_part_has_a_line() {
         (3, ["client consumer-renderers-1: authentication (not captured)"])
         (0, ["client rdkafka: authentication SASL/PLAIN"])
         (0, ["client (no id): authentication (not captured)", "client goapps@vm (github.com/segmentio/kafka-go): authentication (not captured)"])
-        (3, ["client mine: API Metadata v14"])
+        (3, ["client mine: API Metadata"])
     "#]]
     .assert_eq(&text);
 }
@@ -143,13 +222,40 @@ fn producing(batch: Vec<u8>) -> Vec<u8> {
 }
 
 #[test]
+fn a_shape_holds_for_all_some_or_no_records() {
+    const AVRO: &[u8] = b"\0\0\0\0\x07\x06Ann";
+    const AVRO_OR_NUMBER: &[u8] = b"\0\0\0\0\x07\x04Al";
+    // A record without a key and a value, which has the header "h" twice.
+    let tombstone = b"\x18\0\0\0\x01\x01\x04\x02h\x01\x02h\x01".to_vec();
+    let mut shapes = Vec::new();
+    for records in [
+        [keyed_record(b"k", AVRO), tombstone],
+        [keyed_record(AVRO, AVRO), keyed_record(AVRO_OR_NUMBER, b"{}")],
+        [record(0, AVRO_OR_NUMBER), record(1, AVRO_OR_NUMBER)],
+    ] {
+        let outcome = run_with_input(&["baseline", "-"], &producing(batch(0, 0, &records)));
+        let phrases = outcome
+            .stdout
+            .lines()
+            .filter_map(|line| line.strip_prefix("client shop: produces orders with "));
+        shapes.push(Vec::from_iter(phrases).join("; "));
+    }
+    expect_test::expect![[r#"
+        a Schema Registry prefix on all values; a Schema Registry prefix on no keys; a key on some records; header h on some records
+        a Schema Registry prefix on all keys; a Schema Registry prefix on some values; a key on all records
+        a key on no records; what may be a Schema Registry prefix on all values"#]].assert_eq(&shapes.join("\n"));
+}
+
+#[test]
 fn a_name_cannot_add_a_line() {
     // A record without a key and a value, and with the header "a\nb".
     let record = b"\x16\0\0\0\x01\x01\x02\x06a\nb\x01".to_vec();
     let outcome = run_with_input(&["baseline", "-"], &producing(batch(0, 0, &[record])));
     assert_eq!(outcome.status, 0, "{outcome:?}");
     assert!(
-        outcome.stdout.ends_with("produces orders with header a␊b\n"),
+        outcome
+            .stdout
+            .contains("produces orders with header a␊b on all records\n"),
         "{outcome:?}"
     );
 }

@@ -2,6 +2,8 @@
 
 mod avro;
 mod baseline;
+mod baseline_settings;
+mod clients;
 mod message;
 mod message_json;
 mod records;

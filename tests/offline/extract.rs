@@ -151,6 +151,7 @@ fn the_command_overwrites_nothing_and_leaves_no_file_after_an_error() {
     let files = || fs::read_dir(&folder).expect("the folder can be listed").count();
     for (arguments, message) in [
         (["--problem", "9", SHOP], "the report has only problem 1"),
+        (["--warning", "9", SHOP], "the report has only warning 1"),
         (["--group", "biling", SHOP], "Similar: billing"),
         (["--problem", "1", "missing.pcap"], "missing.pcap"),
         (["--problem", "1", "-"], "read only once"),
@@ -169,4 +170,13 @@ fn the_command_overwrites_nothing_and_leaves_no_file_after_an_error() {
     let again = run(&["extract", "--topic", "jobs", SHOP, "-w", out]);
     assert!(again.status == 2 && again.stderr.contains("exists"), "{again:?}");
     assert_eq!((files(), fs::read(out).ok()), (1, Some(written)));
+}
+
+#[test]
+fn the_extract_of_a_warning_has_that_warning() {
+    let (extract, _, mut written) = extract(SHOP, &ExtractTarget::Warning(1));
+    assert_eq!(extract.problems, extract.source.warnings);
+    assert_eq!(extract.differences(&written), [""; 0]);
+    written.warnings.clear();
+    assert!(extract.differences(&written)[0].starts_with("The extract does not show this warning"));
 }

@@ -25,7 +25,8 @@ Examples of records:
 
 Exit status of records:
   0  All records were printed, or the reader of the output has closed it
-  2  Wrong usage, a file cannot be read, or the output cannot be written
+  2  Wrong usage, --client matches nothing, a file cannot be read, or the
+     output cannot be written
   3  Some traffic could not be read, so records may be missing, or some Avro
      could not be decoded. Standard error says why";
 
@@ -36,7 +37,8 @@ Examples of messages:
 
 Exit status of messages:
   0  All messages were printed, or the reader of the output has closed it
-  2  Wrong usage, a file cannot be read, or the output cannot be written
+  2  Wrong usage, --client matches nothing, a file cannot be read, or the
+     output cannot be written
   3  Some traffic could not be read, so messages or fields may be missing.
      Standard error says why";
 
@@ -47,7 +49,8 @@ Examples of baseline:
 
 Exit status of baseline:
   0  The baseline was printed
-  2  Wrong usage, a file cannot be read, or the output cannot be written
+  2  Wrong usage, --client matches nothing, a file cannot be read, or the
+     output cannot be written
   3  Some traffic could not be read, so lines may be missing. Standard error
      says why";
 
@@ -143,13 +146,13 @@ pub enum Action {
 
     /// Print how the programs behave, as lines that stay the same from run to run
     ///
-    /// For each client: its APIs and versions, authentication, acks, idempotence, codec, isolation level, topics, groups
-    /// and the names of its record headers. For each broker: what it registers. Commit the lines, and compare them in a
-    /// regression test.
+    /// For each client: its APIs, authentication, topics and groups, the settings that its requests show, and whether its
+    /// records have keys, headers and a Schema Registry prefix. For each broker: what it registers. Commit the lines, and
+    /// compare them in a regression test.
     #[command(after_help = BASELINE_EXAMPLES_AND_EXIT_STATUS)]
-    Baseline(ExportInput),
+    Baseline(BaselineArguments),
 
-    /// Write a small capture with the connections of one problem, client, group or topic
+    /// Write a small capture with the connections of one problem, warning, client, group or topic
     ///
     /// The file has the whole connections of the component, those of its proof, and those that name its topic ids. It is
     /// pcapng, has the TLS secrets of these connections, and is not masked. The input is read twice, so it cannot be a pipe.
@@ -181,6 +184,12 @@ pub struct ExportInput {
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
 
+    /// Print only the lines of this client; repeatable
+    ///
+    /// Give a client id, ID@ADDRESS for one of several clients with that id, or an IP address for all its clients.
+    #[arg(long, value_name = "ID")]
+    pub client: Vec<String>,
+
     /// A broker port, in addition to 9092, if its traffic is not recognized
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Vec<u16>,
@@ -211,9 +220,20 @@ pub struct MessagesArguments {
     pub input: ExportInput,
 }
 
+/// The arguments of `kraftshark baseline`.
+#[derive(Debug, Args)]
+pub struct BaselineArguments {
+    /// List each API with the highest version that the client has used
+    #[arg(long)]
+    pub api_versions: bool,
+
+    #[command(flatten)]
+    pub input: ExportInput,
+}
+
 /// The arguments of `kraftshark extract`.
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("target").args(["problem", "client", "group", "topic"]).required(true).multiple(true)))]
+#[command(group(ArgGroup::new("target").args(["problem", "warning", "client", "group", "topic"]).required(true).multiple(true)))]
 pub struct ExtractArguments {
     /// Captures: pcap or pcapng, with or without gzip. Several files are merged by time
     #[arg(value_name = "FILE", required = true)]
@@ -226,6 +246,10 @@ pub struct ExtractArguments {
     /// Keep the problem with this number in the report of the same files and options
     #[arg(long, value_name = "N", conflicts_with_all = ["client", "group", "topic"])]
     pub problem: Option<u32>,
+
+    /// Keep the warning with this number
+    #[arg(long, value_name = "N", conflicts_with_all = ["problem", "client", "group", "topic"])]
+    pub warning: Option<u32>,
 
     #[command(flatten)]
     pub names: NameOptions,

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use kraft::{NotRead, Reader, ReaderProgress};
 
-use crate::arguments::{ExportInput, MessagesArguments};
+use crate::arguments::{BaselineArguments, ExportInput, MessagesArguments};
 use crate::files::{is_pipe, reader_of};
 use crate::messages::print_message;
 use crate::progress::DelayedBar;
@@ -47,6 +47,7 @@ pub struct ExportSummary {
 pub fn run_messages(arguments: &MessagesArguments) -> io::Result<ExitCode> {
     let if_empty = match arguments.api[..] {
         [] => None,
+        _ if !arguments.input.client.is_empty() => Some("No message matches both --api and --client"),
         _ => Some("No message matches --api. To see the APIs: kraftshark --table clients FILE"),
     };
     run(&arguments.input, if_empty, |reader| {
@@ -70,8 +71,11 @@ pub fn run_messages(arguments: &MessagesArguments) -> io::Result<ExitCode> {
 ///
 /// # Errors
 /// If a capture cannot be opened, or the output cannot be written.
-pub fn run_baseline(input: &ExportInput) -> io::Result<ExitCode> {
-    run(input, None, |reader| {
+pub fn run_baseline(arguments: &BaselineArguments) -> io::Result<ExitCode> {
+    run(&arguments.input, None, |mut reader| {
+        if arguments.api_versions {
+            reader = reader.api_versions();
+        }
         let reader = reader.on_progress(progress_handler(true));
         let baseline = reader.allow_incomplete().baseline()?;
         write!(Output, "{baseline}")?;
@@ -111,6 +115,9 @@ pub fn run(
     let mut reader = reader_of(&input.files, &input.keys)?;
     for &port in &input.port {
         reader = reader.port(port);
+    }
+    for client in &input.client {
+        reader = reader.client(client);
     }
     let mut summary = match export(reader) {
         // A reader that closes the pipe, such as `head`, has all that it wants.

@@ -24,9 +24,10 @@ const NOT_MASKED: &str = "The file is not masked: it has names, addresses and re
 /// If the file exists or cannot be written, a capture cannot be read, or nothing matches.
 pub fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
     let path = &arguments.write;
-    let target = match arguments.problem {
-        Some(number) => ExtractTarget::Problem(number),
-        None => ExtractTarget::Names(arguments.names.to_narrowing()),
+    let target = match (arguments.problem, arguments.warning) {
+        (Some(number), _) => ExtractTarget::Problem(number),
+        (_, Some(number)) => ExtractTarget::Warning(number),
+        _ => ExtractTarget::Names(arguments.names.to_narrowing()),
     };
     // Ctrl+C must not end the program while the temporary file exists.
     pipe::defer_interrupts()?;

@@ -58,7 +58,7 @@ fn run(action: Action) -> io::Result<ExitCode> {
         Action::Report(arguments) => print_and_check(&report::build(&arguments)?, &arguments),
         Action::Records(arguments) => records::run(&arguments),
         Action::Messages(arguments) => export::run_messages(&arguments),
-        Action::Baseline(input) => export::run_baseline(&input),
+        Action::Baseline(arguments) => export::run_baseline(&arguments),
         Action::Extract(arguments) => extract::run(&arguments),
         Action::Capture(arguments) => run_capture(arguments),
         Action::Decode(arguments) => decode::run(&arguments),
@@ -120,6 +120,9 @@ fn run_capture(arguments: CaptureArguments) -> io::Result<ExitCode> {
         },
     };
     let mut report = report::build(&arguments)?;
+    if outcome.has_no_keys && capture::may_need_keys(&report) {
+        print_message(capture::NO_KEYS);
+    }
     if let Some(entry) = outcome.early_end {
         report.add_not_read(entry);
     }

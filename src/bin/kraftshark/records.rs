@@ -29,12 +29,15 @@ pub fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
     }
     let if_empty = match arguments.topic[..] {
         [] => None,
+        _ if !arguments.input.client.is_empty() => Some("No record matches both --topic and --client"),
         _ => Some("No record matches --topic. To see the topics: kraftshark --table topics FILE"),
     };
     export::run(&arguments.input, if_empty, |reader| {
         let mut reader = with_filter(reader, arguments).start_records()?;
+        let count = print_records(&mut reader, is_live(&arguments.input))?;
+        reader.require_known_clients()?;
         Ok(ExportSummary {
-            has_lines: print_records(&mut reader, is_live(&arguments.input))? > 0,
+            has_lines: count > 0,
             not_read: reader.not_read(),
         })
     })

@@ -72,7 +72,9 @@ impl RecordExport {
         }
 
         let direction = record_direction(summary, pdu, state)?;
-        if !self.filter.has_direction(direction) {
+        let connection = state.connection(pdu.connection);
+        let client = connection.client_key(summary.client_side(pdu.sender), summary.request.unwrap_or(id));
+        if !self.filter.has_direction(direction) || !self.filter.clients.selects(client, state) {
             return None;
         }
 
@@ -183,6 +185,14 @@ impl RecordExport {
         entries.extend(self.unread.describe(&self.filter, state));
         entries.extend(self.avro.iter().flat_map(AvroExport::describe));
         entries
+    }
+
+    /// Checks the names of the selected clients, after the last frame.
+    ///
+    /// # Errors
+    /// If one of them is not in the capture.
+    pub(crate) fn require_known_clients(&self, state: &State) -> io::Result<()> {
+        self.filter.clients.require_known(state)
     }
 
     fn give_up_oldest(&mut self, state: &State) {

@@ -12,6 +12,7 @@ use crate::bytes::tape::StructView;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::facts::partitions::{PartitionEntry, PartitionKey, read_partitions};
 use crate::facts::produce::{Acknowledgment, TRANSACTIONAL_ID, expects_response};
+use crate::report::scope::ClientFilter;
 use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
 use crate::state::State;
 use crate::util::name::{Name, NameKind};
@@ -19,9 +20,10 @@ use crate::util::pdu::{ConnectionId, PduId};
 use crate::util::text::kafka_uuid;
 use crate::util::time::Timestamp;
 
-/// The topics and the direction whose records are exported.
+/// The clients, the topics and the direction whose records are exported.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecordFilter {
+    pub(crate) clients: ClientFilter,
     /// Names of topics, or topic ids in Kafka's form. Empty for all topics.
     pub(crate) topics: Vec<String>,
     /// `None` for both directions.

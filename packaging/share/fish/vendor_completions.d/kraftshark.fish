@@ -62,7 +62,7 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "messages" -d 'Print each request and response as a line of JSON'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "baseline" -d 'Print how the programs behave, as lines that stay the same from run to run'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a small capture with the connections of one problem, client, group or topic'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a small capture with the connections of one problem, warning, client, group or topic'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "help" -d 'Print this message or the help of the given subcommand(s)'
@@ -103,18 +103,23 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l t
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l direction -d 'Print only the records that are produced, or only those that are fetched' -r -f -a "produce\t'From producers to brokers'
 fetch\t'From brokers to consumers'"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder' -r -f -a "(__fish_complete_directories)"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l client -d 'Print only the lines of this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l api -d 'Print only the messages of this API, given by name or by key; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l client -d 'Print only the lines of this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l client -d 'Print only the lines of this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l api-versions -d 'List each API with the highest version that the client has used'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s w -l write -d 'The pcapng file to create. It must not exist' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l problem -d 'Keep the problem with this number in the report of the same files and options' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l warning -d 'Keep the warning with this number' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l client -d 'Keep only what concerns this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
@@ -168,7 +173,7 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fi
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "messages" -d 'Print each request and response as a line of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "baseline" -d 'Print how the programs behave, as lines that stay the same from run to run'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a small capture with the connections of one problem, client, group or topic'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a small capture with the connections of one problem, warning, client, group or topic'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'

@@ -13,7 +13,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 
-use kraft::{NotRead, NotReadReason};
+use kraft::{NotRead, NotReadReason, Report};
 use nix::sys::signal::Signal;
 
 use self::dumpcap::Dumpcap;
@@ -24,11 +24,13 @@ use crate::arguments::CaptureArguments;
 use crate::messages::print_message;
 
 /// The message for a capture without keys. It has the remedy for each runtime, because a script may start any of them.
-const NO_KEYS: &str = "The program logged no TLS keys. If it used TLS: Java needs --java-agent, kafka-python needs an \
+pub const NO_KEYS: &str = "The program logged no TLS keys. If it used TLS: Java needs --java-agent, kafka-python needs an \
     ssl_context, and Go and librdkafka (kcat, confluent-kafka) need a recipe from docs/tls.md";
 
 /// The result of a capture, apart from its file.
 pub struct Outcome {
+    /// Whether the program has logged no TLS key.
+    pub has_no_keys: bool,
     /// The path of the key log, if the keys could not be added to the file.
     pub separate_keys: Option<PathBuf>,
     /// The entry for the report, if dumpcap has ended before the program.
@@ -67,13 +69,21 @@ pub fn run(arguments: &CaptureArguments) -> io::Result<Outcome> {
     if let Ok(Some(status)) = status {
         print_failure(status);
     }
-    let separate_keys = add_keys(file, &keys, status.is_ok());
+    let injected = keys.inject(file);
+    let separate_keys = match &injected {
+        Ok(_) => {
+            remove(keys.path());
+            None
+        }
+        Err(error) => Some(keep_keys(file, &keys, error)),
+    };
     print_message(format_args!(
         "Keep {name} secret: it contains passwords and records, also from other connections of this machine"
     ));
 
     interrupts.release()?;
     Ok(Outcome {
+        has_no_keys: matches!(injected, Ok(0)),
         separate_keys,
         early_end,
         has_program_failed: !status?.is_some_and(|status| status.success()),
@@ -101,22 +111,24 @@ fn print_failure(status: ExitStatus) {
     }
 }
 
-/// Moves the keys from the key log into the capture. If that fails, keeps the key log and returns its path.
-fn add_keys(file: &Path, keys: &ProgramKeyLog, has_program_run: bool) -> Option<PathBuf> {
-    match keys.inject(file) {
-        Ok(0) if has_program_run => print_message(NO_KEYS),
-        Ok(_) => {}
-        Err(error) => {
-            let path = keys.move_beside(file).unwrap_or_else(|_| keys.path().to_owned());
-            let keys_name = path.display();
-            let name = file.display();
-            print_message(format_args!("The keys are not in {name}, because {error}"));
-            print_message(format_args!(
-                "They remain in {keys_name}. To read the capture again: kraftshark --keys {keys_name} {name}"
-            ));
-            return Some(path);
-        }
-    }
-    remove(keys.path());
-    None
+/// Keeps the key log whose keys could not be added to the capture, says so, and returns its path.
+fn keep_keys(file: &Path, keys: &ProgramKeyLog, error: &io::Error) -> PathBuf {
+    let path = keys.move_beside(file).unwrap_or_else(|_| keys.path().to_owned());
+    let keys_name = path.display();
+    let name = file.display();
+    print_message(format_args!("The keys are not in {name}, because {error}"));
+    print_message(format_args!(
+        "They remain in {keys_name}. To read the capture again: kraftshark --keys {keys_name} {name}"
+    ));
+    path
+}
+
+/// Whether TLS may hide Kafka traffic from a report. On an unknown port, such traffic is not recognized at all.
+pub fn may_need_keys(report: &Report) -> bool {
+    let has_found_nothing = report.capture.messages == 0 && report.problems.is_empty();
+    has_found_nothing
+        || report
+            .not_read
+            .iter()
+            .any(|entry| entry.reason == NotReadReason::Encrypted)
 }

@@ -1,30 +1,41 @@
 //! The baseline: how the programs in a capture behave, without anything that differs from run to run.
 
+mod behavior;
+mod settings;
+mod shapes;
+mod stable_name;
+mod start_offsets;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
+use std::io;
 
-use foldhash::HashSet;
+use foldhash::{HashMap, HashSet};
 
-use super::stable_name::without_variable_parts;
+use self::behavior::{Behavior, ProgramBehaviors, client_name, name_of_topic};
+use self::settings::SettingSource;
+use self::shapes::{BatchShape, ShapeCounts};
+use self::start_offsets::{ConsumerStart, StartTracker};
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::budget::WorkBudget;
 use crate::bytes::tape::{StructView, Tape};
-use crate::decode::compression::Codec;
 use crate::decode::records::{BatchError, RecordCursor, batch_headers};
-use crate::facts::fetch::FetchConfig;
-use crate::facts::group::GroupRequest;
+use crate::facts::client::ClientKey;
+use crate::facts::group::{GroupRequest, MemberAction, is_member_api, protocol_of};
+use crate::facts::offsets::committed_offsets;
 use crate::facts::partitions::{PartitionEntry, read_partitions};
-use crate::facts::produce::{acks, has_transactional_id};
 use crate::facts::registration::{Registration, listener_protocols};
 use crate::report::not_read::{CountedItems, describe_oversized_messages};
+use crate::report::scope::ClientFilter;
 use crate::report::{NotRead, NotReadReason};
 use crate::schema::messages::{
-    API_VERSIONS_REQUEST, BROKER_REGISTRATION_REQUEST, FETCH_REQUEST, GET_TELEMETRY_SUBSCRIPTIONS_REQUEST,
-    HEARTBEAT_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST, OFFSET_FOR_LEADER_EPOCH_REQUEST, PRODUCE_REQUEST,
-    PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST, SHARE_ACKNOWLEDGE_REQUEST,
+    ADD_OFFSETS_TO_TXN_REQUEST, ADD_PARTITIONS_TO_TXN_REQUEST, API_VERSIONS_REQUEST, BROKER_REGISTRATION_REQUEST,
+    FETCH_REQUEST, GET_TELEMETRY_SUBSCRIPTIONS_REQUEST, HEARTBEAT_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST,
+    LIST_OFFSETS_RESPONSE, OFFSET_FETCH_REQUEST, OFFSET_FETCH_RESPONSE, OFFSET_FOR_LEADER_EPOCH_REQUEST,
+    PRODUCE_REQUEST, PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST,
+    SHARE_ACKNOWLEDGE_REQUEST,
 };
-use crate::schema::values::{self, SECURITY_PROTOCOLS, ValueNames};
-use crate::schema::{self, Direction, MessageSpec};
+use crate::schema::{Direction, MessageSpec};
 use crate::state::State;
 use crate::state::capture::coverage::count_with_example;
 use crate::state::connection::Connection;
@@ -43,8 +54,9 @@ const TIMING_DEPENDENT_APIS: [i16; 9] = [
     HEARTBEAT_REQUEST.key,
     GET_TELEMETRY_SUBSCRIPTIONS_REQUEST.key,
     PUSH_TELEMETRY_REQUEST.key,
-    // A client that closes does not wait for these.
+    // The line on leaving stands for this, in all group protocols.
     LEAVE_GROUP_REQUEST.key,
+    // A client that closes does not wait for this.
     SHARE_ACKNOWLEDGE_REQUEST.key,
     // A consumer needs one or the other, depending on whether its group has committed an offset yet.
     LIST_OFFSETS_REQUEST.key,
@@ -53,6 +65,9 @@ const TIMING_DEPENDENT_APIS: [i16; 9] = [
     SASL_HANDSHAKE_REQUEST.key,
     SASL_AUTHENTICATE_REQUEST.key,
 ];
+
+/// The APIs that newer versions of Produce and TxnOffsetCommit replace (KIP-890). They are only listed with versions.
+const VERSION_DEPENDENT_APIS: [i16; 2] = [ADD_PARTITIONS_TO_TXN_REQUEST.key, ADD_OFFSETS_TO_TXN_REQUEST.key];
 
 /// How the programs in a capture behave, as sorted lines that stay the same from run to run. `{baseline}` prints them
 /// like `kraftshark baseline`, to compare them with a committed file.
@@ -88,47 +103,10 @@ enum Program {
     Broker(i32),
 }
 
-/// Something that a program does, or says about itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Behavior {
-    Api {
-        key: i16,
-        version: i16,
-    },
-    Authentication {
-        uses_tls: bool,
-        mechanism: Option<Name>,
-    },
-    /// The client has a connection whose start was not captured.
-    UnknownAuthentication,
-    Acks(i16),
-    Idempotence(bool),
-    Transactions,
-    /// `None` for an uncompressed batch.
-    Codec(Option<Codec>),
-    Produces(Name),
-    Header {
-        topic: Name,
-        key: Name,
-    },
-    /// The client consumes a topic. Each fetch also adds `None`, which only gets a line if no topic was captured.
-    Consumes(Option<Name>),
-    ReadCommitted(bool),
-    Group(Name),
-    Listener {
-        name: Name,
-        protocol: i64,
-    },
-    Feature {
-        name: Name,
-        min: i16,
-        max: i16,
-    },
-    Rack(Option<Name>),
-}
-
 /// The header of a request, and its connection.
 struct SentRequest<'a> {
+    id: PduId,
+    sender: ClientKey,
     /// `None` if a broker or a controller has sent it.
     client: Option<Program>,
     key: i16,
@@ -140,15 +118,29 @@ impl SentRequest<'_> {
     const fn api(&self) -> Behavior {
         Behavior::Api {
             key: self.key,
-            version: self.version,
+            version: Some(self.version),
         }
     }
 }
 
-/// Collects a [`Baseline`] from the requests in a capture, and from the topics in its fetch responses.
+/// The choices of the user about the content of a [`Baseline`].
+#[derive(Debug, Default)]
+pub(crate) struct BaselineOptions {
+    pub(crate) clients: ClientFilter,
+    /// Whether the APIs of clients are listed with their versions.
+    pub(crate) has_api_versions: bool,
+}
+
+/// Collects a [`Baseline`] from the requests in a capture, and from the topics and offsets in its responses.
 #[derive(Debug, Default)]
 pub(crate) struct BaselineBuilder {
-    behaviors: HashSet<(Program, Behavior)>,
+    pub(crate) options: BaselineOptions,
+    /// Each behavior, with the produced records that show it.
+    behaviors: HashMap<(Program, Behavior), ShapeCounts>,
+    starts: StartTracker,
+    /// Where each group starts. Timing decides which member shows that, so it is listed for all of them. The number of
+    /// group names is bounded.
+    group_starts: HashMap<Name, HashSet<ConsumerStart>>,
     /// Whether there are more than [`MAX_BEHAVIORS`], or more names than can be kept.
     is_overflowing: bool,
     cursor: RecordCursor,
@@ -159,6 +151,14 @@ pub(crate) struct BaselineBuilder {
 }
 
 impl BaselineBuilder {
+    /// Creates a builder that has seen no message.
+    pub(crate) fn new(options: BaselineOptions) -> BaselineBuilder {
+        BaselineBuilder {
+            options,
+            ..BaselineBuilder::default()
+        }
+    }
+
     /// Adds the PDU that was dissected last.
     pub(crate) fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         let state = &analysis.state;
@@ -167,23 +167,71 @@ impl BaselineBuilder {
             Direction::Request => summary.id,
             Direction::Response => summary.request,
         };
-        match (summary.direction, request_id, summary.api) {
-            (Direction::Request, Some(id), Some((key, version))) => {
-                let request = SentRequest {
-                    client: client_of(id, key, connection, state),
-                    key,
-                    version,
-                    connection,
-                };
-                self.add_request(&request, summary, pdu, tape, state);
-            }
+        let (Some(id), Some((key, version))) = (request_id, summary.api) else {
+            return;
+        };
+        let request = SentRequest {
+            id,
+            sender: connection.client_key(summary.client_side(pdu.sender), id),
+            client: client_of(id, key, connection, state),
+            key,
+            version,
+            connection,
+        };
+        // A client that is not selected may show where the group of a selected one starts.
+        if let (Some(_), Some(body)) = (request.client, summary.evidence(pdu.captured, tape)) {
+            self.track_starts(&request, summary, &body, analysis);
+        }
+        if !self.options.clients.selects(request.sender, state) {
+            return;
+        }
+        match (summary.direction, request.client) {
+            (Direction::Request, _) => self.add_request(&request, summary, pdu, tape, state),
             // A request in a fetch session only names the partitions that have changed.
-            (Direction::Response, Some(request), Some((key, _))) if is_fetch_api(key) => {
-                if let Some(client) = client_of(request, key, connection, state) {
-                    self.add_fetched_topics(client, summary, pdu, tape, state);
+            (Direction::Response, Some(client)) => self.add_fetched_topics(client, summary, pdu, tape, state),
+            (Direction::Response, None) => {}
+        }
+    }
+
+    /// Passes the offsets in a client's request, or in its response, to the [`StartTracker`].
+    fn track_starts(&mut self, request: &SentRequest, summary: &Summary, body: &StructView, analysis: &Analysis) {
+        let names = &analysis.state.names;
+        let Some(message) = summary.body else { return };
+        if message.id == LIST_OFFSETS_REQUEST.id {
+            self.starts.on_lookup(request.id, body, names);
+        } else if message.id == LIST_OFFSETS_RESPONSE.id {
+            self.starts.on_listed(request.sender, request.id, body, names);
+        } else if message.id == OFFSET_FETCH_RESPONSE.id {
+            let requested = analysis.implied_ids(summary).next().map(|(_, group)| group);
+            for (group, offsets) in committed_offsets(body, requested, names) {
+                for (partition, offset) in offsets {
+                    self.starts.on_committed(request.sender, group, partition, offset);
                 }
             }
-            _ => {}
+        } else if message.id == FETCH_REQUEST.id {
+            self.add_starts(request, body, &analysis.state);
+        }
+    }
+
+    /// Adds the starts that a Fetch request shows.
+    fn add_starts(&mut self, request: &SentRequest, body: &StructView, state: &State) {
+        for entry in read_partitions(FETCH_REQUEST.id, body) {
+            let Some(partition) = entry.target(&state.names) else {
+                continue;
+            };
+            let Some(start) = self.starts.on_fetch(request.sender, partition, entry.offset) else {
+                continue;
+            };
+            // On a connection that is older than the capture, this need not be the first fetch.
+            let connection = request.connection;
+            if connection.transport.gaps.lacks_start && !connection.session.has_sent_api_versions {
+                continue;
+            }
+            if let Some(group) = start.group {
+                self.group_starts.entry(group).or_default().insert(start);
+            } else if self.options.clients.selects(request.sender, state) {
+                self.add(Program::Client(request.sender.id), Behavior::Starts(start));
+            }
         }
     }
 
@@ -195,12 +243,18 @@ impl BaselineBuilder {
             return;
         };
         if message.id == BROKER_REGISTRATION_REQUEST.id {
-            let sender = request.connection.endpoints[pdu.sender as usize].host;
-            self.add_registration(&body, request.api(), sender, state);
+            self.add_registration(&body, request.api(), request.sender.host, state);
         }
         let Some(client) = request.client else { return };
 
-        self.add_consumer(client, message, &body, state);
+        let settings = SettingSource {
+            message,
+            body: &body,
+            has_software_name: request.connection.session.software.is_some(),
+            names: &state.names,
+        };
+        settings.read(|setting| self.add(client, Behavior::Setting(setting)));
+        self.add_groups(client, message, &body, state);
         self.add_fetched_topics(client, summary, pdu, tape, state);
         if message.id == PRODUCE_REQUEST.id {
             match self.add_producer(client, &body, WorkBudget::of_message(pdu.captured.len()), state) {
@@ -219,7 +273,12 @@ impl BaselineBuilder {
             return;
         }
         if !TIMING_DEPENDENT_APIS.contains(&request.key) {
-            self.add(client, request.api());
+            if self.options.has_api_versions {
+                self.add(client, request.api());
+            } else if !VERSION_DEPENDENT_APIS.contains(&request.key) {
+                let key = request.key;
+                self.add(client, Behavior::Api { key, version: None });
+            }
         }
         if request.key != API_VERSIONS_REQUEST.key {
             self.add(client, authentication_of(request.connection));
@@ -240,10 +299,16 @@ impl BaselineBuilder {
     }
 
     fn add(&mut self, program: Program, behavior: Behavior) {
-        if self.behaviors.len() < MAX_BEHAVIORS {
-            self.behaviors.insert((program, behavior));
+        self.add_records(program, behavior, ShapeCounts::default());
+    }
+
+    /// Adds a behavior together with the produced records that show it.
+    fn add_records(&mut self, program: Program, behavior: Behavior, counts: ShapeCounts) {
+        let key = (program, behavior);
+        if self.behaviors.len() < MAX_BEHAVIORS || self.behaviors.contains_key(&key) {
+            self.behaviors.entry(key).or_default().add(counts);
         } else {
-            self.is_overflowing |= !self.behaviors.contains(&(program, behavior));
+            self.is_overflowing = true;
         }
     }
 
@@ -272,18 +337,36 @@ impl BaselineBuilder {
         }
     }
 
-    /// Adds the group, the subscription and the isolation level in a request, if it has any.
-    fn add_consumer(&mut self, client: Program, message: &MessageSpec, body: &StructView, state: &State) {
+    /// Adds the groups, the membership and the subscription in a request, if it has any.
+    fn add_groups(&mut self, client: Program, message: &MessageSpec, body: &StructView, state: &State) {
+        const GROUPS: u16 = OFFSET_FETCH_REQUEST.ord("Groups");
+        const GROUP_ID: u16 = OFFSET_FETCH_REQUEST.ord("Groups.Group.GroupId");
+
         let names = &state.names;
-        if let Some(request) = GroupRequest::read(message, body) {
-            self.add(client, Behavior::Group(names.intern(NameKind::Group, request.group)));
-            // Which of its topics a member fetches depends on who has joined first.
-            for topic in request.subscribed_topics(names).iter().flat_map(|topics| topics.iter()) {
-                self.add(client, Behavior::Consumes(Some(*topic)));
+        // Version 8 has moved the group id into a list.
+        if message.id == OFFSET_FETCH_REQUEST.id {
+            for group in body.structs(GROUPS).filter_map(|group| group.text(GROUP_ID)) {
+                self.add(client, Behavior::Group(names.intern(NameKind::Group, group)));
             }
         }
-        if let (Some(config), true) = (FetchConfig::read(message.id, body), message.id == FETCH_REQUEST.id) {
-            self.add(client, Behavior::ReadCommitted(config.is_read_committed));
+        let Some(request) = GroupRequest::read(message, body) else {
+            return;
+        };
+        let group = names.intern(NameKind::Group, request.group);
+        self.add(client, Behavior::Group(group));
+        // Which of its topics a member fetches depends on who has joined first.
+        for topic in request.subscribed_topics(names).iter().flat_map(|topics| topics.iter()) {
+            self.add(client, Behavior::Consumes(Some(*topic)));
+        }
+
+        let (Some(protocol), true) = (protocol_of(message), is_member_api(message.key)) else {
+            return;
+        };
+        if request.action != MemberAction::Leave {
+            self.add(client, Behavior::GroupProtocol(protocol));
+            self.add(client, Behavior::Member(group));
+        } else if !request.is_temporary_leave() {
+            self.add(client, Behavior::Leaves(group));
         }
     }
 
@@ -294,10 +377,6 @@ impl BaselineBuilder {
         mut budget: WorkBudget,
         state: &State,
     ) -> Result<(), BatchError> {
-        self.add(client, Behavior::Acks(acks(body).ok_or(BatchError::Malformed)?));
-        if has_transactional_id(body) {
-            self.add(client, Behavior::Transactions);
-        }
         for partition in read_partitions(PRODUCE_REQUEST.id, body) {
             self.add_batches(client, &partition, &mut budget, state)?;
         }
@@ -319,9 +398,12 @@ impl BaselineBuilder {
             unread_bytes -= batch.captured.len();
             self.add(client, Behavior::Idempotence(batch.producer_id().is_some()));
             self.add(client, Behavior::Codec(batch.codec_of_any_format()));
-            for key in self.header_keys(batch.captured, budget, state)? {
+            self.cursor.open(batch.captured, budget)?;
+            let shape = BatchShape::read(&mut self.cursor, budget, &state.names)?;
+            self.add_records(client, Behavior::Produces(topic), shape.counts);
+            for (key, counts) in shape.headers {
                 self.is_overflowing |= !key.is_known();
-                self.add(client, Behavior::Header { topic, key });
+                self.add_records(client, Behavior::Header { topic, key }, counts);
             }
         }
         if unread_bytes > 0 {
@@ -330,55 +412,46 @@ impl BaselineBuilder {
         Ok(())
     }
 
-    /// The keys of the headers in all records of a batch.
-    fn header_keys(
-        &mut self,
-        batch: &[u8],
-        budget: &mut WorkBudget,
-        state: &State,
-    ) -> Result<HashSet<Name>, BatchError> {
-        let mut keys = HashSet::default();
-        self.cursor.open(batch, budget)?;
-        while let Some(record) = self.cursor.next_record() {
-            let fields = record?.fields;
-            let values = 1 + fields.header_count().unwrap_or(0) as usize;
-            budget.values = budget.values.checked_sub(values).ok_or(BatchError::TooLarge)?;
-            let visited = fields.visit_headers(|key, _| _ = keys.insert(state.names.intern(NameKind::Keyword, key)));
-            visited.ok_or(BatchError::Malformed)?;
-        }
-        Ok(keys)
-    }
-
     /// Returns the baseline. `not_read` has the defects of the capture.
-    pub(crate) fn finish(&self, mut not_read: Vec<NotRead>, state: &State) -> Baseline {
+    ///
+    /// # Errors
+    /// If a selected client is not in the capture.
+    pub(crate) fn finish(&self, mut not_read: Vec<NotRead>, state: &State) -> io::Result<Baseline> {
+        self.options.clients.require_known(state)?;
         let node_ids = node_client_ids(state);
-        let mut by_program: BTreeMap<String, Vec<Behavior>> = BTreeMap::new();
-        for &(program, behavior) in &self.behaviors {
+        let mut by_program: BTreeMap<String, ProgramBehaviors> = BTreeMap::new();
+        for (&(program, behavior), &counts) in &self.behaviors {
             let label = match program {
                 Program::Broker(id) => format!("broker {id}"),
                 Program::Client(id) if node_ids.contains(&id) => continue,
                 Program::Client(id) => format!("client {}", client_name(id, state)),
             };
-            by_program.entry(label).or_default().push(behavior);
+            let behaviors = by_program.entry(label).or_default();
+            behaviors.add(behavior, counts, state);
+            if let Behavior::Group(group) = behavior {
+                for start in self.group_starts.get(&group).into_iter().flatten() {
+                    behaviors.add(Behavior::Starts(*start), ShapeCounts::default(), state);
+                }
+            }
         }
 
         let mut lines = BTreeSet::new();
-        for (label, behaviors) in &by_program {
-            for behavior in stable_behaviors(behaviors) {
-                lines.insert(format!("{label}: {}", behavior.describe(state)));
+        for (label, behaviors) in by_program {
+            for line in behaviors.lines(state) {
+                lines.insert(format!("{label}: {line}"));
             }
         }
         not_read.extend(self.not_read(state));
-        if lines.is_empty() && not_read.is_empty() {
+        if lines.is_empty() && not_read.is_empty() && self.options.clients.is_empty() {
             not_read.push(incomplete(
                 "The capture has no identified client, and no registration of a broker",
                 "Start the capture before the programs",
             ));
         }
-        Baseline {
+        Ok(Baseline {
             lines: lines.into_iter().collect(),
             not_read,
-        }
+        })
     }
 
     fn not_read(&self, state: &State) -> Vec<NotRead> {
@@ -392,14 +465,14 @@ impl BaselineBuilder {
             "To see why, look at that frame with kraftshark messages",
         ));
         entries.extend(describe_oversized_messages(self.oversized));
-        let mut topics = self.behaviors.iter().filter_map(|(_, behavior)| behavior.topic());
+        let mut topics = self.behaviors.keys().filter_map(|(_, behavior)| behavior.topic());
         if topics.any(|topic| name_of_topic(topic, state).is_none()) {
             entries.push(incomplete(
                 "The capture has only the ids of some topics, not their names",
                 "Start the capture before the programs",
             ));
         }
-        if self.is_overflowing {
+        if self.is_overflowing || self.starts.has_evicted() {
             entries.push(NotRead {
                 reason: NotReadReason::Limit,
                 ..incomplete(
@@ -451,113 +524,4 @@ fn authentication_of(connection: &Connection) -> Behavior {
     } else {
         Behavior::UnknownAuthentication
     }
-}
-
-/// Leaves out what depends on timing. A client falls back to an older version until it has learned a topic id or a
-/// feature, and it may leave a small batch uncompressed. Authentication and topics are only `(not captured)` if no
-/// connection of the client shows them.
-fn stable_behaviors(behaviors: &[Behavior]) -> impl Iterator<Item = Behavior> {
-    let mut highest_versions = BTreeMap::new();
-    for behavior in behaviors {
-        if let Behavior::Api { key, version } = *behavior {
-            let highest = highest_versions.entry(key).or_insert(version);
-            *highest = version.max(*highest);
-        }
-    }
-    let has = |test: fn(&Behavior) -> bool| behaviors.iter().any(test);
-    let compresses = has(|behavior| matches!(behavior, Behavior::Codec(Some(_))));
-    let has_topics = has(|behavior| matches!(behavior, Behavior::Consumes(Some(_))));
-    let has_authentication = has(|behavior| matches!(behavior, Behavior::Authentication { .. }));
-    behaviors.iter().copied().filter(move |behavior| match behavior {
-        Behavior::Api { key, version } => highest_versions[key] == *version,
-        Behavior::Codec(None) => !compresses,
-        Behavior::Consumes(None) => !has_topics,
-        Behavior::UnknownAuthentication => !has_authentication,
-        _ => true,
-    })
-}
-
-impl Behavior {
-    /// The topic that the program produces to or consumes.
-    const fn topic(self) -> Option<Name> {
-        match self {
-            Behavior::Produces(topic) => Some(topic),
-            Behavior::Consumes(topic) => topic,
-            _ => None,
-        }
-    }
-
-    fn describe(self, state: &State) -> String {
-        let name = |name| stable_name(name, state);
-        let topic = |topic| name_of_topic(topic, state).map_or_else(|| "<topic id>".to_owned(), name);
-        match self {
-            Behavior::Api { key, version } => match schema::api(key) {
-                Some(api) => format!("API {} v{version}", api.name),
-                None => format!("API {key} v{version}"),
-            },
-            Behavior::UnknownAuthentication => "authentication (not captured)".to_owned(),
-            Behavior::Authentication { uses_tls, mechanism } => match (uses_tls, mechanism) {
-                (false, None) => "authentication none".to_owned(),
-                (true, None) => "authentication TLS".to_owned(),
-                (false, Some(mechanism)) => format!("authentication SASL/{}", name(mechanism)),
-                (true, Some(mechanism)) => format!("authentication TLS, SASL/{}", name(mechanism)),
-            },
-            Behavior::Acks(-1) => "acks all".to_owned(),
-            Behavior::Acks(acks) => format!("acks {acks}"),
-            Behavior::Idempotence(true) => "idempotence on".to_owned(),
-            Behavior::Idempotence(false) => "idempotence off".to_owned(),
-            Behavior::Transactions => "transactional".to_owned(),
-            Behavior::Codec(codec) => format!("codec {}", codec.map_or("none", Codec::name)),
-            Behavior::Produces(produced) => format!("produces {}", topic(produced)),
-            Behavior::Header { topic: produced, key } => {
-                format!("produces {} with header {}", topic(produced), name(key))
-            }
-            Behavior::Consumes(Some(consumed)) => format!("consumes {}", topic(consumed)),
-            Behavior::Consumes(None) => "consumes (not captured)".to_owned(),
-            Behavior::ReadCommitted(true) => "isolation read_committed".to_owned(),
-            Behavior::ReadCommitted(false) => "isolation read_uncommitted".to_owned(),
-            Behavior::Group(group) => format!("group {}", name(group)),
-            Behavior::Listener {
-                name: listener,
-                protocol,
-            } => {
-                let known = ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(protocol);
-                let protocol = known.map_or_else(|| protocol.to_string(), str::to_owned);
-                format!("listener {} with protocol {protocol}", name(listener))
-            }
-            Behavior::Feature {
-                name: feature,
-                min,
-                max,
-            } => describe_feature(&name(feature), min, max),
-            Behavior::Rack(Some(rack)) => format!("rack {}", name(rack)),
-            Behavior::Rack(None) => "rack (none)".to_owned(),
-        }
-    }
-}
-
-/// Returns `feature kraft.version 0-1`, or `feature metadata.version 1-21 (3.0-IV1 to 3.9-IV0)`.
-fn describe_feature(name: &str, min: i16, max: i16) -> String {
-    let releases = [min, max].map(|level| values::metadata_version(level.into()));
-    match (name, releases) {
-        ("metadata.version", [Some(oldest), Some(newest)]) => {
-            format!("feature {name} {min}-{max} ({oldest} to {newest})")
-        }
-        _ => format!("feature {name} {min}-{max}"),
-    }
-}
-
-/// The name of a topic; `None` if the capture has only its id.
-fn name_of_topic(topic: Name, state: &State) -> Option<Name> {
-    Some(state.names.resolve_placeholder(topic)).filter(|name| name.kind() != NameKind::Id)
-}
-
-fn client_name(id: Option<Name>, state: &State) -> String {
-    id.map_or_else(|| "(no id)".to_owned(), |id| stable_name(id, state))
-}
-
-fn stable_name(name: Name, state: &State) -> String {
-    let mut text = String::new();
-    state.names.write(name, &mut text);
-    without_variable_parts(&text)
 }
