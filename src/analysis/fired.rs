@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use super::Analysis;
 use crate::diagnosis::finding::LoggedFinding;
+use crate::diagnosis::sentence::{Certainty, without_hedge};
+use crate::util::name::RedactableText;
 
 /// The words of a rule about one place in a capture.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +15,8 @@ pub struct RuleWords {
     pub text: String,
     /// The advice. May be empty.
     pub remedy: String,
+    /// The text as it follows "Likely cause:". `None` unless the finding is only likely.
+    pub likely_cause: Option<String>,
 }
 
 impl Analysis {
@@ -44,7 +48,12 @@ impl Analysis {
 
     fn words_of(&self, finding: &LoggedFinding) -> RuleWords {
         let mut words = RuleWords::default();
-        finding.text.write(&self.state.names, &mut words.text);
+        let mut text = RedactableText::default();
+        finding.text.write(&self.state.names, &mut text);
+        if finding.certainty() == Certainty::Likely {
+            words.likely_cause = Some(without_hedge(&text));
+        }
+        words.text = text.text;
         finding.remedy.write(&self.state.names, &mut words.remedy);
         words
     }

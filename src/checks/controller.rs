@@ -119,14 +119,14 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
         _ => the_client(context.client),
     };
     let text = say!(
-        "{who} got {error} in the {api} response{source} {often}",
+        "{who} got {error} in the {api} response{source} ({often})",
         who,
         error = Argument::Error(code),
-        source = server.map(|server| say!(" of {server}", server)),
+        source = server.map(|server| say!(" from {server}", server)),
         api = api_name(context.kind.key),
         often = Extent::HowOften
     );
-    let remedy = "See the logs of the controllers";
+    let remedy = "See the controller logs";
 
     let failure = Failure::new(&CONTROLLER_ERROR, context.pdu_ref())
         .saying(text, remedy)
@@ -208,7 +208,7 @@ fn access_denied(context: &Context, range: ByteRange) -> Finding {
 }
 
 fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
-    const COMPARE: &str = "Compare cluster.id in meta.properties on both, and check the address of the controller";
+    const COMPARE: &str = "Compare cluster.id in meta.properties on both, and check the controller's address";
     let server = context.server;
     let requested = match context.request_info {
         RequestInfo::Registration(registration) => Some(registration.cluster),
@@ -283,7 +283,7 @@ fn not_leader(context: &Context, range: ByteRange) -> Finding {
     let claim = context.quorum_message.and_then(|(message, _)| message.leader);
     let detail = claim.map(|claim| match claim.node {
         Some(leader) => say!(": node {leader} is", leader),
-        None => say!(", and knows none"),
+        None => say!(", and knows of no leader"),
     });
     let cause = say!("{server} is not the leader{detail}", server = context.server, detail);
     QUORUM_NOT_LEADER.at(range, cause, "")

@@ -102,10 +102,10 @@ pub(super) fn describe_shared_address(brokers: &BrokerList) -> Option<Sentence> 
 pub(crate) fn change_subject(subject: ChangeSubject) -> Sentence {
     match subject {
         ChangeSubject::Topic(topic) => say!("Topic {topic}", topic),
-        ChangeSubject::PartitionCount(topic) => say!("The number of partitions of topic {topic}", topic),
+        ChangeSubject::PartitionCount(topic) => say!("The partition count of topic {topic}", topic),
         ChangeSubject::Config(key) => config(key),
         ChangeSubject::Acl(entry) => acl(entry),
-        ChangeSubject::AclId(id) => say!("The ACL with the id {id}", id = Argument::Uuid(id)),
+        ChangeSubject::AclId(id) => say!("The ACL with id {id}", id = Argument::Uuid(id)),
         ChangeSubject::Group(group) => say!("Group {group}", group),
         ChangeSubject::CommittedOffset(group, target) => say!("The offset of group {group} in {target}", group, target),
         ChangeSubject::LogStart(target) => say!("The log start offset of {target}", target),
@@ -162,4 +162,4 @@ pub(crate) fn counted(count: u64, noun: &'static str) -> Sentence {
 pub(super) const SEE_BREAKDOWN: &str = "The latency breakdown (--table latency) shows where the time goes";
 
 /// Where to look if a broker takes the time.
-pub(super) const SEE_BROKER: &str = "See the log and the request metrics of that broker";
+pub(super) const SEE_BROKER: &str = "Check that broker's log and request metrics";

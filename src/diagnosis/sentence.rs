@@ -19,7 +19,7 @@ use crate::facts::errors::TopicPartition;
 use crate::facts::library::Library;
 use crate::schema;
 use crate::schema::values::{self, ValueNames};
-use crate::util::name::{Endpoint, Name, NameKind, NameTable, TextSink};
+use crate::util::name::{Endpoint, Name, NameKind, NameTable, RedactableText, TextSink};
 use crate::util::text::kafka_uuid;
 use crate::util::time::{TimeDelta, Timestamp};
 
@@ -48,6 +48,26 @@ pub enum Certainty {
     Likely,
     /// The cause is unknown. The finding says what can be seen.
     Symptom,
+}
+
+/// The word with which a sentence marks its uncertain part.
+const HEDGE: &str = "likely ";
+
+/// The start of a sentence that is only likely, if its own words do not say so.
+const HEDGE_PREFIX: &str = "Likely: ";
+
+/// The text of a likely sentence without the words that say so, for use after a label that does. Names stay as they are.
+pub(crate) fn without_hedge(sentence: &RedactableText) -> String {
+    let mut plain = String::with_capacity(sentence.len());
+    let mut offset = 0;
+    for word in sentence.split_inclusive(' ') {
+        let is_name = sentence.names.iter().any(|(name, _)| name.contains(&offset));
+        if is_name || ![HEDGE, HEDGE_PREFIX].contains(&word) {
+            plain.push_str(word);
+        }
+        offset += word.len();
+    }
+    plain
 }
 
 /// A value in a sentence.
@@ -422,8 +442,21 @@ impl Sentence {
         })
     }
 
-    /// Writes it for people.
+    /// Whether its own words, or those of a part, say "likely".
+    fn has_hedge(&self) -> bool {
+        let is_hedged = |value: &Argument| match value {
+            Argument::Term(term) => term.contains(HEDGE),
+            Argument::Part(part) => part.has_hedge(),
+            _ => false,
+        };
+        self.template.text.contains(HEDGE) || self.values.iter().any(is_hedged)
+    }
+
+    /// Writes it for people. A sentence that is only likely always says so.
     pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
+        if self.certainty() == Certainty::Likely && !self.has_hedge() {
+            out.text().push_str(HEDGE_PREFIX);
+        }
         self.write_within(self, names, out);
     }
 
@@ -507,6 +540,29 @@ mod tests {
             say!("{why}", why = say!("late").likely()).certainty(),
             Certainty::Likely
         );
+    }
+
+    #[test]
+    fn a_likely_sentence_says_so_once_and_a_name_is_no_hedge() {
+        let names = NameTable::default();
+        let group = names.intern(NameKind::Group, b"likely");
+        let cases = [
+            (say!("Group {group} is late", group), "Likely: Group likely is late"),
+            (
+                say!("Group {group} is likely late", group),
+                "Group likely is likely late",
+            ),
+            (
+                say!("Group {group} is {what}", group, what = say!("likely late")),
+                "Group likely is likely late",
+            ),
+        ];
+        for (sentence, alone) in cases {
+            let mut text = RedactableText::default();
+            sentence.likely().write(&names, &mut text);
+            assert_eq!(text, alone);
+            assert_eq!(without_hedge(&text), "Group likely is late");
+        }
     }
 
     #[test]

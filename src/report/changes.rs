@@ -111,7 +111,7 @@ fn describe_new_value(change: &ClusterChange) -> Sentence {
         }
         (Reassignment(_), Deleted) => say!("{subject} was canceled", subject),
         (Reassignment(_), Brokers(ids)) => say!(
-            "{subject} to the replicas {ids} was started",
+            "{subject} to replicas {ids} was started",
             subject,
             ids = Argument::nodes(ids.iter().copied())
         ),
@@ -177,7 +177,7 @@ fn describe_vote(round: ElectionRound, voter: Option<i32>, granted: bool) -> Sen
     };
     let does = if granted { "granted" } else { "rejected" };
     say!(
-        "{voter} {does} the {kind} request of node {candidate} in epoch {epoch}",
+        "{voter} {does} the {kind} request from node {candidate} in epoch {epoch}",
         voter,
         does,
         candidate = round.candidate,

@@ -475,7 +475,7 @@ impl NotReadList<'_> {
                 TlsHint::BrokerHost => {
                     "A broker runs on that host, and none of its clients was served in readable traffic"
                 }
-                _ => "No Kafka message of these hosts could be read, so ports 9090 to 9098 are assumed to be Kafka's",
+                _ => "No Kafka messages from these hosts could be read, so ports 9090 to 9098 are assumed to be Kafka",
             };
             let text = say!(
                 "The traffic to {server} is encrypted. {reason}",

@@ -87,8 +87,8 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Controller [::]:9093 belongs to another cluster: it has the id AAAAAAAAQACAAAAAAAAAAQ, not \
-               3iGUV1m1HTdSD1vw6s_3qA. Compare cluster.id in meta.properties on both, and check the address of the \
-               controller",
+               3iGUV1m1HTdSD1vw6s_3qA. Compare cluster.id in meta.properties on both, and check the controller's \
+               address",
     },
     Pair {
         rule: "wrong_cluster",
@@ -105,7 +105,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 belongs to another cluster: it rejects the id 3iGUV1m1HTdSD1vw6s_3qA. Compare \
-               cluster.id in meta.properties on both, and check the address of the controller",
+               cluster.id in meta.properties on both, and check the controller's address",
     },
     Pair {
         rule: "wrong_cluster",
@@ -114,7 +114,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 belongs to another cluster. Compare cluster.id in meta.properties on both, and \
-               check the address of the controller",
+               check the controller's address",
     },
     Pair {
         rule: "controller_rejected",
@@ -181,8 +181,8 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Controller [::]:9093 belongs to another cluster: it has the id 3iGUV1m1HTdSD1vw6s_3qA, not \
-               AAAAAAAAQACAAAAAAAAAAQ. Compare cluster.id in meta.properties on both, and check the address of the \
-               controller",
+               AAAAAAAAQACAAAAAAAAAAQ. Compare cluster.id in meta.properties on both, and check the controller's \
+               address",
     },
     Pair {
         rule: "wrong_cluster",
@@ -212,7 +212,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 belongs to another cluster: it rejects the id AAAAAAAAQACAAAAAAAAAAQ. Compare \
-               cluster.id in meta.properties on both, and check the address of the controller",
+               cluster.id in meta.properties on both, and check the controller's address",
     },
     Pair {
         rule: "wrong_cluster",
@@ -221,7 +221,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 belongs to another cluster. Compare cluster.id in meta.properties on both, and \
-               check the address of the controller",
+               check the controller's address",
     },
     Pair {
         // A timeout is not a rejection.
@@ -255,7 +255,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(0, -1, 4)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "[::]:9093 is not the leader, and knows none",
+        text: "[::]:9093 is not the leader, and knows of no leader",
     },
     Pair {
         rule: "quorum_not_leader",
@@ -272,8 +272,8 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Controller [::]:9093 belongs to another cluster: it has the id 3iGUV1m1HTdSD1vw6s_3qA, not \
-               AAAAAAAAQACAAAAAAAAAAQ. Compare cluster.id in meta.properties on both, and check the address of the \
-               controller",
+               AAAAAAAAQACAAAAAAAAAAQ. Compare cluster.id in meta.properties on both, and check the controller's \
+               address",
     },
     Pair {
         rule: "wrong_cluster",
@@ -282,7 +282,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 belongs to another cluster. Compare cluster.id in meta.properties on both, and \
-               check the address of the controller",
+               check the controller's address",
     },
     Pair {
         rule: "controller_rejected",

@@ -33,7 +33,7 @@ const FAULTS: [(&str, &str, &str, [ReportSection; 6]); 22] = [
     ("unknown-ca", "handshake_failed", "truststore", ALL_PROBLEMS),
     ("name-mismatch", "handshake_failed", "certificate", ALL_PROBLEMS),
     ("no-client-certificate", "handshake_failed", "sends no certificate", ALL_PROBLEMS),
-    ("needs-sasl", "closed_early", "likely requires SASL", ALL_PROBLEMS),
+    ("needs-sasl", "closed_early", ":9092 requires SASL, but", ALL_PROBLEMS),
     ("wrong-mechanism", "requests_rejected", "only SCRAM-SHA-512", ALL_PROBLEMS),
     ("wrong-password", "sasl_failed", "password", ALL_PROBLEMS),
     ("advertised-name", "unknown_host", "advertises kafka1.shop.example:9092, which DNS cannot resolve", ALL_PROBLEMS),
@@ -75,6 +75,22 @@ fn each_fault_is_found_with_each_client() {
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[test]
+fn a_cause_says_likely_either_in_its_words_or_in_its_label() {
+    for client in CLIENTS {
+        let report = report_of_frames(&grid_frames("needs-sasl", client));
+        let entry = &report.problems[0];
+        let (server, rest) = entry
+            .headline()
+            .split_once(" likely ")
+            .expect("the cause is not proven");
+        assert!(
+            entry.to_string().contains(&format!("Likely cause: {server} {rest}.")),
+            "{entry}"
+        );
+    }
 }
 
 #[test]

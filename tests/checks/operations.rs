@@ -190,7 +190,7 @@ fn an_outage_that_is_over_is_told_in_the_past_tense() {
     );
     assert_eq!(
         &*outage.related[0].text,
-        "Client orders-metrics-mailer could not commit offsets of group orders-metrics-mailer: no broker could act as its coordinator"
+        "Client orders-metrics-mailer could not commit offsets for group orders-metrics-mailer: no broker could act as its coordinator"
     );
 }
 

@@ -162,19 +162,19 @@ const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
         "poison-pill",
         Problems,
         "group_stuck",
-        "offset 3 of pill-0, while at least 64 records wait",
+        "offset 3 of pill-0, with at least 64 records waiting",
     ),
     (
         "unknown-magic-byte",
         Problems,
         "stuck_at_unknown_magic_byte",
-        "which legacy-import produced, lacks the Schema Registry prefix",
+        "Likely cause: The consumer fails because the record at offset 5, produced by legacy-import, lacks the Schema Registry prefix",
     ),
     (
         "extra-consumer",
         Warnings,
         "member_without_partition",
-        "had no partition in group workers2",
+        "in group workers2 had no partition",
     ),
     ("starts-at-latest", Notes, "starts_at_latest", "skips 20 older records"),
     (
@@ -281,13 +281,13 @@ fn activity_without_progress_is_reported() {
         (
             "pause-refetch",
             Warnings,
-            "Consumer resizer keeps going back in thumbnails-0, 63 times in 38 s (every 619 ms), so 9324 of 9504 records \
-             were fetched again",
+            "Consumer resizer keeps rewinding in thumbnails-0, 63 times in 38 s (every 619 ms), so 9324 of 9504 \
+             records were fetched again",
         ),
         (
             "tight-polling",
             Notes,
-            "Consumer app gets 250 empty Fetch responses per second from 10.0.0.1:9092, 1500 in all",
+            "Consumer app gets 250 empty Fetch responses per second from 10.0.0.1:9092, 1500 in total",
         ),
     ] {
         let report = report_of_recording(name);
@@ -365,7 +365,11 @@ fn two_healthy_recordings_of_different_clusters_stay_healthy() {
 #[test]
 fn a_fault_that_only_looks_like_a_known_one_is_not_blamed_on_its_cause() {
     for (name, false_cause, expected) in [
-        ("frozen-function", "lets each linger", &[(Warnings, "linger_delay")][..]),
+        (
+            "frozen-function",
+            "each record lingers",
+            &[(Warnings, "linger_delay")][..],
+        ),
         (
             "gives-up-before-join",
             "without a LeaveGroup",

@@ -10,6 +10,7 @@ use kraft::internals::checks::{SUBJECTS, all_rules, expert_rules};
 use kraft::internals::diagnosis::log::ExpertItem;
 use kraft::internals::diagnosis::rule::RuleRole;
 
+use super::example::Example;
 use super::pair::Pair;
 use super::{examples, pairs};
 use crate::support::findings::{MAX_TEXT_LEN, all_findings, assert_no_failures, finding_texts};
@@ -99,6 +100,20 @@ fn no_symptom_that_can_be_a_warning_guesses() {
     assert!(of_symptoms.len() > 20, "{}", of_symptoms.len());
     let guesses = of_symptoms.iter().filter(|pair| pair.text.contains("likely"));
     assert_no_failures(guesses.map(|pair| format!("{}: {}", pair.rule, pair.text)));
+}
+
+#[test]
+fn a_likely_finding_says_so_once_alone_and_not_again_after_its_label() {
+    let hedges = |text: &str| text.to_lowercase().matches("likely").count();
+    let of_pairs = pairs().map(|pair| pair.triggering_scenario().analysis.fired_rules());
+    let mut likely_rules = BTreeSet::new();
+    for (rule, words) in examples().map(Example::fired_rules).chain(of_pairs).flatten() {
+        let Some(cause) = words.likely_cause else { continue };
+        assert_eq!(hedges(&words.text), 1, "{rule}: {}", words.text);
+        assert_eq!(hedges(&cause), 0, "{rule}: {cause}");
+        likely_rules.insert(rule);
+    }
+    assert!(likely_rules.len() > 25, "{likely_rules:?}");
 }
 
 #[test]

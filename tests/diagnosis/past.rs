@@ -61,7 +61,7 @@ fn a_group_that_was_stuck_stays_a_warning() {
     consumer.fetch(3, records(3..9), 9);
     consumer.repeat(20, 5, |consumer, _| consumer.fetch(9, Vec::new(), 9).commit(3));
     assert_eq!(reported_rules(consumer.scenario), ["group_stuck"]);
-    expect!["warning, 95 s: Group billing was stuck at offset 3 of orders-0, while 7 records waited: worker kept committing this offset for 95 s. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut consumer, 9));
+    expect!["warning, 95 s: Group billing was stuck at offset 3 of orders-0, with 7 records waiting: worker kept committing this offset for 95 s. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut consumer, 9));
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_stall_that_a_restart_ends_stays_a_warning() {
 
     let mut next = Consumer::join(&mut scenario, 1);
     next.fetch_committed_offset(Some(3)).fetch(3, records(3..23), 23);
-    expect!["warning, 95 s: Group billing was stuck at offset 3 of orders-0, while 20 records waited: worker fetched, but did not commit for 95 s. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut next, 23));
+    expect!["warning, 95 s: Group billing was stuck at offset 3 of orders-0, with 20 records waiting: worker fetched, but did not commit for 95 s. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut next, 23));
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn one_stall_does_not_excuse_the_next() {
         reported_rules(consumer.scenario),
         ["commits_stopped", "[commits_stopped]"]
     );
-    expect!["warning, 1085 s: Group billing was stuck at offset 3 of orders-0, while 21 records waited: worker fetched, but did not commit for 100 s. It was seen from 22:13:40 to 22:15:20 and from 22:30:05 to 22:31:45. It was over by 22:31:45"].assert_eq(&entries_after_recovery(&mut consumer, 220));
+    expect!["warning, 1085 s: Group billing was stuck at offset 3 of orders-0, with 21 records waiting: worker fetched, but did not commit for 100 s. It was seen from 22:13:40 to 22:15:20 and from 22:30:05 to 22:31:45. It was over by 22:31:45"].assert_eq(&entries_after_recovery(&mut consumer, 220));
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn a_hanging_transaction_stays_a_warning() {
     consumer.repeat(20, 5, |consumer, _| consumer.fetch(3, Vec::new(), 4));
     assert_eq!(reported_rules(consumer.scenario), ["transaction_open"]);
     consumer.last_stable_offset = None;
-    expect!["warning, 100 s: An open transaction held orders-0 at offset 3 for at least 95 s: consumers with read_committed had to wait for its end. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut consumer, 3));
+    expect!["warning, 100 s: An open transaction blocked orders-0 at offset 3 for at least 95 s: consumers with read_committed had to wait for it to end. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut consumer, 3));
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn a_pause_that_may_be_intended_is_resolved_and_counted_in_the_headline() {
     let mut consumer = working(&mut scenario);
     consumer.repeat(36, 5, |consumer, _| consumer);
     assert_eq!(reported_rules(consumer.scenario), ["[member_idle]"]);
-    expect!["resolved, 185 s: Consumer worker sent heartbeats to group billing, but the capture has no Fetch of it for 185 s. It was over by 22:16:40"].assert_eq(&entries_after_recovery(&mut consumer, 3));
+    expect!["resolved, 185 s: Consumer worker sent heartbeats to group billing, but the capture has no Fetch from it for 185 s. It was over by 22:16:40"].assert_eq(&entries_after_recovery(&mut consumer, 3));
 
     let text = report(&scenario).to_string();
     assert_eq!(
@@ -195,7 +195,7 @@ fn start_broker(seconds_rejected: u32, seconds_fenced: u32) -> Scenario {
 #[test]
 fn a_start_that_was_held_up_stays_a_warning() {
     assert_eq!(entries(&start_broker(3, 25)), "");
-    expect!["warning, 49 s: Broker 1 could not register: it tried 50 times in 49 s, and last got NOT_CONTROLLER (41). It was over by 22:14:10"].assert_eq(&entries(&start_broker(50, 0)));
+    expect!["warning, 49 s: Broker 1 could not register: it tried 50 times in 49 s, and the last error was NOT_CONTROLLER (41). It was over by 22:14:10"].assert_eq(&entries(&start_broker(50, 0)));
     expect!["warning, 89 s: Broker 1 registered, but was not unfenced for 89 s. It was over by 22:14:50"]
         .assert_eq(&entries(&start_broker(0, 90)));
 }
@@ -213,7 +213,7 @@ fn an_isr_that_was_short_for_long_stays_a_warning() {
         scenario.request(connection, 2, &AlterPartitionRequest::default());
         scenario.respond(connection, &AlterPartitionResponse::default().with_topics(vec![topic]));
     }
-    expect!["warning, 90 s: The in-sync replicas (ISR) of AAAAEAAAAAAAAAAAAAAAAA-0 shrank to 1 replica, and stayed short for 90 s. It was over by 22:16:20"].assert_eq(&entries(&scenario));
+    expect!["warning, 90 s: The in-sync replicas (ISR) of AAAAEAAAAAAAAAAAAAAAAA-0 shrank to 1 replica, and did not recover for 90 s. It was over by 22:16:20"].assert_eq(&entries(&scenario));
 }
 
 /// A producer with one connection.
@@ -269,14 +269,14 @@ fn only_short_retriable_errors_fade() {
 
 #[test]
 fn late_responses_stay_a_warning() {
-    expect!["warning, 234 s: Client shop waited long for the Produce response of [::]:9093 10 times in 259 s, the last time for 25.0 s"].assert_eq(&entries(&Producer::new().send(10, 0, 25_000).work(3600).scenario));
+    expect!["warning, 234 s: Client shop waited too long for the Produce response from [::]:9093 (10 times in 259 s, the last time for 25.0 s)"].assert_eq(&entries(&Producer::new().send(10, 0, 25_000).work(3600).scenario));
 }
 
 #[test]
 fn outages_that_are_far_apart_keep_their_own_times() {
     let mut producer = Producer::new();
     producer.fail(2).work(600).fail(60).work(600);
-    expect!["warning, 59 s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 60 times in 59 s. It works again at the end of the capture"].assert_eq(&entries(&producer.scenario));
+    expect!["warning, 59 s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 (60 times in 59 s). It works again at the end of the capture"].assert_eq(&entries(&producer.scenario));
     producer.fail(40).work(600);
-    expect!["warning, 699 s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 repeatedly. It was seen from 22:23:33 to 22:24:32 and from 22:34:33 to 22:35:12. It works again at the end of the capture"].assert_eq(&entries(&producer.scenario));
+    expect!["warning, 699 s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 (repeatedly). It was seen from 22:23:33 to 22:24:32 and from 22:34:33 to 22:35:12. It works again at the end of the capture"].assert_eq(&entries(&producer.scenario));
 }

@@ -40,7 +40,7 @@ const UNRESOLVED: [(&str, ReportSection, &str, &str); 14] = [
         "never-answered.pcap",
         Problems,
         "no_response",
-        "has not responded to a Produce request of client rdkafka for 119 s",
+        "has not responded to the Produce request from client rdkafka for 119 s",
     ),
     (
         "one-cut-off.pcap",

@@ -232,7 +232,7 @@ fn unfinished_sasl_authentication_is_reported() {
     let file = tshark().write("logins.pcap", &writer.finish());
     let messages = [
         "10.20.0.2:9093 did not respond to SASL authentication before the client closed the connection. Check the \
-         load of the server, and the service that verifies credentials (LDAP, OAuth, Kerberos)",
+         server's load, and the service that verifies credentials (LDAP, OAuth, Kerberos)",
         "10.20.0.2:9093 closed the connection during SASL authentication. See the server log for the reason",
     ];
     for passes in [&[][..], &["-2"]] {

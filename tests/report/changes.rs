@@ -54,7 +54,7 @@ fn added_partitions_reassignments_and_deleted_groups_are_listed() {
             &request,
             &CreatePartitionsResponse::default().with_results(vec![result])
         ),
-        ["The number of partitions of topic orders was set to 6 by admin"]
+        ["The partition count of topic orders was set to 6 by admin"]
     );
 
     let mut topic = ReassignableTopic::default().with_name(orders());
@@ -71,7 +71,7 @@ fn added_partitions_reassignments_and_deleted_groups_are_listed() {
     assert_eq!(
         changes_of(0, &request, &response),
         [
-            "A reassignment of orders-0 to the replicas 2, 3 was started by admin",
+            "A reassignment of orders-0 to replicas 2, 3 was started by admin",
             "A reassignment of orders-1 was canceled by admin"
         ]
     );
@@ -159,7 +159,7 @@ fn a_change_in_the_log_and_in_a_response_is_one_event_with_its_author() {
         changes(&scenario),
         [
             "Topic orders was created with 3 partitions by admin",
-            "The number of partitions of topic orders was set to 5"
+            "The partition count of topic orders was set to 5"
         ]
     );
 }

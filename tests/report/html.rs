@@ -34,7 +34,7 @@ fn the_page_has_the_verdict_the_charts_and_the_tables_in_order() {
     );
     let parts = [
         "<h1>1 problem found",
-        "Group pill is stuck at offset 3 of pill-0, while at least 64 records wait",
+        "Group pill is stuck at offset 3 of pill-0, with at least 64 records waiting",
         "Fetch v18 response: 67 records of pill",
         "<h2>State over time",
         "<title>rebalancing",

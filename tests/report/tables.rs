@@ -144,7 +144,7 @@ fn a_broker_that_keeps_trying_to_register_is_a_problem() {
             .text
             .text
     };
-    assert!(problem_text(&[NOT_CONTROLLER; 3]).contains("last got NOT_CONTROLLER"));
+    assert!(problem_text(&[NOT_CONTROLLER; 3]).contains("the last error was NOT_CONTROLLER"));
     assert!(problem_text(&[None; 3]).contains("got no response"));
 }
 

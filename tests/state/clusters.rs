@@ -118,8 +118,8 @@ fn a_healthy_group_does_not_hide_its_stuck_namesake() {
         .unwrap();
     assert_eq!(
         only_alarm(&report).text,
-        "Group north-workers is stuck at offset 345 of reviews.changes-0, while 205 records wait: north-worker fetches, \
-         but has not committed for 36 s. In cluster cGgA2OcEagm5O1qur89jyQ"
+        "Group north-workers is stuck at offset 345 of reviews.changes-0, with 205 records waiting: north-worker \
+         fetches, but has not committed for 36 s. In cluster cGgA2OcEagm5O1qur89jyQ"
     );
     assert_eq!(report.tables["groups"].len(), 2, "{report}");
 }

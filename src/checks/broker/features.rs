@@ -17,7 +17,7 @@ use crate::util::pdu::PduId;
 
 rules! {
     note FEATURE_RANGE_INVERTED = "feature_range_inverted", Error, Request,
-        "Feature with its minimum above its maximum", can_end;
+        "Feature's minimum version is above its maximum", can_end;
     note DUPLICATE_FEATURE = "duplicate_feature", Warn, Request, "Feature is listed twice";
     note NO_METADATA_VERSION = "no_metadata_version", Warn, Request, "No metadata.version in the registration", can_end;
 }
@@ -147,7 +147,7 @@ fn missing_features(missing: &[(Name, i64, PduId)]) -> Option<UnsupportedLevel> 
     let &(feature, level, evidence) = missing.first()?;
     let more = (missing.len() > 1).then(|| {
         say!(
-            ". It lacks {missing} finalized features in all",
+            ". It lacks {missing} finalized features in total",
             missing = missing.len()
         )
     });
@@ -194,7 +194,7 @@ fn no_metadata_version(context: &Context, out: &mut Recorder) {
     if lacks_metadata_version(registration, context) {
         let cause =
             "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x)";
-        let remedy = "Is this a broker of 3.2 or older?";
+        let remedy = "Is this broker on Kafka 3.2 or older?";
         out.report_for(context.api(), NO_METADATA_VERSION.at(range, cause, remedy));
     }
 }

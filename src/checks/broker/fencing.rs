@@ -31,7 +31,7 @@ rules! {
     note HEARTBEAT_GAP = "heartbeat_gap", Warn, Sequence, "No heartbeat for longer than the session timeout", can_end;
     note STILL_FENCED = "still_fenced", Warn, Sequence, "Broker stays fenced", can_end;
     note HEARTBEAT_INTERVAL_TOO_LONG = "heartbeat_interval_too_long",
-        "Heartbeat interval of a broker is longer than the session timeout", severity(Severity::Error);
+        "Broker's heartbeat interval exceeds the session timeout", severity(Severity::Error);
 }
 
 const SILENCE_REMEDY: &str = "See its log";
@@ -97,7 +97,7 @@ fn not_unfenced(node: NodeId, life: &LifeCycle, out: &mut Recorder) {
         id = node.id,
         long = Extent::HowLong
     );
-    let remedy = "See in its log what it waits for, such as log recovery or the metadata log";
+    let remedy = "Check its log for what it is waiting on, such as log recovery or the metadata log";
 
     // How long a start takes depends on the broker's partitions.
     let failure = Failure::new(&BROKER_NOT_UNFENCED, life.confirmed)
@@ -202,7 +202,7 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
         )
         .likely(),
     };
-    let remedy = "See its log and that of the controller for a pause at that time";
+    let remedy = "Check the broker and controller logs for a pause at that time";
     let cause = HEARTBEAT_GAP.says(cause, remedy).citing(previous);
 
     let state = context.state;
@@ -278,12 +278,12 @@ fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static 
     match node.and_then(|node| node.log_end_offset) {
         _ if node.is_some_and(|node| node.has_fetch_error) => (
             ": its Fetch requests for the metadata log fail",
-            "Compare its epoch and its log with those of the controllers",
+            "Compare its epoch and metadata log with the controllers'",
         ),
         Some(next) if next > beat.offset.saturating_add(1) => {
             (": it fetches the metadata log, but does not process it", "See its log")
         }
-        _ => (": it is stuck in the metadata log", "See its log"),
+        _ => (": it makes no progress in the metadata log", "See its log"),
     }
 }
 
@@ -300,11 +300,11 @@ fn rare_heartbeats(state: &State, out: &mut Recorder) {
         }
         let interval = heartbeats.duration().as_secs_f64() / f64::from(heartbeats.count - 1);
         let cause = say!(
-            "Broker {id} is fenced again and again: it sends a heartbeat only every {seconds} s, and its session expires sooner",
+            "Broker {id} keeps getting fenced: it sends a heartbeat only every {seconds} s, and its session expires sooner",
             id,
             seconds = Argument::Measure(interval.round() as i64)
         );
-        let remedy = "Lower its broker.heartbeat.interval.ms (2 s by default) to well below broker.session.timeout.ms of the controllers (9 s)";
+        let remedy = "Lower its broker.heartbeat.interval.ms (2 s by default) to well below the controllers' broker.session.timeout.ms (9 s)";
         let broker = Component::Broker(state.node_in(cluster, id));
         let cause = out.conclude(broker, *heartbeats, HEARTBEAT_INTERVAL_TOO_LONG.says(cause, remedy));
         out.explain(broker, cause, |episode| {

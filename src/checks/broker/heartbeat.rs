@@ -49,7 +49,7 @@ fn stale_epoch(context: &Context, out: &mut Recorder) {
         if epoch != accepted.epoch {
             let id = broker_id(context);
             let cause = say!(
-                "Heartbeat of broker {id} does not have the epoch of its registration: likely rejected with \
+                "Heartbeat from broker {id} does not match its registered epoch: likely rejected with \
                      STALE_BROKER_EPOCH (77)",
                 id
             )

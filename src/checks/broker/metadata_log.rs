@@ -125,7 +125,7 @@ fn another_process(context: &Context, out: &mut Recorder) {
         // process.
         if let Some(accepted) = accepted.filter(|of| of.epoch == *epoch && of.incarnation != *incarnation) {
             let cause = say!(
-                "In the metadata log, broker {broker} is another process than the one that registered",
+                "In the metadata log, broker {broker} is not the same process as the one that registered",
                 broker = *broker
             );
             let finding = REGISTERED_ELSEWHERE

@@ -8,7 +8,7 @@ use crate::state::State;
 use crate::thresholds::PATIENCE;
 
 rules! {
-    symptom MIGRATION_PENDING = "migration_pending", Warn, Sequence, "Migration from ZooKeeper does not begin", can_end;
+    symptom MIGRATION_PENDING = "migration_pending", Warn, Sequence, "Migration from ZooKeeper does not start", can_end;
 }
 
 /// Ends the episodes of the migrations that have begun.

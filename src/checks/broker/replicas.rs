@@ -22,7 +22,7 @@ rules! {
     symptom UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader";
     symptom ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";
     symptom REPLICA_OUT_OF_SYNC = "replica_out_of_sync", "Broker is outside the in-sync replicas", state, outage;
-    warning ISR_SHRUNK = "isr_shrunk", "In-sync replicas of a partition have shrunk and stay short", state, consequence;
+    warning ISR_SHRUNK = "isr_shrunk", "Partition's ISR has shrunk and has not recovered", state, consequence;
 }
 
 /// Checks a change of the leader or the ISR of a partition.
@@ -75,12 +75,12 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
     // The first change does not say who has left, but each return shows it.
     for &broker in &change.returned {
         let text = say!(
-            "Broker {broker} returned to the in-sync replicas (ISR) of {target} {often}",
+            "Broker {broker} returned to the in-sync replicas (ISR) of {target} ({often})",
             broker,
             target,
             often = Extent::HowOften
         );
-        let remedy = "Each time, it had been fenced or had lagged for replica.lag.time.max.ms. Check its pauses, and its link to the leader";
+        let remedy = "Each time, it had been fenced or had lagged for replica.lag.time.max.ms. Check it for pauses, and check its link to the leader";
 
         let failure = Failure::new(&ISR_FLAPS, at).saying(text, remedy).in_cluster(cluster);
         out.episode(partition, failure.separate_for(broker).setback());
@@ -102,7 +102,7 @@ pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mu
         );
         let failure = Failure::new(&REPLICA_OUT_OF_SYNC, context.pdu_ref())
             .since(replica.occurrences.first)
-            .saying(text, "See ReplicaFetcher in its log");
+            .saying(text, "Check its log for ReplicaFetcher messages");
         out.stall(Component::Broker(node), failure);
     }
     // If the controller has removed the replica by itself, its broker was stopped or fenced.
@@ -145,13 +145,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 fn shrunk_isr(shrunk: &ShrunkIsr) -> Failure {
     let text = say!(
-        "The in-sync replicas (ISR) of {target} shrank to {size}, and have stayed short for {seconds} s",
+        "The in-sync replicas (ISR) of {target} shrank to {size}, and have not recovered for {seconds} s",
         target = shrunk.target,
         size = counted(shrunk.size as u64, "replica"),
         seconds = Extent::Seconds
     );
-    let remedy =
-        "See kafka-topics.sh --describe --under-replicated-partitions, and ReplicaFetcher in the logs of the followers";
+    let remedy = "Run kafka-topics.sh --describe --under-replicated-partitions, and check the follower logs for ReplicaFetcher messages";
     // A leader only removes a follower that has already lagged for `replica.lag.time.max.ms`.
     let grace = if shrunk.is_requested { BRIEF } else { PATIENCE };
     Failure::new(&ISR_SHRUNK, shrunk.at)
@@ -218,7 +217,7 @@ fn out_of_sync(node: NodeId, Absences { target, replica, count }: Absences, stat
             target,
             more
         );
-        let remedy = "See ReplicaFetcher in its log";
+        let remedy = "Check its log for ReplicaFetcher messages";
         return failure.saying(text, remedy);
     }
     let text = say!(

@@ -30,7 +30,7 @@ rules! {
     note LEVEL_NOT_SUPPORTED = "level_not_supported", Warn, Request,
         "Finalized feature level outside the broker's range", can_end;
     note NONSTANDARD_CLUSTER_ID = "nonstandard_cluster_id", Note, Request,
-        "Cluster id is not a UUID as Kafka generates it";
+        "Cluster id is not in Kafka's UUID format";
     note ZK_MIGRATION = "zk_migration", Note, Request, "Broker is migrating from ZooKeeper";
     note RACK_MISSING = "rack_missing", Note, Request, "Broker has no rack, but others do";
     event RETRY = "retry", Note, Sequence, "Repeated attempt to register", evidence(Evidence::RetryOf);
@@ -104,7 +104,7 @@ fn no_log_dirs(context: &Context, out: &mut Recorder) {
         let level = Argument::Level(level);
         let cause = say!(
             "The broker is too old, upgrade it: metadata.version {level} requires log directories, which registration \
-                 v{version} cannot name",
+                 v{version} cannot list",
             level,
             version
         );
@@ -312,11 +312,14 @@ fn retry(context: &Context, out: &mut Recorder) {
     };
     let known = context.state.connection(last.connection);
     match (last.error.map(Argument::Error), known.closed_by()) {
-        (Some(error), _) => find(say!("Broker {id} tries to register again after {error}", id, error), ""),
+        (Some(error), _) => find(
+            say!("Broker {id} retries its registration after {error}", id, error),
+            "",
+        ),
         (None, by) if known.transport.is_one_sided() || by.is_none() && !known.transport.has_server_data => {
             find(
                 say!(
-                    "Broker {id} tries to register again: nothing from the controller was captured on the last connection",
+                    "Broker {id} retries its registration: nothing from the controller was captured on the last connection",
                     id
                 ),
                 "",
@@ -324,16 +327,16 @@ fn retry(context: &Context, out: &mut Recorder) {
         }
         (None, Some(Direction::Response)) => find(
             say!("Broker {id} got no response: the server closed the last connection", id),
-            "Compare its security protocol with that of the controller's listener, and see the controller's log",
+            "Compare its security protocol with the controller listener's, and see the controller's log",
         ),
         (None, Some(Direction::Request)) => find(
             say!("Broker {id} got no response and closed the last connection", id),
-            "See the log of the controller",
+            "See the controller log",
         ),
         (None, None) => {
             find(
                 say!(
-                    "Broker {id} tries to register again: its last attempt has had no response yet",
+                    "Broker {id} retries its registration: its last attempt has had no response yet",
                     id
                 ),
                 "",

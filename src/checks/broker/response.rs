@@ -35,12 +35,12 @@ use crate::util::pdu::PduId;
 use crate::util::time::TimeDelta;
 
 rules! {
-    symptom CANNOT_REGISTER = "cannot_register", "Broker requests its registration but is not accepted", state;
+    symptom CANNOT_REGISTER = "cannot_register", "Broker tries to register but is not accepted", state;
     cause UNSUPPORTED_FEATURE = "unsupported_feature", Error, Response,
         "Broker does not support a finalized feature level";
     cause DUPLICATE_REGISTRATION = "duplicate_registration", Error, Response, "Broker id is in use by another process";
     event SESSION_NOT_EXPIRED = "session_not_expired", Note, Response,
-        "Session of a broker that has shut down has not expired yet";
+        "Stopped broker's session has not expired yet";
     cause ID_NOT_REGISTERED = "id_not_registered", Error, Response, "Controller does not accept this kind of broker";
     cause REGISTRATION_INVALID = "invalid_registration", Error, Response,
         "Registration is invalid, likely its log directories";
@@ -130,7 +130,7 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
     }
     if state.retrying_since(cluster, id).is_none() {
         let text = say!("The capture does not show that broker {id} was accepted", id);
-        let remedy = "Capture for longer, or on the machine of the broker";
+        let remedy = "Capture for longer, or on the broker's host";
         return Some(failure.saying(text, remedy).uncertain(true));
     }
     let Some(error) = broker.registration_error.map(Argument::Error) else {
@@ -139,12 +139,12 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
             id,
             often = Extent::HowOften
         );
-        let remedy = "See the log of the controller";
+        let remedy = "See the controller log";
         return Some(failure.saying(text, remedy));
     };
     failure.involved.error = broker.registration_error;
     let text = say!(
-        "Broker {id} cannot register: it has tried {often}, and last got {error}",
+        "Broker {id} cannot register: it has tried {often}, and the last error was {error}",
         id,
         often = Extent::HowOften,
         error
@@ -214,7 +214,7 @@ fn throttled(context: &Context, out: &mut Recorder) {
     let found = context.message.find(THROTTLE_TIME);
     if let Some((found, 1..)) = found.and_then(|found| Some((found, found.int()?))) {
         let cause = "A quota throttled the request";
-        let remedy = "The response says for how long";
+        let remedy = "The response has the throttle time";
         out.report(THROTTLED.at(found.range(), cause, remedy));
     }
 }
@@ -335,7 +335,7 @@ fn session_lingers(context: &Context) -> Option<Finding> {
         id,
         timeout
     );
-    let remedy = "It has shut down and restarted, and tries again";
+    let remedy = "It has restarted after a shutdown, and will retry";
     Some(
         SESSION_NOT_EXPIRED
             .at(context.error_range(), cause, remedy)
@@ -405,10 +405,10 @@ fn invalid(context: &Context) -> Finding {
         );
         find(Some(request), cause.likely(), "")
     } else if lacks_metadata_version(registration, context) {
-        let cause = say!("metadata.version is missing in the request, which Kafka 4.x rejects");
-        find(Some(request), cause, "Is this a broker of 3.2 or older?")
+        let cause = say!("metadata.version is missing from the request, which Kafka 4.x rejects");
+        find(Some(request), cause, "Is this broker on Kafka 3.2 or older?")
     } else {
-        let cause = say!("A log directory is likely registered by another broker, since before the capture");
+        let cause = say!("Another broker likely registered one of its log directories before the capture");
         find(None, cause.likely(), "The controller's log names it")
     }
 }

@@ -15,7 +15,7 @@ use crate::thresholds::{FAILED_START, REPEATED};
 
 rules! {
     symptom BROKER_RESTARTS = "broker_restarts", "Broker keeps restarting";
-    symptom BROKER_STOPS_AFTER_START = "broker_stops_after_start", "Broker shuts down right after its start";
+    symptom BROKER_STOPS_AFTER_START = "broker_stops_after_start", "Broker shuts down right after startup";
     note BROKER_RESTART_LOOP = "broker_restart_loop", "Broker is in a restart loop", severity(Severity::Error);
 }
 
@@ -32,12 +32,12 @@ pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder)
         // a warning if this start should have ended an outage.
         let is_repeated = out.current(broker, &BROKER_STOPS_AFTER_START).is_some();
         let text = say!(
-            "Broker {id} started and requested a shutdown right after it was unfenced, {often}",
+            "Broker {id} started and requested a shutdown right after it was unfenced ({often})",
             id,
             often = Extent::HowOften
         );
         let remedy =
-            "Unless somebody has stopped it, see the end of its log. A broker opens its listeners at this point";
+            "Unless it was stopped on purpose, check the end of its log. A broker opens its listeners at this point";
 
         let failure = Failure::new(&BROKER_STOPS_AFTER_START, at)
             .saying(text, remedy)
@@ -48,7 +48,7 @@ pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder)
     }
     if steps.has_registered {
         let text = say!("Broker {id} started {often}", id, often = Extent::HowOften);
-        let remedy = "See the end of its log before each start, and find out what stops it";
+        let remedy = "Check the last log lines before each restart to find out what stops it";
 
         out.episode(
             broker,
@@ -139,13 +139,13 @@ const fn words(stage: StartStage) -> &'static str {
 const fn remedy(stage: StartStage) -> &'static str {
     match stage {
         StartStage::Recovering => {
-            "See the end of its log before each start. If that has no error, find out what kills it, such as a startup probe"
+            "Check the last log lines before each restart. If they show no error, find out what kills it, such as a startup probe"
         }
         StartStage::StoppedAtOnce => {
-            "A broker opens its listeners at this point. See the end of its log before each start"
+            "A broker opens its listeners at this point. Check the last log lines before each restart"
         }
         StartStage::Registered | StartStage::CatchingUp | StartStage::Running | StartStage::Stopped => {
-            "See the end of its log before each start, and check for OOM kills and liveness probes"
+            "Check the last log lines before each restart, and look for OOM kills and failed liveness probes"
         }
     }
 }

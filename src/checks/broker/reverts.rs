@@ -11,7 +11,7 @@ use crate::diagnosis::sentence::{Extent, say};
 use crate::facts::admin::ChangeSubject;
 
 rules! {
-    warning CHANGE_REVERTED = "change_reverted", "Change of the cluster keeps being undone";
+    warning CHANGE_REVERTED = "change_reverted", "Cluster change keeps being reverted";
 }
 
 /// Counts a change that gives its subject the value that it had before the previous one.

@@ -18,8 +18,8 @@ use crate::thresholds::PATIENCE;
 use crate::util::pdu::FindingId;
 
 rules! {
-    symptom SHUTDOWN_PENDING = "shutdown_pending", "Broker waits for the permission to shut down", state;
-    note SHUTDOWN_TAKES_LONG = "shutdown_takes_long", Note, Sequence, "Controlled shutdown takes long", can_end;
+    symptom SHUTDOWN_PENDING = "shutdown_pending", "Broker waits for permission to shut down", state;
+    note SHUTDOWN_TAKES_LONG = "shutdown_takes_long", Note, Sequence, "Controlled shutdown is slow", can_end;
     note BROKER_SHUT_DOWN = "broker_shut_down", "Broker has shut down", severity(Severity::Note);
 }
 
@@ -59,8 +59,8 @@ pub(super) fn takes_long(context: &Context, out: &mut Recorder) {
     if context.now - since >= PATIENCE {
         let id = broker_id(context);
         let cause = say!(
-            "Broker {id} still waits to shut down: partition leaders are being moved, or another broker is behind in the \
-                 metadata log",
+            "Broker {id} is still waiting to shut down: partition leaders are being moved, or another broker is \
+                 behind in the metadata log",
             id
         );
         let finding = SHUTDOWN_TAKES_LONG.at(place, cause, "").citing(first).once_per(first);

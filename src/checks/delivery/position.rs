@@ -19,11 +19,11 @@ use crate::util::name::Name;
 use crate::util::pdu::FindingId;
 
 rules! {
-    symptom READ_AGAIN = "read_again", "Group without commits has read records again";
+    symptom READ_AGAIN = "read_again", "Group without committed offsets has consumed records again";
     symptom LAST_RECORD_READ_AGAIN = "last_record_read_again",
         "New consumer starts at the last record that its group had received";
     cause NEVER_COMMITS = "never_commits", "Group never commits offsets";
-    cause COMMITS_ONE_SHORT = "commits_one_short", "Group commits one less than the next offset";
+    cause COMMITS_ONE_SHORT = "commits_one_short", "Group's commits are off by one";
     event CONSUMER_LAG_GROWING = "consumer_lag_growing", Note, Sequence, "Consumer lag is growing", observation;
     note STARTS_AT_LATEST = "starts_at_latest", Note, Sequence,
         "Group without an offset starts at the end of a partition";
@@ -81,7 +81,7 @@ fn behind(context: &Context, partitions: &[FetchedPartition], out: &mut Recorder
         let pace = known.partitions.all().get(&target).and_then(GroupProgress::fetch_trend);
         if LagTrend::after(pace, now).is_falling_behind() {
             let cause = say!(
-                "Group {group} falls behind: its lag on partition {target} is growing",
+                "Group {group} is falling behind: its lag on partition {target} is growing",
                 group,
                 target
             );
@@ -118,7 +118,7 @@ fn starts_at_end(context: &Context, partitions: &[FetchedPartition], out: &mut R
                 records
             );
             let remedy =
-                "If it should consume them, let `auto.offset.reset` choose the earliest offset, and reset the group";
+                "To consume them, set `auto.offset.reset` to the earliest offset, and reset the group's offsets";
             let finding = STARTS_AT_LATEST
                 .at(fetched.range, cause, remedy)
                 .about(target)
@@ -164,7 +164,7 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
         .of_client(context.client);
     // The first consumer may have died before its first commit was due.
     let cause = say!(
-        "Group {group} never commits offsets: the capture has no attempt to do so",
+        "Group {group} likely never commits offsets: the capture has no commit attempt",
         group
     )
     .likely();
@@ -188,7 +188,7 @@ fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &m
         return None;
     }
     let text = say!(
-        "A new consumer of group {group} started at {place}, so it got the last record of its predecessor again",
+        "A new consumer of group {group} started at {place}, so it got the previous consumer's last record again",
         group = resuming.group,
         place = offset_in(fetched.target, offset)
     );
@@ -204,7 +204,7 @@ fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &m
 /// The cause is only likely: an application may also hold each record back until the next one arrives.
 pub(super) fn one_short(group: Name, target: TopicPartition) -> Finding {
     let cause = say!(
-        "Group {group} commits one less than the next offset of {target}, so its lag never reaches zero",
+        "Group {group} likely commits the last consumed offset of {target} instead of the next one, so its lag never reaches zero",
         group,
         target
     );

@@ -26,7 +26,7 @@ use crate::util::time::Timestamp;
 
 rules! {
     symptom RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";
-    symptom RECORDS_DROPPED = "records_dropped", "Producer has gone on without records that were rejected";
+    symptom RECORDS_DROPPED = "records_dropped", "Producer has dropped rejected records";
     symptom RECORDS_EXPIRED = "records_expired", "Records were deleted soon after they were produced";
     cause RETRY_WITHOUT_IDEMPOTENCE = "retry_without_idempotence", "Producer retries without idempotence";
     note OLD_TIMESTAMPS = "old_timestamps",
@@ -58,7 +58,7 @@ pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mu
         target
     );
     let remedy =
-        "Turn idempotence on (`enable.idempotence`), and find out why the first attempt got no response in time";
+        "Enable idempotence (`enable.idempotence`), and find out why the first attempt got no response in time";
     out.failure(Component::Producer(client, target), failure)
         .because(RETRY_WITHOUT_IDEMPOTENCE.says(cause, remedy).about(target));
 }
@@ -101,13 +101,13 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
         let records = records_by_code.entry(code).or_default();
         *records += u64::from(batch.records);
         let text = say!(
-            "{who} had {records} for {target} rejected with {error}, and went on without a retry",
+            "{who} had {records} for {target} rejected with {error}, and continued without retrying",
             who = the_client(client),
             records = counted(*records, "record"),
             target,
             error = Argument::Error(code)
         );
-        let remedy = "Check that the application handles the errors of send()";
+        let remedy = "Check that the application handles errors from send()";
 
         let mut failure = Failure::new(&RECORDS_DROPPED, response).saying(text, remedy);
         failure.involved.error = Some(code);
@@ -155,7 +155,7 @@ fn check_retention(
                 target,
                 client
             );
-            let remedy = "Check retention.ms and retention.bytes of the topic, and who sends DeleteRecords requests";
+            let remedy = "Check retention.ms and retention.bytes on the topic, and who sends DeleteRecords requests";
             out.conclude(
                 Component::Client(client, None),
                 Occurrences::once(seen),
@@ -167,14 +167,14 @@ fn check_retention(
 
     let is_deleted = produced.log_start_offset.max(start.map(|(_, offset, _)| offset)) > Some(produced.first_offset);
     let remedy = if is_in_seconds(time) {
-        "The producer likely passes seconds, but Kafka wants milliseconds"
+        "The producer likely passes seconds, but Kafka expects milliseconds"
     } else if is_deleted {
-        "Retention counts from the timestamp: raise retention.ms of the topic, or set its message.timestamp.type=LogAppendTime"
+        "Retention is based on the record timestamp: raise the topic's retention.ms, or set message.timestamp.type=LogAppendTime on it"
     } else {
         return;
     };
     let cause = say!(
-        "Records of {client} in {target} have the timestamp {day}, so retention.ms likely lets the broker delete them at once",
+        "Records from {client} in {target} have the timestamp {day}, so retention.ms likely lets the broker delete them at once",
         client,
         target,
         day = Argument::Day(time)
@@ -187,11 +187,11 @@ fn check_retention(
     );
     if is_deleted {
         let text = say!(
-            "Records of {client} in {target} were deleted soon after they were produced",
+            "Records from {client} in {target} were deleted soon after they were produced",
             client,
             target
         );
-        let remedy = "Check their timestamps, and retention.ms of the topic";
+        let remedy = "Check their timestamps, and retention.ms on the topic";
 
         let failure = Failure::new(&RECORDS_EXPIRED, produced.first_response).saying(text, remedy);
         out.failure(

@@ -17,12 +17,12 @@ use crate::thresholds::{MANY_DELIVERIES, PATIENCE, STALE};
 use crate::util::pdu::PduRef;
 
 rules! {
-    symptom FETCH_STALLED = "fetch_stalled", "Fetch offset stands while the log is longer", state;
-    warning RECORDS_REFETCHED = "records_refetched", "Consumer advances, but keeps fetching records again", state;
+    symptom FETCH_STALLED = "fetch_stalled", "Fetch offset does not advance although the log has more records", state;
+    warning RECORDS_REFETCHED = "records_refetched", "Consumer advances, but keeps refetching records", state;
     symptom OFFSETS_SKIPPED = "offsets_skipped", "Consumer has skipped offsets";
     symptom REDELIVERED = "redelivered", "Records were delivered many times";
     symptom ABORTED_RECORDS_DELIVERED = "aborted_records_delivered",
-        "Consumer has received records of aborted transactions";
+        "Consumer has received records from aborted transactions";
     cause READS_UNCOMMITTED = "reads_uncommitted", "Consumer reads transactions with read_uncommitted";
 }
 
@@ -45,7 +45,7 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
         }
         ReaderChange::Skipped(count) => {
             let text = say!(
-                "{who} jumped over {offsets} of {target}",
+                "{who} skipped {offsets} of {target}",
                 who = subject(reader),
                 offsets = counted(count, "offset"),
                 target
@@ -56,13 +56,13 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
         ReaderChange::Aborted(records) => on_aborted(context, (reader, target), records, out),
         ReaderChange::Redelivered { offset, count, rewinds } => {
             let text = say!(
-                "{who} had {offsets} delivered {times} times or more, last {place}",
+                "{who} had {offsets} delivered {times} times or more, most recently {place}",
                 who = subject(reader),
                 offsets = counted(count, "offset"),
                 times = MANY_DELIVERIES,
                 place = offset_in(target, offset)
             );
-            let remedy = "Check in the consumer log whether these records were processed in the end";
+            let remedy = "Check the consumer log for whether these records were eventually processed";
 
             let failure = match rewinds {
                 Some(rewinds) => damage(&REDELIVERED, rewinds.last).since(rewinds.first),
@@ -86,7 +86,7 @@ fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response:
     );
     let failure = Failure::new(&FETCH_STALLED, response);
     if matches!(reader, ReaderId::Replica(_)) {
-        let remedy = "See ReplicaFetcher in its log, and check the replication throttles (kafka-configs.sh)";
+        let remedy = "Check its log for ReplicaFetcher messages, and the replication throttles (kafka-configs.sh)";
         return failure.saying(text, remedy).normal_for(STALE);
     }
     let remedy = "See the consumer log";
@@ -98,7 +98,7 @@ fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response:
 fn refetched((reader, target): ReaderKey, rewind: Rewind, response: PduRef) -> Failure {
     let is_explained = rewind.may_be_retry || rewind.delivered_again <= rewind.delivered / 2;
     let text = say!(
-        "{who} keeps going back in {target}, {often}, so {again} of {delivered} records were fetched again",
+        "{who} keeps rewinding in {target}, {often}, so {again} of {delivered} records were fetched again",
         who = subject(reader),
         target,
         often = Extent::HowOften,
@@ -124,7 +124,7 @@ fn on_aborted(context: &Context, (reader, target): ReaderKey, records: u64, out:
         return;
     }
     let text = say!(
-        "{who} received {records} of {target} from transactions that were aborted",
+        "{who} received {records} of {target} from aborted transactions",
         who = subject(reader),
         records = counted(records, "record"),
         target
@@ -133,7 +133,7 @@ fn on_aborted(context: &Context, (reader, target): ReaderKey, records: u64, out:
 
     let failure = damage(&ABORTED_RECORDS_DELIVERED, context.pdu_ref()).saying(text, remedy);
     let cause = say!(
-        "Consumer {client} fetches {target} with the isolation level read_uncommitted",
+        "Consumer {client} fetches {target} with isolation level read_uncommitted",
         client = context.client,
         target
     );

@@ -22,12 +22,12 @@ use crate::util::name::{Endpoint, Name};
 use crate::util::time::TimeDelta;
 
 rules! {
-    symptom OFFSET_STANDSTILL = "offset_standstill", "Committed offset of a group stands while the log grows", state,
+    symptom OFFSET_STANDSTILL = "offset_standstill", "Group's committed offset does not advance while the log grows", state,
         consequence;
 }
 
 /// Where to look if a consumer stays at one record.
-pub(super) const STUCK_REMEDY: &str = "See what the consumer logs at this offset, and what its threads wait for";
+pub(super) const STUCK_REMEDY: &str = "Check the consumer log at this offset, and take a thread dump";
 
 /// The number of recently active partitions of a group that are searched.
 pub(super) const MAX_SEARCHED: usize = 1000;
@@ -58,15 +58,15 @@ impl Fetching {
                     "{client} fetches them, but the group only commits other partitions",
                     client
                 ),
-                "A library fetches ahead of its application: see what that logs at this offset, and what it waits for",
+                "Client libraries prefetch records, so check the application log at this offset, and take a thread dump",
             ),
             Fetching::Advancing(client) => (
                 say!("{client} fetches them, and may just commit rarely", client),
-                "Compare this with the commit interval of the application",
+                "Compare this with the application's commit interval",
             ),
             Fetching::Unknown => (
                 say!("the capture does not show whether they are fetched"),
-                "Compare this with the commit interval of the application, or capture on the host of the consumer",
+                "Compare this with the application's commit interval, or capture on the consumer's host",
             ),
         }
     }
@@ -130,7 +130,7 @@ impl<'a> StandstillFinder<'a> {
         let is_stuck = is_conclusive && matches!(fetching, Fetching::Stopped(owner) if !self.may_pause(owner));
         let (detail, remedy) = fetching.describe();
         let text = say!(
-            "Group {group} {been} at {place} for {seconds} s, while at least {records} records wait: {detail}",
+            "Group {group} {been} at {place} for {seconds} s, with at least {records} records waiting: {detail}",
             group = self.name,
             been = if is_stuck { "has been stuck" } else { "has stayed" },
             place = offset_in(target, committed.offset),

@@ -30,12 +30,12 @@ use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 
 rules! {
-    symptom GROUP_STUCK = "group_stuck", "Group commits the same offset while records wait", state;
+    symptom GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state;
     symptom COMMITS_STOPPED = "commits_stopped", "Group gets records but no longer commits", state, consequence;
     symptom CONSUMER_RESTART_LOOP = "consumer_restart_loop", "Consumers keep restarting at the same offset", state;
     symptom REFETCH_LOOP = "refetch_loop", "Consumer keeps fetching the same records", state;
     symptom PARTITION_NOT_FETCHED = "partition_not_fetched", "Consumer owns a partition but does not fetch it", state;
-    symptom OFFSET_REWIND = "offset_rewind", "Group commits a lower offset than before";
+    symptom OFFSET_REWIND = "offset_rewind", "Group's committed offset moves backward";
     cause MISSING_SCHEMA_PREFIX = "stuck_at_unknown_magic_byte",
         "Consumer is stuck at a record without the Schema Registry prefix";
     cause UNKNOWN_CODEC = "stuck_at_compressed_batch", "Consumer is stuck at a batch whose codec its library may lack";
@@ -286,7 +286,7 @@ impl Progress<'_> {
         (is_habit && self.end_for(client) == offset.checked_add(1)).then(|| one_short(self.name, self.target))
     }
 
-    /// `Group billing is stuck at offset 3 of orders-0, while 64 records wait`.
+    /// `Group billing is stuck at offset 3 of orders-0, with 64 records waiting`.
     fn describe(&self, client: ClientKey, offset: i64, is_uncertain: bool) -> Sentence {
         // The log may have grown since the consumer last fetched.
         let last = self
@@ -299,9 +299,9 @@ impl Progress<'_> {
         let at_least = if is_old { "at least " } else { "" };
         let backlog = match self.end_for(client).map_or(0, |end| end.saturating_sub(offset)) {
             ..=0 => None,
-            1 => Some(say!(", while a record waits")),
+            1 => Some(say!(", with 1 record waiting")),
             records => Some(say!(
-                ", while {at_least}{records} records wait",
+                ", with {at_least}{records} records waiting",
                 at_least,
                 records = measured(records)
             )),
@@ -320,12 +320,12 @@ impl Progress<'_> {
         let commits = **self.progress.backward_commits.as_ref()?;
         let (client, _) = self.progress.committed?.by?;
         let text = say!(
-            "Group {group} has committed a lower offset of {target} than before {often}, so records may be consumed twice",
+            "Group {group} moved its committed offset for {target} backward {often}, so records may be consumed twice",
             group = self.name,
             target = self.target,
             often = Extent::HowOften
         );
-        let remedy = "Unless somebody has reset the offset, check which clients commit it, and in which order";
+        let remedy = "Unless the offset was reset on purpose, check which clients commit it, and in which order";
         let failure = Failure::repeated(&OFFSET_REWIND, commits)
             .saying(text, remedy)
             .of_client(client);
@@ -453,16 +453,16 @@ impl<'a> RecordInspector<'a> {
         match defect {
             RecordDefect::NoSchema if !is_internal_topic(&self.state.names.bytes(target.topic)) => {
                 let cause = say!(
-                    "The record at offset {at}{producer} lacks the Schema Registry prefix that others have",
+                    "The consumer likely fails because the record at offset {at}{producer} lacks the Schema Registry prefix that others have",
                     at,
                     producer = self.producer_of(target, at)
                 );
-                let remedy = "Deserializers call this \"Unknown magic byte\". Skip the record, and give its producer the serializer of the others";
+                let remedy = "Deserializers report this as \"Unknown magic byte\". Skip the record, and make its producer use the same serializer as the others";
                 Some(MISSING_SCHEMA_PREFIX.says(cause.likely(), remedy))
             }
             RecordDefect::Compressed(codec) if at == offset && !knows_codecs => {
                 let cause = say!(
-                    "The batch there is compressed with {codec}, which its library may not support",
+                    "The consumer likely fails on a batch compressed with {codec}, which its library may not support",
                     codec = codec.name()
                 );
                 let remedy = "Check that the codec is installed. Otherwise see the consumer log";
@@ -472,7 +472,7 @@ impl<'a> RecordInspector<'a> {
         }
     }
 
-    /// `, which shop produced,`, or `None` if the capture does not show who has produced a record.
+    /// `, produced by shop,`, or `None` if the capture does not show who has produced a record.
     fn producer_of(&self, target: TopicPartition, offset: i64) -> Option<Sentence> {
         let producers = self.producers.get_or_init(|| {
             let all = self.state.partitions.produced.iter();
@@ -481,7 +481,7 @@ impl<'a> RecordInspector<'a> {
         });
         let producer = producers.get(&(target, offset))?;
         Some(say!(
-            ", which {producer} produced,",
+            ", produced by {producer},",
             producer = producer.id.unwrap_or(producer.host)
         ))
     }

@@ -112,12 +112,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             )
         });
         let remedy = if whose.is_some() {
-            "Let this producer commit or abort it, or start it again. Otherwise it ends after its transaction.timeout.ms"
+            "Have this producer commit or abort, or restart it. Otherwise the transaction ends after transaction.timeout.ms"
         } else {
-            "Find its producer with kafka-transactions.sh describe-producers, and restart that producer. If it outlasts its transaction.timeout.ms, it hangs: use find-hanging and abort of that tool"
+            "Find the producer with kafka-transactions.sh describe-producers, and restart it. A transaction that outlasts transaction.timeout.ms is hanging: use that tool's find-hanging and abort"
         };
         let text = say!(
-            "An open transaction{whose} holds {target} at offset {offset}: consumers with read_committed get no records after it",
+            "An open transaction{whose} blocks {target} at offset {offset}: consumers with read_committed get no records after it",
             whose,
             target,
             offset = measured(open.offset)
@@ -135,12 +135,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 /// A transaction that has blocked a consumer until the response `end`. It was seen open for `length`.
 fn ended_transaction(target: TopicPartition, open: RepeatedOffset, length: TimeDelta, end: PduRef) -> Failure {
     let text = say!(
-        "An open transaction held {target} at offset {offset} for at least {seconds} s: consumers with read_committed had to wait for its end",
+        "An open transaction blocked {target} at offset {offset} for at least {seconds} s: consumers with read_committed had to wait for it to end",
         target,
         offset = measured(open.offset),
         seconds = measured(length.as_secs_f64() as i64)
     );
-    let remedy = "If that is too long, see why its producer did not commit or abort it earlier";
+    let remedy = "If that is too long, find out why its producer did not commit or abort it earlier";
     Failure::new(&TRANSACTION_OPEN, end)
         .since(open.occurrences.first)
         .saying(text, remedy)

@@ -15,7 +15,7 @@ use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::PduRef;
 
 rules! {
-    symptom LOG_TRUNCATED = "log_truncated", "Partition has lost records at its end";
+    symptom LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
     cause LOST_IN_UNCLEAN_ELECTION = "lost_in_unclean_election", "Records were lost in an unclean election";
 }
 

@@ -40,7 +40,7 @@ rules! {
     note BROKERS_SHARE_ADDRESS = "brokers_share_address", Note, Sequence, "Several brokers advertise the same address";
 }
 
-const CHECK_NAMES: &str = "Check advertised.listeners of the brokers: clients must be able to resolve each name";
+const CHECK_NAMES: &str = "Check advertised.listeners on the brokers: clients must be able to resolve each name";
 
 /// Checks the addresses in a Metadata or FindCoordinator response.
 pub(super) fn on_addresses(context: &Context, out: &mut Recorder) {
@@ -315,9 +315,9 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
         id
     );
     let remedy = if is_own_host {
-        "For a remote client, that is its own host or container: check advertised.listeners of the brokers"
+        "For a remote client, that is its own host or container: check advertised.listeners on the brokers"
     } else {
-        "Check that it can resolve this name, and advertised.listeners of the brokers"
+        "Check that the client can resolve this name, and check advertised.listeners on the brokers"
     };
     let mut failure = Failure::new(&NEVER_CONNECTS, context.pdu_ref())
         .saying(text, remedy)
@@ -368,7 +368,7 @@ fn shared_address(context: &Context, out: &mut Recorder) {
     }
     let brokers = BrokerList::read(&context.message, &context.state.names);
     if let Some(cause) = describe_shared_address(&brokers) {
-        let remedy = "Each needs its own in advertised.listeners, unless a proxy there knows the leaders";
+        let remedy = "Each needs its own address in advertised.listeners, unless a proxy there routes to the leaders";
         let finding = BROKERS_SHARE_ADDRESS
             .says(cause, remedy)
             .once_per(brokers.shared_address);
@@ -394,7 +394,7 @@ fn at_controller(key: ClientKey, client: &Client, state: &State) -> Option<Failu
         server,
         client = key
     );
-    let remedy = "Name the port of a broker in `bootstrap.servers`";
+    let remedy = "Use a broker's port in `bootstrap.servers`";
     let failure = Failure::repeated(&CLIENT_AT_CONTROLLER, seen).saying(text, remedy);
     Some(failure.lasting(Persistence::Final).uncertain(!has_stopped))
 }

@@ -94,18 +94,18 @@ fn reconnect(context: &EventContext, connection: &Connection, is_by_client: bool
                 often,
                 common
             ),
-            "See in its log why it disconnects",
+            "Check the client log for why it disconnects",
         )
     } else {
         (
             say!(
-                "{server} keeps closing the connection of {client}, {often}{common}",
+                "{server} keeps closing the connection from {client}, {often}{common}",
                 server,
                 client = context.client,
                 often,
                 common
             ),
-            "See the server log, connections.max.idle.ms, and the timeouts of any proxy in between",
+            "Check the server log, connections.max.idle.ms, and the timeouts of any proxy in between",
         )
     };
 
@@ -222,7 +222,7 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
     let remedy = if is_long_poll {
         "They were waiting in a long poll: compare `fetch.max.wait.ms` with the idle timeout of any proxy or load balancer in between"
     } else {
-        "See the server log. If that has nothing, check the timeouts of proxies and load balancers in between"
+        "See the server log. If it shows nothing, check the timeouts of proxies and load balancers in between"
     };
     CLOSED_REPEATEDLY.says(cause, remedy)
 }

@@ -34,7 +34,7 @@ rules! {
     cause CLIENT_TOO_OLD = "client_too_old", Error, Sequence,
         "Client uses a version that Kafka 4 has dropped", of_connection;
     note REQUEST_TOO_LARGE = "request_too_large", Error, Sequence,
-        "Broker closes connections at large requests", of_connection;
+        "Broker closes connections on large requests", of_connection;
     cause SASL_REQUIRED = "sasl_required", Error, Sequence, "Listener likely requires SASL", of_connection;
     cause TLS_TO_PLAINTEXT_LISTENER = "tls_to_plaintext_listener", Error, Sequence,
         "TLS client on a plaintext listener", of_connection;
@@ -103,13 +103,13 @@ fn disconnected(context: &EventContext) -> Option<(i16, Failure)> {
         _ => return None,
     };
     let text = say!(
-        "{server} closed the connection at a {api} request of {client} {often}",
+        "{server} closed the connection on the {api} request from {client} ({often})",
         server = context.server,
         api = api_name(api),
         client = context.client,
         often = Extent::HowOften
     );
-    let remedy = "See the server log, and that of any proxy in between";
+    let remedy = "See the logs of the server and of any proxy in between";
 
     let mut failure = context
         .failure(&DISCONNECTED)
@@ -251,8 +251,8 @@ fn login_over_tls(context: &EventContext, streak: Occurrences) -> Option<Finding
         server = server_name(context),
         client = context.client
     );
-    let remedy = "It ends the encrypted connection after its first responses. Check user and password (`sasl.jaas.config`), \
-                  `sasl.mechanism`, and the broker log";
+    let remedy = "It disconnects after its first encrypted responses. Check user and password \
+                  (`sasl.jaas.config`), `sasl.mechanism`, and the broker log";
     (is_delayed || streak.count >= REPEATED).then(|| SASL_FAILED.says(cause.likely(), remedy))
 }
 
@@ -337,11 +337,11 @@ fn too_large(context: &EventContext, bytes: u32, out: &mut Recorder) -> Option<F
     let server = context.server;
     let bytes = Argument::Measure(bytes.into());
     let cause = say!(
-        "{server} closes connections at requests with {bytes} bytes: they are likely too large",
+        "{server} closes connections on requests of {bytes} bytes: they are likely too large",
         server,
         bytes
     );
-    let remedy = "Send smaller ones (`max.request.size`), or raise socket.request.max.bytes of the broker";
+    let remedy = "Send smaller requests (`max.request.size`), or raise socket.request.max.bytes on the broker";
     // A broker that stops closes many connections, too, but accepts no new ones.
     if streak.count < REPEATED || context.known_server().accepted_frame <= streak.first.frame {
         return None;
@@ -355,7 +355,7 @@ fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let (fits, remedy) = if encrypted::is_closed_at_request(context) {
         (
             context.known_server().accepted_frame > streak.first.frame,
-            "It closes each encrypted connection at its first requests. Set `security.protocol` to SASL_SSL, with \
+            "It closes each encrypted connection on the first requests. Set `security.protocol` to SASL_SSL, with \
              `sasl.mechanism` and a user. Otherwise see the broker log",
         )
     } else {
@@ -365,7 +365,7 @@ fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
             connection.session.mechanism.is_none()
                 && !connection.usage.is_served
                 && is_closed_by_kafka(context, waited),
-            "Set `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), `sasl.mechanism`, and a user for this client",
+            "Configure `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), `sasl.mechanism`, and credentials",
         )
     };
     let cause = say!(
@@ -395,7 +395,7 @@ fn no_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     }
     let closes_all = resembles_default_port(server.port) && known.accepted <= streak.count;
     let cause = say!("{server} likely speaks plaintext, but the client speaks TLS", server);
-    let remedy = "Use its port for TLS, or set security.protocol=PLAINTEXT";
+    let remedy = "Use its TLS port, or set security.protocol=PLAINTEXT";
     (streak.count >= REPEATED && (is_for_kafka(context) || closes_all))
         .then(|| TLS_TO_PLAINTEXT_LISTENER.says(cause.likely(), remedy))
 }
@@ -415,7 +415,7 @@ fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
             "{server} closes connections at once: it is likely ZooKeeper, not a broker",
             server
         );
-        let remedy = "Name a broker in `bootstrap.servers`. Its port is usually 9092";
+        let remedy = "List a broker in `bootstrap.servers`. Its port is usually 9092";
         return Some(CLOSED_WITHOUT_RESPONSE.says(cause, remedy));
     }
     if step == Step::ApiVersions && context.known_server().is_kafka {
@@ -430,7 +430,7 @@ fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
     let cause = say!("{server} closed the connection {when}", server, when = step.when());
     let lacks_sasl = refused(context).is_some_and(|connection| connection.session.mechanism.is_none());
     let remedy = if lacks_sasl && matches!(step, Step::Request(_)) {
-        "See the server log. If the listener requires SASL, set `security.protocol` for it"
+        "See the server log. If the listener requires SASL, set `security.protocol` to match"
     } else {
         FailedStep::new(step, Ending::ByServer).remedy()
     };

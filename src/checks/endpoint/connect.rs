@@ -223,7 +223,7 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
         broker,
         advertises
     );
-    let check = "Check advertised.listeners of all brokers: clients must be able to reach each of them";
+    let check = "Check advertised.listeners on all brokers: clients must be able to reach each of them";
     let remedy = only_over_ipv6(context).map_or(check, |(_, remedy)| remedy);
     let cause = if is_certain { cause } else { cause.likely() };
     Some(ADVERTISED_ADDRESS.says(cause, remedy))
@@ -246,11 +246,11 @@ fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
     if !is_refused || !(is_certain || is_node || !episode.causes.is_empty()) {
         return None;
     }
-    let cause = say!("{server} refused connections (RST): nothing listened there", server);
+    let cause = say!("{server} refused connections (RST): nothing was listening", server);
     let remedy = if is_certain {
         "Check whether this controller was running at the time"
     } else {
-        "Check that the server is running, and its address in the quorum's configuration or in advertised.listeners"
+        "Check that the server is running, and check its address in the quorum configuration or advertised.listeners"
     };
     Some(CONNECTION_REFUSED.says(cause, remedy))
 }
@@ -318,7 +318,7 @@ fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Times
         return CONTROLLER_UNREACHABLE.says(cause, CHECK_ADDRESS);
     }
     let remedy = if !is_refused {
-        say!("Check that the controller has this address, and that it can be reached through all firewalls")
+        say!("Check that the controller has this address, and that no firewall blocks it")
     } else if !context.known_server().is_up {
         say!(
             "Check that the controller is running. {address}",
@@ -328,7 +328,7 @@ fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Times
         .hosts()
         .has_other_controller_responded(server, since, context.at.time)
     {
-        say!("Check whether it is down, and see its log. Another controller leads")
+        say!("Check whether it is down, and see its log. Another controller is the leader")
     } else {
         say!("Check whether it is down, and see its log. No other controller responds")
     };
@@ -378,7 +378,7 @@ fn advertised_over_tls(context: &EventContext, contact: BootstrapContact, streak
             fails,
             first = contact.server_by_name
         );
-        let remedy = "Check advertised.listeners of all brokers: clients must be able to reach each of them. Otherwise that broker is down";
+        let remedy = "Check advertised.listeners on all brokers: clients must be able to reach each of them. Otherwise that broker is down";
         return Some(ADVERTISED_ADDRESS.says(cause.likely(), remedy));
     } else if server.port == contact.server.port {
         let server = state.clients.encrypted.servers.get(&server).copied().unwrap_or(server);

@@ -25,7 +25,7 @@ rules! {
     cause IDLE_CONNECTION_DROPPED = "idle_connection_dropped", Warn, Sequence,
         "Idle connection was dropped between client and broker", of_connection;
     note MTU_BLACK_HOLE = "mtu_black_hole", Warn, Sequence,
-        "Large packets get lost, but small ones arrive", of_connection, can_end;
+        "Large packets are lost, but small ones arrive", of_connection, can_end;
     note REQUEST_LOST = "request_lost", Warn, Sequence,
         "Request on an idle connection does not reach the broker", of_connection, can_end, observation;
 }
@@ -86,7 +86,7 @@ fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> O
     // A single reset may come from a host that has rebooted.
     let is_repeated = out.current(endpoint, &IDLE_CONNECTION_LOST).is_some();
     let text = say!(
-        "{host} lost a request to {server} on a connection that had been idle, {often}",
+        "{host} lost a request to {server} on a previously idle connection ({often})",
         host = context.host(),
         server = context.server,
         often = Extent::HowOften
@@ -151,12 +151,12 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
         }
     }
     let text = say!(
-        "{host} retransmitted data to {server} {often}, without getting a response",
+        "{host} retransmitted data to {server} without getting a response ({often})",
         host = context.host(),
         server = context.server,
         often = Extent::HowOften
     );
-    let remedy = "Check the host of the server, and the firewalls and the MTU in between";
+    let remedy = "Check the server's host, and the firewalls and MTU along the path";
 
     let mut failure = context
         .failure(&DATA_UNACKNOWLEDGED)
@@ -212,7 +212,7 @@ fn why_request_is_lost(context: &EventContext, request: &Exchange<PendingRequest
 
 fn only_small_packets(context: &EventContext) -> Finding {
     let cause = say!(
-        "Large packets between {host} and {server} get lost, but small ones arrive",
+        "Large packets between {host} and {server} are lost, but small ones arrive",
         host = context.client.host,
         server = context.server
     );

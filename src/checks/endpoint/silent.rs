@@ -71,7 +71,8 @@ fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Reco
         seconds = Extent::Seconds,
         step
     );
-    let remedy = "See in its log what it waits for, and check that response for a throttle time and for missing APIs";
+    let remedy =
+        "Check the client log for what it is waiting on, and that response for a throttle time or missing APIs";
     let failure = Failure::new(&CLIENT_SILENT, until)
         .saying(text, remedy)
         .since(last_response.frame)

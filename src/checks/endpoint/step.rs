@@ -13,7 +13,7 @@ use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::pdu::FrameRef;
 
 rules! {
-    symptom UNKNOWN_HOST = "unknown_host", "The name of a broker does not resolve";
+    symptom UNKNOWN_HOST = "unknown_host", "Broker's host name does not resolve";
     symptom CANNOT_CONNECT = "cannot_connect", "Connection attempts fail", outage;
     symptom HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake", outage;
     symptom HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
@@ -64,7 +64,7 @@ impl Step {
             Step::Sasl => say!("during SASL authentication"),
             Step::Request(key) => say!("before any response to {api}", api = api_name(key)),
             Step::OtherData => say!("before any response"),
-            Step::EncryptedRequest => say!("at one of its first encrypted requests"),
+            Step::EncryptedRequest => say!("on one of its first encrypted requests"),
             Step::EncryptedResponse => say!("after its first encrypted responses"),
         }
     }
@@ -100,7 +100,7 @@ pub(super) fn at_end(out: &mut Recorder) {
     out.revise(&[&CANNOT_CONNECT], |episode, _| {
         if let (Component::Endpoint { client_host, server }, true) = (episode.component, episode.has_mixed_failures) {
             let text = say!(
-                "{host} failed to connect to {server} {often}, with a reset or without a response",
+                "{host} failed to connect to {server} ({often}): it got a reset or no response",
                 host = Argument::Party(client_host),
                 server,
                 often = Extent::HowOften
@@ -174,7 +174,12 @@ impl FailedStep {
             ),
             (Step::Resolve { resolver, result }, _) => describe_lookup(host, server.host, resolver, result),
             (Step::Connect, Ending::ByServer) => {
-                say!("{server} refused a connection from {host} {often}", server, host, often)
+                say!(
+                    "{server} refused a connection from {host} ({often})",
+                    server,
+                    host,
+                    often
+                )
             }
             (Step::Connect, Ending::Unanswered) => say!(
                 "{host} cannot connect to {server}: its SYN went unanswered {often}",
@@ -189,21 +194,21 @@ impl FailedStep {
                 often
             ),
             (Step::TlsHandshake, ending) => say!(
-                "The TLS handshake of {host} with {server} failed {often}: the {side} ended it",
+                "The TLS handshake between {host} and {server} failed {often}: the {side} ended it",
                 host,
                 server,
                 often,
                 side = if ending == Ending::ByClient { "client" } else { "server" }
             ),
             (_, Ending::ByServer) => say!(
-                "{server} closed a new connection from {host} {when}, {often}",
+                "{server} closed a new connection from {host} {when} ({often})",
                 server,
                 host,
                 when,
                 often
             ),
             (_, Ending::ByClient) => say!(
-                "{host} gave up a new connection to {server} {when}, {often}",
+                "{host} gave up on a new connection to {server} {when} ({often})",
                 host,
                 server,
                 when,
@@ -230,20 +235,20 @@ impl FailedStep {
                 "Check that the server is running, and that it listens on this address"
             }
             (Step::Connect, Ending::Unanswered) => {
-                "Check that the server is running, and the firewalls, NATs and routes in both directions"
+                "Check that the server is running, and check firewalls, NATs and routes in both directions"
             }
             (Step::Connect, Ending::ByClient) => {
-                "The SYN-ACK does not arrive, or not from the address that the client has called. Check the route back, and any NAT"
+                "The SYN-ACK does not arrive, or comes from a different address than the client connected to. Check the return route and any NAT"
             }
             (Step::TlsHandshake, Ending::ByClient) => {
                 "See the client log. Check its truststore, and the names and dates in the certificate"
             }
-            (Step::TlsHandshake, _) => "See the server log, and that of any proxy in between",
+            (Step::TlsHandshake, _) => "See the logs of the server and of any proxy in between",
             (Step::ClientHello, _) => "Check that this listener uses TLS, and see the server log",
             (Step::ApiVersions, Ending::ByServer) => "Find out which program listens there, and see its log",
             (Step::Sasl, Ending::ByServer) => "See the server log for the reason",
             (Step::Sasl, _) => {
-                "Check the load of the server, and the service that verifies credentials (LDAP, OAuth, Kerberos)"
+                "Check the server's load, and the service that verifies credentials (LDAP, OAuth, Kerberos)"
             }
             (Step::EncryptedRequest | Step::EncryptedResponse, _) => {
                 "See the server log, and compare the SASL settings with the listener"
@@ -269,7 +274,7 @@ fn describe_lookup(host: Argument, name: Name, resolver: Name, result: DnsKind) 
         _ => "responds with an error",
     };
     say!(
-        "{host} failed to resolve {name} {often}: the DNS server {resolver} {reason}",
+        "{host} failed to resolve {name} ({often}): the DNS server {resolver} {reason}",
         host,
         name,
         often = Extent::HowOften,

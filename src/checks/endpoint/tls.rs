@@ -85,7 +85,7 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
                 client,
                 server
             ),
-            "Its keystore has none, or none whose CA is in the truststore of this server",
+            "Its keystore has none, or none whose CA is in the server's truststore",
         ),
         TlsFailureCause::NoCommonVersionOrCipher if failure.alert == Some(alert::PROTOCOL_VERSION) => (
             say!(
@@ -93,7 +93,7 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
                 client = Argument::Party(client),
                 server
             ),
-            "Compare ssl.enabled.protocols of both sides",
+            "Compare ssl.enabled.protocols on both sides",
         ),
         TlsFailureCause::NoCommonVersionOrCipher => (
             say!(
@@ -101,7 +101,7 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
                 client = Argument::Party(client),
                 server
             ),
-            "Compare ssl.cipher.suites of both sides, and check that the keystore of the server has a key",
+            "Compare ssl.cipher.suites on both sides, and check that the server's keystore has a key",
         ),
         TlsFailureCause::BeforeServerCertificate | TlsFailureCause::AfterPeerCertificate | TlsFailureCause::Unknown => {
             describe_end(failure, context)
@@ -116,12 +116,12 @@ fn describe_end(failure: &TlsFailure, context: &EventContext) -> (Sentence, &'st
     let (step, remedy) = match (failure.cause, failure.is_ended_by_client) {
         (TlsFailureCause::BeforeServerCertificate, _) => (
             " before sending a certificate",
-            "See the server log, and check the keystore of this listener",
+            "See the server log, and check this listener's keystore",
         ),
         (TlsFailureCause::AfterPeerCertificate, true) => (" after the server's certificate", usual_remedy),
         (TlsFailureCause::AfterPeerCertificate, false) => (
             " after asking for a client certificate",
-            "See the server log, and check the keystore of the client",
+            "See the server log, and check the client's keystore",
         ),
         (_, true) => ("", "See the client log"),
         (_, false) => ("", usual_remedy),
@@ -158,14 +158,14 @@ fn server_certificate(failure: &TlsFailure, context: &EventContext) -> (Sentence
     ) {
         (Some(alert::UNKNOWN_CA), ..) => (
             say!("{refuses}: unknown authority (CA)", refuses),
-            "Add its CA to ssl.truststore.location of the clients".into(),
+            "Add its CA to ssl.truststore.location on the clients".into(),
         ),
         (_, Some(host), Some(Certificate { names, .. })) => {
             let more = if names.len() > 2 { " ..." } else { "" };
             let first = name(&names[0]);
             let second = names.get(1).map(|second| say!(", {second}", second = name(second)));
             let cause = say!(
-                "The certificate of {server} is not for {host}, only for {first}{second}{more}",
+                "The certificate of {server} is not valid for {host}, only for {first}{second}{more}",
                 server,
                 host,
                 first,
@@ -177,13 +177,13 @@ fn server_certificate(failure: &TlsFailure, context: &EventContext) -> (Sentence
         (_, Some(host), None) => (
             refuses.symptom(),
             say!(
-                "Check that it is for {host}, its dates, and the truststore of the client",
+                "Check that it covers {host}, and check its validity dates and the client's truststore",
                 host
             ),
         ),
         (_, None, _) => (
             refuses.symptom(),
-            "Check its host names, its dates, and the truststore of the client".into(),
+            "Check its host names and validity dates, and the client's truststore".into(),
         ),
     }
 }
@@ -198,17 +198,17 @@ fn out_of_date(failure: &TlsFailure, owner: Endpoint, context: &EventContext) ->
             owner,
             day = Argument::Day(end)
         );
-        return Some((cause, "Renew it in the keystore there (ssl.keystore.location)".into()));
+        return Some((cause, "Renew it in that host's keystore (ssl.keystore.location)".into()));
     }
     (context.at.time < start).then(|| {
         let cause = say!(
-            "The certificate of {owner} is only valid from {day} on",
+            "The certificate of {owner} is not valid before {day}",
             owner,
             day = Argument::Day(start)
         );
         (
             cause,
-            "Compare the clocks of this machine and of the one that issued the certificate".into(),
+            "Compare the clocks of this host and the certificate's issuer".into(),
         )
     })
 }

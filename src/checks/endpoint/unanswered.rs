@@ -136,12 +136,12 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
         return;
     };
     let text = say!(
-        "{host} waited in vain for an encrypted response of {server} {often}",
+        "{host} got no response from {server} to an encrypted request ({often})",
         host = context.host(),
         server = context.server,
         often = Extent::HowOften
     );
-    let remedy = "See the log of the server";
+    let remedy = "See the server log";
 
     let mut failure = context
         .failure(&ENCRYPTED_UNANSWERED)
@@ -201,7 +201,7 @@ pub(super) fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
     }
     abandoned_request(context)?;
     let text = say!(
-        "{who} closed its connection to {server} before the {api} response was due, {often}",
+        "{who} closed its connection to {server} before the {api} response was due ({often})",
         who = the_client(context.client),
         server = context.server,
         api = api_name(api),
@@ -335,7 +335,7 @@ fn why_abandoned(context: &EventContext, streak: Occurrences) -> Option<Finding>
     let wait = connection.fetch.max_wait_of(key);
     if waited >= wait + LATE_RESPONSE && !call.waits_for_group() {
         let cause = say!(
-            "{server} did not respond to a {api} request within {seconds} s, so {client} gave up",
+            "{server} did not respond to the {api} request within {seconds} s, so {client} gave up",
             server,
             api,
             seconds,
@@ -387,7 +387,7 @@ fn late_response(
     }
     let first = if started_at == request.sent_at { sent } else { at };
     let text = say!(
-        "{who} waited long for the {api} response of {server} {often}, {last_for} {latency}",
+        "{who} waited too long for the {api} response from {server} ({often}, {last_for} {latency})",
         last_for = Extent::LastFor,
         server,
         api = api_name(request.api.0),
@@ -396,7 +396,7 @@ fn late_response(
         latency = Argument::Time(at.time - request.sent_at)
     );
     let remedy = if state.endpoints.servers.get(server).is_controller {
-        "See the log of that controller for slow events and slow writes to its disk"
+        "Check that controller's log for slow events and slow disk writes"
     } else {
         SEE_BREAKDOWN
     };
@@ -450,7 +450,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
     }
 
     let text = say!(
-        "{server} has not responded to a {api} request of client {client} for {seconds} s",
+        "{server} has not responded to the {api} request from client {client} for {seconds} s",
         server,
         api = api_name(api),
         client,

@@ -331,10 +331,10 @@ fn explain_assumed_port(state: &State, out: &mut Recorder) {
         return;
     };
     let text = say!(
-        "No Kafka message of these hosts could be read, so ports 9090 to 9098 are assumed to be Kafka's, as for {server}",
+        "No Kafka messages from these hosts could be read, so ports 9090 to 9098 are assumed to be Kafka, including {server}",
         server
     );
-    let remedy = "If another program has this port, its failures say nothing about Kafka";
+    let remedy = "If another program uses this port, its failures say nothing about Kafka";
     out.failure(
         component,
         Failure::new(&PORT_ASSUMED, first)

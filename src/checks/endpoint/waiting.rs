@@ -47,7 +47,7 @@ pub(crate) fn why_late(call: &Exchange<PendingRequest>) -> &'static str {
         "With acks=all it waits for its followers, so see their logs as well as its own. A thread dump shows where the request hangs"
     } else if is_fetch_api(call.api.0) {
         // A long poll is acknowledged at once, so a link that breaks afterwards looks the same.
-        "Check the network between both hosts, and see its log. A thread dump shows whether the request hangs"
+        "Check the network between the hosts, and the server log. A thread dump shows whether the request hangs"
     } else {
         "See its log. A thread dump shows where the request hangs"
     }

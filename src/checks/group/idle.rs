@@ -50,7 +50,7 @@ pub(super) fn on_success(
         });
     } else if new_count.or(member.assigned.map(|(count, _)| count)) == Some(0) {
         let text = say!(
-            "{who} had no partition in group {group} {long}, so it gets no records",
+            "{who} in group {group} had no partition {long}, so it gets no records",
             who = consumer(context.client),
             group,
             long = Extent::HowLong
@@ -140,12 +140,12 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
         return None;
     }
     let text = say!(
-        "{who} sends heartbeats to group {group}, but the capture has no Fetch of it {long}",
+        "{who} sends heartbeats to group {group}, but the capture has no Fetch from it {long}",
         who = consumer(member.client),
         group,
         long = Extent::HowLong
     );
-    let remedy = "See its log, and what its threads wait for";
+    let remedy = "Check the consumer log, and take a thread dump";
     let failure = Failure::new(&MEMBER_IDLE, member.last_request)
         .saying(text, remedy)
         .since(since)

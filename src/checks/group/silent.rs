@@ -79,7 +79,7 @@ fn overdue_step(name: Name, member: &GroupMember) -> Failure {
                 group = name,
                 seconds
             ),
-            "See in its log whether it still consumes. With Sarama, Consume() must be called again after each rebalance",
+            "Check its log to see if it is still consuming. With Sarama, Consume() must be called again after each rebalance",
             PATIENCE,
         ),
         _ => (
@@ -89,7 +89,7 @@ fn overdue_step(name: Name, member: &GroupMember) -> Failure {
                 group = name,
                 seconds
             ),
-            "See in its log whether it still consumes, and whether its process or its machine is paused",
+            "Check its log to see if it is still consuming, and whether its process or host is paused",
             member.timeouts.session(),
         ),
     };

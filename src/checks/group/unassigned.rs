@@ -187,9 +187,9 @@ fn unassigned_since(
         seconds = Extent::Seconds
     );
     let remedy = if is_topic_assigned {
-        "Check whether the leader of the group knows this partition. It learns of added ones when it refreshes its metadata"
+        "Check whether the group leader knows this partition. It only sees new partitions after a metadata refresh"
     } else {
-        "Compare the subscriptions of the members: some libraries only assign the topics of the group's leader"
+        "Compare the members' subscriptions: some libraries only assign the group leader's topics"
     };
     Failure::new(&PARTITION_UNASSIGNED, member.last_request)
         .saying(text, remedy)
@@ -271,13 +271,13 @@ impl<'a> Abandoned<'a> {
     /// The failure at the end of the capture.
     fn until_end(&self) -> Failure {
         let text = say!(
-            "Group {group} has no consumer any more: {client} exited without leaving {seconds} s ago, while records are produced to {target}",
+            "Group {group} has no consumer left: {client} exited without leaving {seconds} s ago, and records are still produced to {target}",
             group = self.group,
             client = self.member.client,
             seconds = Extent::Seconds,
             target = self.target
         );
-        self.failure().saying(text, "See its log, and start it again")
+        self.failure().saying(text, "Check the consumer log, and restart it")
     }
 
     /// The failure when the next consumer joins. A batch job has no consumer between its runs.

@@ -31,7 +31,7 @@ rules! {
     symptom BACKLOG_GROWING = "backlog_growing", "Consumer processes records more slowly than they are produced", state,
         consequence;
     cause HOT_PARTITION = "hot_partition", "One partition gets most records";
-    note CONSUMER_SLOW = "consumer_slow", "Consumer takes most of the time itself";
+    note CONSUMER_SLOW = "consumer_slow", "Consumer is the bottleneck";
 }
 
 /// Records that a consumer falls behind, so that this is still known when it has caught up.
@@ -70,9 +70,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             Some(backlog) => !hot.contains_key(&backlog.target),
             None => it.fetches.with_backlog >= (it.load.requests / 2).max(1),
         };
+        let is_lag_growing = backlogs.contains_key(&it.key.client);
         slow.insert(
             it.key.client,
-            it.conclude(has_records_waiting.then(|| slow_consumer(it)), out),
+            it.conclude(has_records_waiting.then(|| slow_consumer(it, is_lag_growing)), out),
         );
     }
 
@@ -100,7 +101,7 @@ fn failure(backlog: &Backlog, busiest: Option<&AssessedBreakdown>) -> Failure {
     let (place, remedy) = match busiest.and_then(|it| where_time_goes(&it.phases, it.key.server)) {
         _ if backlog.is_fetched => (
             Some(say!(
-                ". {client} fetches the records in time, but commits them later and later",
+                ". {client} fetches the records in time, but its commits are further and further behind",
                 client
             )),
             PROCESS_FASTER,
@@ -110,7 +111,7 @@ fn failure(backlog: &Backlog, busiest: Option<&AssessedBreakdown>) -> Failure {
         None => (None, SEE_BREAKDOWN),
     };
     let text = say!(
-        "{who} falls behind in {target}: its lag has grown from {from} to {to} records{place}",
+        "{who} is falling behind on {target}: its lag has grown from {from} to {to} records{place}",
         who,
         target = backlog.target,
         from = measured(backlog.pace.best.lag),
@@ -272,7 +273,8 @@ fn hot_partition(target: TopicPartition, share: i64, partitions: usize) -> Findi
         partitions,
         share = Argument::Measure(share)
     );
-    let remedy = "Check the keys, and the partitioner. More consumers do not help, because a partition has only one";
+    let remedy =
+        "Check the keys and the partitioner. More consumers will not help: only one in a group reads each partition";
     HOT_PARTITION.says(cause, remedy).about(target)
 }
 
@@ -280,24 +282,27 @@ fn hot_partition(target: TopicPartition, share: i64, partitions: usize) -> Findi
 const PROCESS_FASTER: &str =
     "Process records faster. More consumers only help if the load is spread over at least as many partitions";
 
-fn slow_consumer(it: AssessedBreakdown) -> Finding {
+/// A consumer whose lag does not grow may be catching up, so it need not be slower than its producers.
+fn slow_consumer(it: AssessedBreakdown, is_lag_growing: bool) -> Finding {
     let who = consumer(it.key.client);
     let share = it.percent(&[Phase::Client]);
     if it.fetches.backoffs >= REPEATED.max(it.fetches.pauses / 5 * 4) {
         let cause = say!(
-            "{who} pauses for a second between fetches while records wait, {share} % of the time",
+            "{who} pauses for a second between fetches although records are waiting, {share} % of the time",
             who,
             share
         );
-        let remedy = "librdkafka does that when its queue is full: lower fetch.queue.backoff.ms. Otherwise look at what the application does";
+        let remedy = "librdkafka does that when its queue is full: lower fetch.queue.backoff.ms. Otherwise profile the application";
         return CONSUMER_SLOW.says(cause, remedy);
     }
-    CONSUMER_SLOW.says(
+    let cause = if is_lag_growing {
+        say!("{who} processes records more slowly than they arrive", who)
+    } else {
         say!(
-            "{who} takes {share} % of the time itself, between its fetches",
+            "{who} is behind, and spends {share} % of its time processing between fetches",
             who,
             share
-        ),
-        PROCESS_FASTER,
-    )
+        )
+    };
+    CONSUMER_SLOW.says(cause, PROCESS_FASTER)
 }

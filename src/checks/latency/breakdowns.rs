@@ -21,7 +21,7 @@ use crate::util::pdu::FindingId;
 use crate::util::time::TimeDelta;
 
 rules! {
-    symptom HELD_UP = "held_up", "Client spends much of its time waiting for one thing", state, consequence;
+    symptom HELD_UP = "held_up", "Client spends much of its time on one bottleneck", state, consequence;
 }
 
 /// The thing that a slow client waits for most of the time.
@@ -37,7 +37,7 @@ pub(super) struct Bottleneck {
 /// The client waits for a response after each record, or after a few.
 pub(super) const ROUND_TRIPS: Bottleneck = Bottleneck {
     activity: "waiting for round trips that carry few records",
-    remedy: "Let it send, fetch or commit more at a time",
+    remedy: "Send, fetch or commit in larger batches",
     may_be_intended: true,
 };
 
@@ -51,7 +51,7 @@ impl Bottleneck {
         seen: Occurrences<impl Into<Location>>,
     ) -> Failure {
         let text = say!(
-            "{who} spent {share} % of its time{with} {activity}, over {seconds} s",
+            "{who} spent {share} % of its time{with} {activity} (over {seconds} s)",
             who = the_client(client),
             share = measured(percent.clamp(0, 100)),
             with = server.map(|server| say!(" with {server}", server)),

@@ -15,7 +15,7 @@ rules! {
     note BEHIND_LONG_POLL = "behind_long_poll", "Requests wait behind a long poll";
     note FETCH_MIN_BYTES_DELAY = "fetch_min_bytes_delay", "Broker delays records until fetch.min.bytes is reached";
     note BUSY_POLLING = "busy_polling", "Consumer gets many empty Fetch responses per second";
-    note FETCHES_TOO_SMALL = "fetches_too_small", "Consumer fetches little although it is behind";
+    note FETCHES_TOO_SMALL = "fetches_too_small", "Consumer's fetches are small although it is behind";
 }
 
 /// Adds the consumers that their own Fetch requests hold up.
@@ -41,11 +41,11 @@ fn behind_fetch(it: AssessedBreakdown, queued: TimedResponses) -> Finding {
     let client = it.key.client;
     let queue = Argument::Time(queue / seen.count.into());
     let cause = say!(
-        "Other requests of {client} wait for {queue} behind its Fetch requests, because they share a connection",
+        "Other requests from {client} wait for {queue} behind its Fetch requests, because they share a connection",
         client,
         queue
     );
-    BEHIND_LONG_POLL.says(cause, "If they should be faster, lower `fetch.max.wait.ms`")
+    BEHIND_LONG_POLL.says(cause, "To speed them up, lower `fetch.max.wait.ms`")
 }
 
 fn min_bytes(it: AssessedBreakdown) -> Option<Finding> {
@@ -63,7 +63,7 @@ fn min_bytes(it: AssessedBreakdown) -> Option<Finding> {
     );
     Some(FETCH_MIN_BYTES_DELAY.says(
         cause,
-        "If they should come sooner, lower `fetch.min.bytes` or `fetch.max.wait.ms`",
+        "To reduce latency, lower `fetch.min.bytes` or `fetch.max.wait.ms`",
     ))
 }
 
@@ -74,7 +74,7 @@ fn busy_polling(it: AssessedBreakdown) -> Option<Finding> {
         return None;
     }
     let text = say!(
-        "{who} gets {rate} empty Fetch responses per second from {server}, {count} in all",
+        "{who} gets {rate} empty Fetch responses per second from {server}, {count} in total",
         who = consumer(it.key.client),
         rate = rate(count.into(), time),
         server = it.key.server,
@@ -103,10 +103,10 @@ fn small(it: AssessedBreakdown) -> Option<Finding> {
     let bytes = Argument::Size(bytes as i64);
     let each = Argument::Time(it.phases.captured() / it.load.requests.into());
     let cause = say!(
-        "{who} is behind, but fetches only {bytes} at a time, once in {each}",
+        "{who} is behind, but fetches only {bytes} at a time, once every {each}",
         who = consumer(it.key.client),
         bytes,
         each
     );
-    Some(FETCHES_TOO_SMALL.says(cause, say!("Raise {setting}, which is {limit}", setting, limit)))
+    Some(FETCHES_TOO_SMALL.says(cause, say!("Raise {setting}, currently {limit}", setting, limit)))
 }

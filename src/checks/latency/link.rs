@@ -26,19 +26,19 @@ rules! {
 /// TCP retransmits lost segments.
 pub(super) const RETRANSMISSIONS: Bottleneck = Bottleneck {
     activity: "waiting for retransmissions",
-    remedy: "Look for drops on the way, and at both hosts (ip -s link)",
+    remedy: "Look for drops along the path and on both hosts (ip -s link)",
     may_be_intended: false,
 };
 /// The client does not read its socket.
 pub(super) const FULL_WINDOW: Bottleneck = Bottleneck {
     activity: "with a full receive window",
-    remedy: "Look at its CPU, its GC pauses, and what its threads wait for",
+    remedy: "Check its CPU and GC pauses, and take a thread dump",
     may_be_intended: false,
 };
 /// Large messages are in transit.
 pub(super) const TRANSFER: Bottleneck = Bottleneck {
     activity: "transferring large messages",
-    remedy: "Check the capacity of the link, and compare with a capture at the other end",
+    remedy: "Check the link's capacity, and compare with a capture at the other end",
     may_be_intended: true,
 };
 
@@ -72,7 +72,7 @@ fn encrypted_loss(state: &State, out: &mut Recorder) {
         }
         let client = ClientKey { host, id: None };
         let failure = RETRANSMISSIONS.failure(client, Some(server), loss.percent(), *responses);
-        let remedy = "Compare the capacity of the link with its load, and look for drops (ip -s link)";
+        let remedy = "Compare the link's capacity with its load, and look for drops (ip -s link)";
         let endpoint = Component::Endpoint {
             client_host: host,
             server,
@@ -88,7 +88,7 @@ fn describe_loss(client: ClientKey, server: Endpoint, loss: &PacketLoss) -> Sent
     let segments = Argument::Measure(i64::from(loss.traffic.segments) + i64::from(loss.traffic.retransmits));
     let share = Argument::Measure(loss.percent());
     say!(
-        "Packets between {client} and {server} get lost: {repeats} of {segments} are retransmissions, which take {share} % of the time",
+        "Packets between {client} and {server} are lost: {repeats} of {segments} are retransmissions, which take {share} % of the time",
         client,
         server,
         repeats,
@@ -105,14 +105,14 @@ fn loss(it: AssessedBreakdown) -> Option<Finding> {
     let cause = describe_loss(it.key.client, it.key.server, &loss);
     let remedy = if it.phases.percent(&[Phase::Transfer]) >= 30 {
         say!(
-            "Compare the capacity of the link with the {speed} per second that it carries here, and look for drops (ip -s link)",
+            "Compare the link's capacity with the {speed} per second that it carries here, and look for drops (ip -s link)",
             speed = Argument::Size(
                 (it.sent.continuation_bytes.max(it.received.continuation_bytes) as f64
                     / it.phases.captured().as_secs_f64()) as i64
             )
         )
     } else {
-        "Look for drops on the way, and at both hosts (ip -s link). No Kafka setting helps".into()
+        "Look for drops along the path and on both hosts (ip -s link). No Kafka setting helps".into()
     };
     Some(PACKET_LOSS.says(cause, remedy))
 }
@@ -168,8 +168,8 @@ fn window(it: AssessedBreakdown) -> Option<Finding> {
 /// The limit that holds a sender to so many bytes per round trip, and the remedy. A full link has no pauses, and no buffer helps there.
 fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sentence, Sentence)> {
     let (receive, send) = match job {
-        ConnectionRole::Consumer => ("`receive.buffer.bytes`", "socket.send.buffer.bytes of the broker"),
-        _ => ("socket.receive.buffer.bytes of the broker", "`send.buffer.bytes`"),
+        ConnectionRole::Consumer => ("`receive.buffer.bytes`", "socket.send.buffer.bytes on the broker"),
+        _ => ("socket.receive.buffer.bytes on the broker", "`send.buffer.bytes`"),
     };
     let window = i64::from(traffic.max_window.unscaled);
     let scale = traffic.max_window.scale;
@@ -178,7 +178,7 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
     Some(match scale {
         WindowScale::Off if bytes > 40_000 => (
             say!("TCP window scaling is off"),
-            "Turn on net.ipv4.tcp_window_scaling at both hosts. A firewall on the way may remove the option".into(),
+            "Enable net.ipv4.tcp_window_scaling on both hosts. A firewall in between may strip the option".into(),
         ),
         WindowScale::Shift(bits) if bytes * 10 >= (window << bits.min(14)) * 7 => (
             say!(
@@ -190,7 +190,7 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
         WindowScale::Unknown if has_pauses => (
             say!("a socket buffer is likely too small").likely(),
             say!(
-                "Raise {send} and {receive}. A capture with the start of the connection tells which one",
+                "Raise {send} and {receive}. A capture with the start of the connection shows which one",
                 send,
                 receive
             ),
@@ -221,14 +221,14 @@ fn nagle(it: AssessedBreakdown, state: &State) -> Option<Finding> {
     let client = it.key.client;
     let round_trip = Argument::Time(round_trip);
     let cause = say!(
-        "Small requests of {client} wait up to a round trip of {round_trip} until the ones before are acknowledged (Nagle's algorithm)",
+        "Small requests from {client} wait up to one round trip ({round_trip}) until earlier ones are acknowledged (Nagle's algorithm)",
         client,
         round_trip
     );
     let remedy = if state.library_of(client) == Library::Librdkafka {
         "Set socket.nagle.disable=true"
     } else {
-        "Set TCP_NODELAY on its sockets, and on those of a proxy"
+        "Set TCP_NODELAY on its sockets, and on any proxy's"
     };
     Some(NAGLE_DELAY.says(cause, remedy))
 }

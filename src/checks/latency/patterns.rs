@@ -212,11 +212,11 @@ fn lingers(client: ClientKey, it: &ProducePattern) -> Option<Finding> {
                 time
             )
             .symptom(),
-            "The time varies, so it is not only `linger.ms`. Check whether the process runs between a send and its request",
+            "The time varies, so it is not only `linger.ms`. Check whether the process is paused between send() and the request",
         ),
         Lingering::SingleRecords => (
             say!(
-                "{who} waits for each record, and lets each linger for {time} although no other one comes",
+                "{who} waits after each send, so each record lingers for {time} although no other one arrives",
                 who,
                 time
             ),
@@ -224,7 +224,7 @@ fn lingers(client: ClientKey, it: &ProducePattern) -> Option<Finding> {
         ),
         Lingering::Batches if it.lingering.mean() >= LONG_LINGER => (
             say!("{who} lets records linger for {time} before it sends them", who, time),
-            "If they should arrive sooner, lower `linger.ms`",
+            "To reduce latency, lower `linger.ms`",
         ),
         Lingering::Batches => return None,
     };
@@ -249,7 +249,7 @@ fn each_commit(client: ClientKey, it: &CommitPattern) -> Finding {
         records,
         each
     );
-    let remedy = "Commit once for each poll, or every few seconds";
+    let remedy = "Commit once per poll, or every few seconds";
     COMMIT_PER_RECORD.says(cause, remedy)
 }
 
@@ -266,6 +266,6 @@ fn lookups(client: ClientKey, storm: TimedResponses) -> Finding {
         requests,
         share
     );
-    let remedy = "Find out in the application what requests the metadata. One client that is kept caches it";
+    let remedy = "Find the code that requests the metadata. A long-lived client caches it";
     METADATA_STORM.says(cause, remedy)
 }

@@ -21,7 +21,7 @@ use crate::util::time::TimeDelta;
 
 rules! {
     note FOLLOWER_SLOW = "follower_slow", "Produce requests wait for one slow follower";
-    note REQUEST_QUEUEING = "request_queueing", "Produce requests wait behind each other";
+    note REQUEST_QUEUEING = "request_queueing", "Produce requests queue behind each other";
     note PRODUCE_SLOW = "produce_slow", "Broker is slow to process Produce requests";
 }
 
@@ -142,7 +142,7 @@ fn follower(it: &Slow, follower: i32, time: TimeDelta) -> Finding {
     let time = Argument::Time(time);
     let service = Argument::Time(it.service);
     let cause = say!(
-        "Produce requests of {client} wait for follower {follower} (acks=all): it accounts for {time} of the {service} per request",
+        "Produce requests from {client} wait for follower {follower} (acks=all): it accounts for {time} of the {service} per request",
         client,
         follower,
         time,
@@ -166,14 +166,14 @@ fn queue(it: &Slow) -> Finding {
         _ => say!(", with {records} records in each", records = Argument::Measure(records)),
     });
     let cause = say!(
-        "Requests of {client} queue up for {queue}: it sends more than the {requests} per second that a broker serves on one connection{each}",
+        "Requests from {client} queue up for {queue}: it sends more than the {requests} per second that a broker serves on one connection{each}",
         client,
         queue,
         requests,
         each
     );
     let remedy = say!(
-        "Send fewer, larger requests: raise `linger.ms` and `batch.size`. If {service} for one is too much, look at {server} and its followers",
+        "Send fewer, larger requests: raise `linger.ms` and `batch.size`. If {service} per request is too slow, check {server} and its followers",
         service = Argument::Time(it.service),
         server = it.of.key.server
     );
@@ -184,17 +184,20 @@ fn broker(it: &Slow, state: &State) -> Finding {
     let client = it.of.key.client;
     let server = it.of.key.server;
     let service = Argument::Time(it.service);
-    let compared = it
-        .elsewhere
-        .map(|other| say!(", and another broker only {other}", other = Argument::Time(other)));
+    let compared = it.elsewhere.map(|other| {
+        say!(
+            ", while another broker takes only {other}",
+            other = Argument::Time(other)
+        )
+    });
     let queued = (it.queue >= NOTICEABLE_DELAY).then(|| {
         say!(
-            ". Each also waits for {queue} behind those before it",
+            ". Each also waits for {queue} behind earlier requests",
             queue = Argument::Time(it.queue)
         )
     });
     let cause = say!(
-        "{server} takes {service} for each Produce request of {client}{compared}{queued}",
+        "{server} takes {service} per Produce request from {client}{compared}{queued}",
         server,
         service,
         client,

@@ -55,7 +55,7 @@ fn high_latency(it: AssessedBreakdown, slow: &SlowRequests, state: &State) -> Fa
         None => (None, Some(SEE_BREAKDOWN)),
     };
     let text = say!(
-        "Requests of {client} take {each}, and {api} up to {longest}{place}",
+        "Requests from {client} take {each} on average, and {api} up to {longest}{place}",
         client,
         each = Argument::Time(slow.phases.total() / slow.responses.count.into()),
         api = api_name(slow.longest_api),
@@ -87,12 +87,12 @@ pub(super) fn where_time_goes(phases: &PhaseTimes, server: Endpoint) -> Option<M
         return None;
     }
     let (place, remedy) = match phase {
-        Phase::Client | Phase::ClientZeroWindow => (say!("in the client itself"), Some(FULL_WINDOW.remedy)),
+        Phase::Client | Phase::ClientZeroWindow => (say!("in the client"), Some(FULL_WINDOW.remedy)),
         Phase::Network => (
-            say!("on the way to {server} and back", server),
-            Some("Move it closer to the brokers, or let it send and fetch more at a time"),
+            say!("on the network to and from {server}", server),
+            Some("Move it closer to the brokers, or send and fetch in larger batches"),
         ),
-        Phase::Transfer => (say!("in the transfer of large messages"), Some(TRANSFER.remedy)),
+        Phase::Transfer => (say!("transferring large messages"), Some(TRANSFER.remedy)),
         Phase::Retransmission => (say!("waiting for retransmits"), Some(RETRANSMISSIONS.remedy)),
         Phase::Queue => (
             say!("behind earlier requests on the connection"),
@@ -100,7 +100,7 @@ pub(super) fn where_time_goes(phases: &PhaseTimes, server: Endpoint) -> Option<M
         ),
         Phase::SlowFollower => (
             say!("waiting for a follower"),
-            Some("Check the load of the followers, and their links to the leader"),
+            Some("Check the followers' load, and their links to the leader"),
         ),
         _ => (say!("at {server}", server), None),
     };

@@ -76,7 +76,7 @@ impl BatchChecker {
             BatchOrigin::Producer(_) if is_stored(fault, partition) => (
                 &PRODUCED,
                 say!(
-                    "Kafka stores such a batch as it is, and the Java consumer then skips records whose offset it has already had"
+                    "Kafka stores such a batch unchanged, and the Java consumer then skips records whose offset it has already seen"
                 ),
             ),
             BatchOrigin::Producer(_) if pdu.connection.usage.is_one_way => {
@@ -129,11 +129,11 @@ fn remedy_for_fetched(fault: Fault) -> Sentence {
     match fault {
         Fault::InvalidBatch(BatchDefect::Overlap) => {
             say!(
-                "The Java client skips records whose offset it has already had. A server must set the base offset of each batch that it stores"
+                "The Java client skips records whose offset it has already seen. A server must set the base offset of each batch that it stores"
             )
         }
         _ => say!(
-            "The Java client and Kafka's followers cannot get past it. If the server is Kafka, its log is damaged: check its disks, and let another replica lead"
+            "The Java client and Kafka's followers cannot get past it. If the server is Kafka, its log is damaged: check its disks, and move leadership to another replica"
         ),
     }
 }

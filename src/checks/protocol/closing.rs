@@ -111,14 +111,14 @@ fn wrong_size(context: &EventContext) -> Option<Finding> {
 fn describe_implausible_size(direction: Direction, size: i32) -> (Sentence, &'static str) {
     let bytes = Argument::Measure(size.into());
     if size < 0 {
-        let remedy = "The size prefix is a big-endian int32. Or the size of the previous message was wrong";
+        let remedy = "The size prefix must be a big-endian int32. If it is, the previous message had the wrong size";
         return (say!("{bytes} bytes, which is not a possible size", bytes), remedy);
     }
     let remedy = match direction {
         Direction::Request => {
-            "Kafka closes the connection above socket.request.max.bytes. Is the size prefix big-endian, and was that of the previous request right?"
+            "Kafka closes the connection above socket.request.max.bytes. Is the size prefix big-endian, and was the previous request's size correct?"
         }
-        Direction::Response => "Is the size prefix big-endian, and was that of the previous response right?",
+        Direction::Response => "Is the size prefix big-endian, and was the previous response's size correct?",
     };
     let limit = if size as u32 > MAX_SIZE {
         "which is more than 100 MiB"

@@ -16,7 +16,7 @@ rules! {
     symptom MALFORMED_REQUEST = "malformed_request", "Request cannot be parsed", violation(Disconnects);
     symptom MALFORMED_RESPONSE = "malformed_response", "Response cannot be parsed", violation(Disconnects);
     symptom SASL_FRAMING = "wrong_sasl_framing", Error, Protocol,
-        "SASL token is not framed as its handshake demands", violation(Disconnects);
+        "SASL token is not framed as its handshake requires", violation(Disconnects);
     symptom UNSIZED_REQUEST = "request_without_size", Error, Protocol,
         "Request has no size prefix", violation(Disconnects);
     symptom UNSIZED_RESPONSE = "response_without_size", Error, Protocol,
@@ -25,7 +25,7 @@ rules! {
 
 /// Checks whether the first bytes of a direction, which start no message, are a message without its size prefix.
 pub(crate) fn check_missing_size(pdu: &CheckedPdu, bytes: &[u8]) -> Option<Finding> {
-    const REMEDY: &str = "Each message starts with its size, as a big-endian int32. Without it, the peer takes the next 4 bytes for the size";
+    const REMEDY: &str = "Each message starts with its size, as a big-endian int32. Without it, the peer reads the next 4 bytes as the size";
     /// Enough for a header with a long client id.
     const MAX_HEADER: usize = 300;
 
@@ -101,7 +101,7 @@ pub(crate) fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Finding {
         ),
     };
     let remedy = say!(
-        "{reaction}. The mistake is at or before byte {byte} of the message, counted from its size prefix",
+        "{reaction}. The error is at or before byte {byte} of the message, counted from its size prefix",
         reaction,
         byte
     );
@@ -129,6 +129,6 @@ pub(crate) fn check_sasl_authenticate(request: &CheckedPdu) -> Option<Finding> {
         return None;
     };
     let cause = say!("{sent} {mistake}", sent = request.sent(), mistake);
-    let remedy = "A SASL listener of Kafka closes the connection. Send SaslHandshake v1 first";
+    let remedy = "Kafka's SASL listener closes the connection. Send SaslHandshake v1 first";
     Some(SASL_FRAMING.says(cause, remedy))
 }

@@ -75,7 +75,7 @@ fn unlisted_leader(response: &CheckedPdu, topic: &StructView, partition: &Struct
         partition: Some(partition.int(INDEX)? as i32),
     };
     let cause = say!(
-        "{sent} in which {target} has the leader {leader}, which is not in its list of brokers",
+        "{sent} in which {target} has leader {leader}, which is not in its broker list",
         sent = response.sent(),
         target,
         leader = leader.int()?

@@ -34,7 +34,7 @@ pub(crate) fn check(response: &CheckedPdu, correlation_id: i32, request: Option<
     let id = Argument::Measure(correlation_id.into());
     let cause = if request.is_some() {
         say!(
-            "{server} responded out of order to the {message} request of {client} with correlation id {id}: an earlier request has no response yet",
+            "{server} responded out of order to the {message} request from {client} with correlation id {id}: an earlier request has no response yet",
             server,
             message = response.api_words(),
             client,
@@ -42,7 +42,7 @@ pub(crate) fn check(response: &CheckedPdu, correlation_id: i32, request: Option<
         )
     } else if exchanges.last_correlation_id() == Some(correlation_id) {
         say!(
-            "{server} responded twice to the request of {client} with correlation id {id}",
+            "{server} responded twice to the request from {client} with correlation id {id}",
             server,
             client,
             id
@@ -56,13 +56,12 @@ pub(crate) fn check(response: &CheckedPdu, correlation_id: i32, request: Option<
         )
     } else {
         say!(
-            "{server} sent {client} a response with correlation id {id}, which no request in flight has",
+            "{server} sent {client} a response with correlation id {id}, which matches no request in flight",
             server,
             client,
             id
         )
     };
-    let remedy =
-        "The Java client throws an exception. A server must respond once to each request, in the order of the requests";
+    let remedy = "The Java client throws an exception. A server must respond once to each request, in request order";
     Some(UNEXPECTED.at(CORRELATION_ID_RANGE, cause, remedy).once())
 }

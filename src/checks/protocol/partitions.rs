@@ -27,7 +27,7 @@ rules! {
     warning NULL_FETCHED = "null_records_fetched", Error, Protocol,
         "Fetch response has null records, which librdkafka cannot parse", violation(Stalls);
     symptom MISMATCH = "partitions_mismatch", Error, Protocol,
-        "Response does not have the partitions of its request", violation(Stalls);
+        "Partitions in the response do not match the request", violation(Stalls);
     symptom BEFORE_FETCH_OFFSET = "batches_before_fetch_offset", Error, Protocol,
         "Fetched batches end before the fetch offset", violation(Stalls);
 }
@@ -206,7 +206,7 @@ fn check_fetch_offset(response: &CheckedPdu, partition: &PartitionEntry) -> Opti
         last = Argument::Measure(end?.saturating_sub(1)),
         offset = Argument::Measure(fetch_offset)
     );
-    let remedy = "The Java client fetches the same offset again and again. A server must set the base offset of each batch that it stores";
+    let remedy = "The Java client keeps fetching the same offset. A server must set the base offset of each batch that it stores";
     Some(
         BEFORE_FETCH_OFFSET
             .at(partition.view.range(), cause, remedy)

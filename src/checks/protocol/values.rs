@@ -66,7 +66,7 @@ fn check_acks(request: &CheckedPdu, view: &StructView) -> Option<Finding> {
     if (-1..=1).contains(&acks) {
         return None;
     }
-    let mistake = say!("acks={acks}, but only -1, 0 and 1 exist", acks);
+    let mistake = say!("acks={acks}, but only -1, 0 and 1 are valid", acks);
     Some(invalid(request, view.find(ACKS)?, mistake, INVALID_ACKS))
 }
 
@@ -75,7 +75,7 @@ fn check_isolation_level(request: &CheckedPdu, field: FoundValue) -> Option<Find
     if (0..=1).contains(&level) {
         return None;
     }
-    let mistake = say!("isolation level {level}, but only 0 and 1 exist", level);
+    let mistake = say!("isolation level {level}, but only 0 and 1 are valid", level);
     Some(invalid(request, field, mistake, SERVER_ERROR))
 }
 

@@ -177,7 +177,7 @@ fn candidate_rejected(context: &Context, out: &mut Recorder) {
         node = candidate,
         seconds = Extent::Span
     );
-    let remedy = "Check that it reaches that leader, and the address that the leader advertises";
+    let remedy = "Check that it can reach that leader, and check the leader's advertised address";
 
     let at = context.pdu_ref();
     let failure = Failure::new(&CANDIDATE_REJECTED, at)
@@ -301,7 +301,7 @@ fn leader_changed(context: &Context, out: &mut Recorder) {
 
 /// An election as the repeat of a loop. The quorum has made progress if the leader `before` has lasted.
 fn election(context: &Context, before: Leader) -> Failure {
-    let text = say!("The quorum keeps electing a leader, {often}", often = Extent::HowOften);
+    let text = say!("The quorum keeps electing leaders, {often}", often = Extent::HowOften);
     let remedy = "Check the controllers for long pauses and slow disks, and the network between them for packet loss";
     let has_lasted = context.now - before.began >= STALE;
     let progress_at = if has_lasted { Some(context.now) } else { None };
@@ -374,8 +374,8 @@ fn two_leaders(context: &Context, out: &mut Recorder) {
     if let (LeaderUpdate::Conflict(known), true) = (quorum.compare_leader(new), is_named) {
         let one = known.node.min(new.node);
         let other = known.node.max(new.node);
-        let cause = say!("Nodes {one} and {other} lead the same epoch", one, other);
-        let remedy = "Compare the metadata logs and controller.quorum.voters of both";
+        let cause = say!("Nodes {one} and {other} are both leaders in the same epoch", one, other);
+        let remedy = "Compare the metadata logs and controller.quorum.voters on both";
         let finding = TWO_LEADERS
             .says(cause, remedy)
             .citing(known.pdu)

@@ -15,7 +15,7 @@ use crate::util::name::{Endpoint, NameKind, is_loopback};
 rules! {
     symptom LOCAL_CONTROLLER = "local_controller", Error, Response,
         "Controller address that other machines cannot reach";
-    note SHARED_ADDRESS = "shared_address", Note, Response, "One address leads to several controllers";
+    note SHARED_ADDRESS = "shared_address", Note, Response, "One address routes to several controllers";
 }
 
 /// The message, and the `ord`s of the endpoints, their node ids, hosts and ports.
@@ -80,7 +80,7 @@ fn local_controller(context: &Context, out: &mut Recorder) {
         node,
         address
     );
-    let remedy = "Check advertised.listeners of the controllers";
+    let remedy = "Check advertised.listeners on the controllers";
     let finding = LOCAL_CONTROLLER
         .at(place, cause, remedy)
         .of(quorum_of(context))
@@ -115,7 +115,7 @@ fn shared_address(context: &Context, out: &mut Recorder) {
     let one = known.min(now);
     let other = known.max(now);
     let cause = say!(
-        "{server} leads to several controllers: {one} and {other}",
+        "{server} routes to several controllers: {one} and {other}",
         server,
         one,
         other

@@ -73,7 +73,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
             node,
             host = context.client.host
         );
-        let remedy = "See its log, and compare its node.id with those of the controllers";
+        let remedy = "See its log, and compare its node.id with the controller ids";
 
         let mut failure = Failure::new(&FETCHER_NAMED_AS_LEADER, context.pdu_ref()).saying(text, remedy);
         failure.detail = process;
@@ -89,13 +89,13 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
         None
     };
     let text = say!(
-        "{who} got an error instead of the metadata log {often}, the last time {error}",
+        "{who} got an error instead of the metadata log {often}, most recently {error}",
         who = say!("Node {id}", id = node),
         error = Argument::Error(error),
         often = Extent::HowOften
     );
     let remedy =
-        "Compare its epoch and its log with those of the controllers (kafka-metadata-quorum.sh describe --replication)";
+        "Compare its epoch and metadata log with the controllers' (kafka-metadata-quorum.sh describe --replication)";
 
     let mut failure = Failure::new(&LOG_FETCH_FAILS, context.pdu_ref()).saying(text, remedy);
     failure.involved.error = Some(error);
@@ -120,7 +120,7 @@ fn not_registered(context: &Context, node: i32, error: i64, out: &mut Recorder) 
         return;
     }
     let cause = say!("Node {node} fetches the metadata log but does not register", node);
-    let remedy = "See its log for what it is waiting for. A broker can only register with a leader that its controller.quorum.voters names";
+    let remedy = "Check its log for what it is waiting on. A broker can only register with a leader listed in its controller.quorum.voters";
     let cause = NEVER_REGISTERS.says(cause, remedy).citing(reader.first).once();
 
     let text = say!(
@@ -128,7 +128,7 @@ fn not_registered(context: &Context, node: i32, error: i64, out: &mut Recorder) 
         node,
         seconds = seconds(waited)
     );
-    let remedy = "See its log for what it is waiting for";
+    let remedy = "Check its log for what it is waiting on";
 
     let failure = Failure::new(&NODE_NOT_REGISTERED, context.pdu_ref())
         .saying(text, remedy)

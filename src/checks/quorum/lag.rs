@@ -21,7 +21,7 @@ rules! {
     symptom DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
     symptom DUPLICATE_NODE_ID = "duplicate_node_id", Error, Sequence, "Node id is used by two processes";
     symptom REPLICA_STALLED = "replica_stalled", Warn, Sequence,
-        "Node is stuck in the metadata log", observation, can_end;
+        "Node makes no progress in the metadata log", observation, can_end;
     symptom FETCH_GAP = "fetch_gap", Warn, Sequence,
         "Node paused its fetches of the metadata log", observation, can_end;
     note REMOVED_VOTER_RUNNING = "removed_voter_running", Note, Sequence, "Removed voter is still running";
@@ -30,7 +30,7 @@ rules! {
     symptom EXITS_ON_LEADER_DISCOVERY = "exits_on_leader_discovery", Error, Sequence,
         "Node stops when it learns who the leader is";
     symptom SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Metadata snapshot never arrives", can_end;
-    note SNAPSHOT_SLOW = "snapshot_slow", Note, Response, "Snapshot transfer takes long", can_end;
+    note SNAPSHOT_SLOW = "snapshot_slow", Note, Response, "Snapshot transfer is slow", can_end;
 }
 
 /// Checks the messages with which nodes fetch the log and its snapshots.
@@ -168,7 +168,7 @@ fn stops_at_leader(context: &Context, out: &mut Recorder) {
             leader
         );
         let remedy = say!(
-            "Is {leader} missing in its controller.quorum.voters? See the log of node {node}",
+            "Is {leader} missing from its controller.quorum.voters? See the log of node {node}",
             leader,
             node
         );
@@ -206,7 +206,7 @@ fn snapshot_again(context: &Context, out: &mut Recorder) {
         "Node {node} keeps restarting the metadata snapshot fetch: it never arrives in time",
         node
     );
-    let remedy = "Check the speed of the network, or raise controller.quorum.request.timeout.ms";
+    let remedy = "Check the network throughput, or raise controller.quorum.request.timeout.ms";
     out.report(SNAPSHOT_FETCH_LOOP.says(cause, remedy).citing(first));
 }
 
@@ -232,7 +232,7 @@ fn replica_stalled(context: &Context, out: &mut Recorder) {
     // A node that fetches a snapshot does not get on in the log.
     if stalled >= LONG_FETCH_PAUSE && node.snapshot.is_none() && quorum.leaderless().is_none() {
         let since = reading.behind.map_or(reading.since, |(since, _)| since);
-        let cause = say!("Node {replica} is stuck in the metadata log", replica);
+        let cause = say!("Node {replica} makes no progress in the metadata log", replica);
         let remedy = "Check the node's log and its metadata directory";
         let finding = REPLICA_STALLED
             .says(cause, remedy)
@@ -258,7 +258,7 @@ fn fetch_gap(context: &Context, out: &mut Recorder) {
     let silent = context.state.silence_since(answered);
     if silent >= LONG_FETCH_PAUSE && would_show_next_fetch(context.client.into(), reading.last, context.state) {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
-        let remedy = "See its log and its GC log for a pause at that time";
+        let remedy = "Check its log and GC log for a pause at that time";
         out.report(FETCH_GAP.says(cause, remedy).citing(reading.last));
     }
 }
@@ -343,7 +343,7 @@ fn snapshot_slow(context: &Context, out: &mut Recorder) {
     let lasted = context.now - began;
     if lasted >= SLOW_SNAPSHOT && quorum_case.quorum_message.error == 0 && read < size {
         let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
-        let remedy = "Until it has all of it, its metadata is out of date";
+        let remedy = "Its metadata is stale until the transfer completes";
         out.report(SNAPSHOT_SLOW.says(cause, remedy).citing(since).once_per(since));
     }
 }

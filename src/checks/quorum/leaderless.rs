@@ -36,7 +36,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 
     let at = context.pdu_ref();
     let text = say!("The quorum had no leader {long}", long = Extent::HowLong);
-    let remedy = "Check that a majority of the voters is running, and that they reach each other";
+    let remedy = "Check that a majority of the voters is running, and that they can reach each other";
 
     let mut failure = Failure::new(&QUORUM_WITHOUT_LEADER, at)
         .saying(text, remedy)
@@ -101,7 +101,7 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
         return say(
             since,
             cause,
-            "Check that these controllers are running, and that the others reach them",
+            "Check that these controllers are running, and that the others can reach them",
         );
     }
     if let Some(failed) = quorum_case.quorum.and_then(|quorum| quorum.first_server_error) {
@@ -129,13 +129,9 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
     let cause = if is_one_epoch {
         "No leader"
     } else {
-        "No leader, because nobody wins the elections"
+        "No leader, because no candidate wins an election"
     };
-    say(
-        since,
-        Sentence::from(cause).symptom(),
-        "See the logs of the controllers",
-    )
+    say(since, Sentence::from(cause).symptom(), "See the controller logs")
 }
 
 /// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
@@ -163,12 +159,12 @@ fn why_nobody_asks_for_votes(context: &Context) -> Option<(&'static str, &'stati
     Some(
         if last_at.is_some_and(|last_at| context.now - last_at >= VOTER_SILENCE) {
             (
-                "No leader, because no Vote requests are sent: can the voters' host names be resolved?",
+                "No leader, because no Vote requests are sent: the voters' host names likely do not resolve",
                 "Check the names in --initial-controllers or controller.quorum.voters, and DNS",
             )
         } else {
             (
-                "No leader, because the cluster has no voters: the controllers wait for each other",
+                "No leader, because the cluster likely has no voters: the controllers wait for each other",
                 "Were all formatted with --no-initial-controllers? Format one of them with --standalone",
             )
         },

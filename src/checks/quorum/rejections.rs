@@ -168,7 +168,7 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
     let server = context.server;
     if let (Some((voter, _)), Some(node)) = (answer.question.voter, self_addressed_node(context)) {
         let cause = say!(
-            "Node {node} likely reaches itself at {server}, in place of voter {voter}",
+            "Node {node} likely reaches itself at {server} instead of voter {voter}",
             node,
             server,
             voter
@@ -201,7 +201,7 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
         // Without a directory id, only the node id can be wrong.
         Some((voter, Some(NO_DIRECTORY) | None)) => {
             let cause = say!("Controller {server} is not voter {voter}", server, voter);
-            let remedy = "Compare node.id and controller.quorum.voters of all controllers";
+            let remedy = "Compare node.id and controller.quorum.voters on all controllers";
             QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key)
         }
         Some((voter, Some(directory))) => {
@@ -252,11 +252,11 @@ fn authorizer_not_ready(context: &Context, answer: FetchOutcome) -> Finding {
 
 fn unknown_epoch(context: &Context, answer: FetchOutcome) -> Finding {
     let cause = say!(
-        "{server} is still in an older epoch than the node that asks",
+        "{server} is still in an older epoch than the requesting node",
         server = context.server
     );
     QUORUM_UNKNOWN_EPOCH
-        .at(answer.range, cause, "That is normal for a moment")
+        .at(answer.range, cause, "This is normal if it is brief")
         .once_per(server_and_node(context, &answer))
 }
 

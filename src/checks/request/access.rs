@@ -56,7 +56,7 @@ const GROUP_RIGHTS: &[(i16, &str)] = &[
     (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
 ];
 
-const ADD: &str = "Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it";
+const ADD: &str = "Check the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it";
 const IDEMPOTENT: &str =
     "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no cluster ACL is needed";
 
@@ -111,7 +111,7 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
         // Kafka denies each partition to a follower that lacks the right on the cluster (`KafkaApis.handleFetchRequest`).
         TOPIC if context.state.role_of(context.client) == ClientRole::Follower => (
             say!("cannot replicate: it is not authorized for ClusterAction on the cluster"),
-            "Allow ClusterAction on the cluster to the principal of the brokers, or add that to super.users",
+            "Grant ClusterAction on the cluster to the brokers' principal, or add it to super.users",
         ),
         TOPIC => {
             let right = right_for(key, TOPIC_RIGHTS).unwrap_or("DESCRIBE");

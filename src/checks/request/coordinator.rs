@@ -15,9 +15,9 @@ use crate::util::name::NameKind;
 
 rules! {
     cause TOO_FEW_BROKERS = "too_few_brokers", Error, Response,
-        "Cluster has too few brokers for the topic of a coordinator";
+        "Cluster has too few brokers for a coordinator's internal topic";
     cause COMMIT_BY_NON_MEMBER = "commit_by_non_member", Error, Response,
-        "Client commits offsets of a group without being a member";
+        "Client commits offsets for a group without being a member";
     cause DUPLICATE_INSTANCE_ID = "duplicate_instance_id", Error, Response,
         "Two consumers have the same group.instance.id";
     cause NO_COMMON_ASSIGNOR = "no_common_assignor", Error, Response,
@@ -69,7 +69,7 @@ pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurre
         brokers
     );
     let remedy = say!(
-        "Set {settings} to {count} on the brokers, or start those that are missing",
+        "Set {settings} to {count} on the brokers, or start the missing brokers",
         settings,
         count
     );
@@ -87,7 +87,7 @@ pub(super) fn not_created(error: &ResponseError) -> Option<Finding> {
         topic
     );
     let remedy = say!(
-        "Lower {settings} on the brokers, or start those that are missing",
+        "Lower {settings} on the brokers, or start the missing brokers",
         settings
     );
     Some(
@@ -113,11 +113,11 @@ pub(super) fn no_member(context: &Context, error: &ResponseError) -> Option<Find
         return None;
     }
     let cause = say!(
-        "{who} cannot commit offsets of group {group}: it is not a member, and the group has active members",
+        "{who} cannot commit offsets for group {group}: it is not a member, and the group has active members",
         who = the_client(context.client),
         group = request.group
     );
-    let remedy = "Stop the members first. A consumer that assigns its partitions itself needs a group id of its own";
+    let remedy = "Stop the members first. A consumer with manually assigned partitions needs its own group id";
     Some(
         COMMIT_BY_NON_MEMBER
             .at(error.range, cause, remedy)
@@ -155,7 +155,7 @@ pub(super) fn instance_id_twice(context: &Context, error: &ResponseError) -> Opt
         group,
         id
     );
-    let remedy = "Give each its own, or the broker rejects one of them";
+    let remedy = "Give each a unique id, or the broker rejects one of them";
     Some(
         DUPLICATE_INSTANCE_ID
             .at(error.range, cause, remedy)

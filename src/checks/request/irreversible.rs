@@ -60,7 +60,7 @@ fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
         client = context.client
     );
     let remedy =
-        "Raise retention.ms of the topic, or consume sooner. `auto.offset.reset` decides where the consumer resumes";
+        "Raise retention.ms on the topic, or consume sooner. `auto.offset.reset` decides where the consumer resumes";
     Some(
         OFFSET_OUT_OF_RANGE
             .at(error.range, cause.likely(), remedy)
@@ -77,7 +77,7 @@ fn lock_expired(context: &Context, error: &ResponseError) -> Finding {
         topic = topic(error.topic)
     );
     let remedy =
-        "Process records faster, or raise share.record.lock.duration.ms of the group. The records are delivered again";
+        "Process records faster, or raise share.record.lock.duration.ms on the group. The records are delivered again";
     LOCK_EXPIRED
         .at(error.range, cause.likely(), remedy)
         .citing(context.request)
@@ -88,7 +88,7 @@ fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> 
     let id = context.transactional_id()?;
     let client = context.client;
     let producer = context.state.clients.producers.get(&id)?;
-    let own = "Give each instance of the application a transactional.id of its own";
+    let own = "Give each application instance its own transactional.id";
     // An application that initializes a new producer after a failure does so before that producer connects.
     let opened = context
         .state
@@ -105,7 +105,7 @@ fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> 
     let (cause, remedy) = match other {
         Some(other) => (
             say!(
-                "Producer {client} was fenced: {other} uses transactional.id {id}, too",
+                "Producer {client} was fenced: {other} also uses transactional.id {id}",
                 client,
                 other,
                 id

@@ -22,7 +22,7 @@ rules! {
     cause WRONG_BROKER = "wrong_broker", Error, Response,
         "Requests reach the wrong one of several brokers with the same address";
     note ADDRESS_OF_OTHER_BROKER = "address_of_other_broker", Error, Response,
-        "Address of a broker likely leads to another broker", blames_endpoint, can_end;
+        "Broker's address likely routes to a different broker", blames_endpoint, can_end;
     note TWO_CLUSTERS = "two_clusters", "Client uses two clusters", severity(Severity::Note);
 }
 
@@ -66,7 +66,7 @@ pub(super) fn shared_address(context: &Context, error: &ResponseError, streak: O
     }
     let cause = describe_shared_address(context.known_client()?.brokers.as_ref()?)?;
     let remedy = say!(
-        "So requests reach the wrong one, and get {error}. Give each broker its own in advertised.listeners",
+        "Requests reach the wrong broker and get {error}. Give each its own address in advertised.listeners",
         error = Argument::Error(error.code)
     );
     Some(WRONG_BROKER.at(error.range, cause, remedy).about(error.target()).once())
@@ -96,7 +96,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             second = own.max(other.id)
         );
         let remedy =
-            "Unless that is intended, check `bootstrap.servers`: all addresses there must lead to the same cluster";
+            "Unless that is intended, check `bootstrap.servers`: all addresses there must belong to the same cluster";
         let seen = Occurrences::once(other.first_response);
         out.conclude(Component::Client(client, None), seen, TWO_CLUSTERS.says(text, remedy));
     }
@@ -115,7 +115,7 @@ fn cause(context: &Context, leader: i32) -> Sentence {
     let server = context.server;
     let follower = context.state.endpoints.servers.only_follower_on(server.host);
     let cause = say!(
-        "The address {server} likely leads to another broker than {leader}: it keeps redirecting to broker {leader}{evidence}",
+        "The address {server} likely routes to a broker other than {leader}: it keeps redirecting to broker {leader}{evidence}",
         server,
         leader,
         evidence = follower.map(|follower| say!(", and its host fetches as broker {follower}", follower))

@@ -15,8 +15,8 @@ const USES: [(i16, &str); 10] = [
     (SHARE_ACKNOWLEDGE_REQUEST.key, "acknowledge records of"),
     (LIST_OFFSETS_REQUEST.key, "get the offsets of"),
     (METADATA_REQUEST.key, "use"),
-    (OFFSET_COMMIT_REQUEST.key, "commit offsets of"),
-    (TXN_OFFSET_COMMIT_REQUEST.key, "commit offsets of"),
+    (OFFSET_COMMIT_REQUEST.key, "commit offsets for"),
+    (TXN_OFFSET_COMMIT_REQUEST.key, "commit offsets for"),
     (ADD_PARTITIONS_TO_TXN_REQUEST.key, "extend its transaction to"),
 ];
 
@@ -24,13 +24,13 @@ const USES: [(i16, &str); 10] = [
 const AIMS: [(i16, &str); 11] = [
     (FIND_COORDINATOR_REQUEST.key, "find the coordinator of"),
     (JOIN_GROUP_REQUEST.key, "join"),
-    (SYNC_GROUP_REQUEST.key, "get its partitions in"),
+    (SYNC_GROUP_REQUEST.key, "get its assignment in"),
     (HEARTBEAT_REQUEST.key, "stay in"),
     (LEAVE_GROUP_REQUEST.key, "leave"),
     (CONSUMER_GROUP_HEARTBEAT_REQUEST.key, "be a member of"),
     (SHARE_GROUP_HEARTBEAT_REQUEST.key, "be a member of"),
     (STREAMS_GROUP_HEARTBEAT_REQUEST.key, "be a member of"),
-    (OFFSET_COMMIT_REQUEST.key, "commit offsets of"),
+    (OFFSET_COMMIT_REQUEST.key, "commit offsets for"),
     (OFFSET_FETCH_REQUEST.key, "get the offsets of"),
     (INIT_PRODUCER_ID_REQUEST.key, "begin transactions with"),
 ];
@@ -51,7 +51,7 @@ const OTHERS: [(i16, &str, &str); 27] = [
         "topic",
     ),
     (ALTER_REPLICA_LOG_DIRS_REQUEST.key, "move replicas of", "topic"),
-    (ELECT_LEADERS_REQUEST.key, "elect leaders of", "topic"),
+    (ELECT_LEADERS_REQUEST.key, "elect leaders for", "topic"),
     (OFFSET_DELETE_REQUEST.key, "delete offsets of", "topic"),
     (ALTER_SHARE_GROUP_OFFSETS_REQUEST.key, "change offsets of", "topic"),
     (DELETE_SHARE_GROUP_OFFSETS_REQUEST.key, "delete offsets of", "topic"),

@@ -12,7 +12,7 @@ use crate::thresholds::SAME_EVENT;
 use crate::util::time::TimeDelta;
 
 rules! {
-    symptom THROTTLED = "throttled", "Responses order the client to pause";
+    symptom THROTTLED = "throttled", "Broker throttles the client";
     note QUOTA_EXCEEDED = "quota_exceeded", Warn, Response, "Client is throttled by a quota";
 }
 
@@ -57,7 +57,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
 
     let pause = TimeDelta::from_millis(ms);
     let text = say!(
-        "{api} responses throttled {client} {often}, {last_for} {pause}",
+        "{api} responses throttled {client} ({often}, {last_for} {pause})",
         api = api_name(context.kind.key),
         client = context.client,
         often = Extent::HowOften,

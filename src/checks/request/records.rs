@@ -97,21 +97,21 @@ fn cause_and_remedy(context: &Context, rejection: &ResponseError) -> (Sentence, 
             });
             (
                 say!("{size} from {client} is too large for {topic}", size, client, topic),
-                "Raise max.message.bytes of the topic, or send smaller batches (`batch.size`, `compression.type`)",
+                "Raise max.message.bytes on the topic, or send smaller batches (`batch.size`, `compression.type`)",
             )
         }
 
         INVALID_TIMESTAMP if is_in_future(context) => (
             say!(
-                "Records of {client} for {topic} have timestamps more than an hour in the future",
+                "Records from {client} for {topic} have timestamps more than an hour in the future",
                 client,
                 topic
             ),
-            "Kafka rejects them with INVALID_TIMESTAMP (32). Check the unit (milliseconds), the clock of the producer, and message.timestamp.after.max.ms",
+            "Kafka rejects them with INVALID_TIMESTAMP (32). Check the unit (milliseconds), the producer's clock, and message.timestamp.after.max.ms",
         ),
         code => (
             say!(
-                "Records of {client} for {topic} are rejected: {error}",
+                "Records from {client} for {topic} are rejected: {error}",
                 client,
                 topic,
                 error = Argument::Error(code)

@@ -24,7 +24,7 @@ rules! {
     cause SASL_NOT_USED = "sasl_not_used", Error, Response, "Client uses SASL on a listener without SASL";
     cause SASL_FAILED = "sasl_failed", Error, Response, "SASL authentication failed";
     note SASL_TOKEN_EXPIRED = "sasl_token_expired", Warn, Request, "Authentication with an expired token", can_end;
-    note SASL_EXPIRED = "sasl_expired", Warn, Request, "Request after the end of the SASL session";
+    note SASL_EXPIRED = "sasl_expired", Warn, Request, "Request after the SASL session has expired";
 }
 
 const UNSUPPORTED_SASL_MECHANISM: i64 = error_codes::code("UNSUPPORTED_SASL_MECHANISM");
@@ -88,7 +88,7 @@ fn mechanism_refused(context: &Context) -> Finding {
         ),
         (Some(asked), None) => find(
             say!(
-                "SASL mechanism {asked} is not enabled on the server, and no other is",
+                "SASL mechanism {asked} is not enabled on the server, nor is any other",
                 asked
             ),
             "Check sasl.enabled.mechanisms there",
@@ -100,7 +100,7 @@ fn mechanism_refused(context: &Context) -> Finding {
 fn listener_without_sasl(context: &Context) -> Finding {
     let server = context.server;
     let cause = say!("{server} does not use SASL, but a client tries to authenticate", server);
-    let remedy = "Check `security.protocol` of the client: this listener needs PLAINTEXT or SSL";
+    let remedy = "Check `security.protocol` on the client: this listener needs PLAINTEXT or SSL";
     SASL_NOT_USED
         .at(context.error_range(), cause, remedy)
         .once_per(context.server)
@@ -252,7 +252,7 @@ fn expired_token(rule: &'static Rule, late: TimeDelta, place: ByteRange, context
         late = Argument::Measure(late),
         unit
     );
-    let remedy = "Check the clock of the client, and whether it gets a new token in time";
+    let remedy = "Check the client's clock, and whether it refreshes its token in time";
     rule.at(place, cause, remedy).once_per(context.server)
 }
 
@@ -280,11 +280,11 @@ fn what_to_check(context: &Context, has_logged_in: bool) -> Option<&'static str>
     let mechanism = context.session.mechanism.map(|name| context.state.names.bytes(name));
     let advice = match mechanism.as_deref() {
         Some(b"OAUTHBEARER") => {
-            "Compare the claims of the token, such as its audience, with sasl.oauthbearer.* of the server."
+            "Compare the token's claims, such as its audience, with sasl.oauthbearer.* on the server."
         }
         Some(b"GSSAPI") => "Check the Kerberos principals and keytabs, sasl.kerberos.service.name, and the clocks.",
         None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") if has_logged_in => {
-            "Compare the password of this client with the current one."
+            "Check that this client has the current password."
         }
         None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") => {
             "Check user and password (`sasl.jaas.config`) on both sides."

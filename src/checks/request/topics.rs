@@ -48,7 +48,7 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
             "Topic {topic} has partitions without a leader: clients cannot produce to or consume from them",
             topic
         );
-        let remedy = "The brokers with their data are likely down: start them again";
+        let remedy = "The brokers with their replicas are likely down: restart them";
         NO_PARTITION_LEADER.at(error.range, cause, remedy)
     } else {
         return None;

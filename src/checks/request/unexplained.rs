@@ -44,12 +44,12 @@ pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
         if let (Component::Client(client, Some(api)), Some(code)) = (episode.component, episode.involved.error) {
             let error = Argument::Error(code);
             let (errors, last) = if episode.has_mixed_failures {
-                (say!("different errors"), Some(say!(", the last time {error}", error)))
+                (say!("different errors"), Some(say!(", most recently {error}", error)))
             } else {
                 (say!("{error}", error), None)
             };
             let text = say!(
-                "{who} got {errors} in the {api} response{about} {often}{last}",
+                "{who} got {errors} in the {api} response{about} ({often}){last}",
                 who = sender(client, state),
                 errors,
                 last,
@@ -139,7 +139,7 @@ fn advice(api: i16, error: i64, target: Option<TopicPartition>, state: &State) -
             "If no member has joined or left, check that the coordinator can write to __consumer_offsets"
         }
         UNKNOWN_TOPIC if target.is_some_and(|target| is_internal(target.topic, state)) => {
-            "Brokers create this topic on first use, if there are enough for its replication factor"
+            "Brokers create this topic on first use, if there are enough brokers for its replication factor"
         }
         _ => known(error).remedy,
     }

@@ -9,7 +9,7 @@ use foldhash::HashSet;
 use super::lines::{BOLD, FAINT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize, sanitize};
 use super::overview::{OVERVIEW_WIDTH, add_section};
 use crate::diagnosis::component::{ComponentKind, Status};
-use crate::diagnosis::sentence::Certainty;
+use crate::diagnosis::sentence::{Certainty, without_hedge};
 use crate::report::entry::{Cause, Entry, MAX_ENTRIES_SHOWN, strip_prefixes};
 use crate::report::events::{Event, ShownEvent, split_by_importance};
 use crate::report::headline::Headline;
@@ -293,7 +293,10 @@ impl Entry {
                 text,
                 certainty: Certainty::Proven,
             }) => vec![with_full_stop(text), observation],
-            Some(Cause { text, .. }) => vec![observation, format!("Likely cause: {}", with_full_stop(text))],
+            Some(Cause { text, .. }) => vec![
+                observation,
+                format!("Likely cause: {}", with_full_stop(&without_hedge(text))),
+            ],
         }
     }
 

@@ -35,8 +35,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| send_registration(scenario, &registration(1)),
         field: "Features",
         evidence_frame: None,
-        text: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). Is \
-               this a broker of 3.2 or older?",
+        text: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). \
+               Is this broker on Kafka 3.2 or older?",
     },
     Pair {
         // The rest of the list is not captured.
@@ -45,8 +45,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| send_truncated_registration(scenario, "Features[0].Name"),
         field: "Features",
         evidence_frame: None,
-        text: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). Is \
-               this a broker of 3.2 or older?",
+        text: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). \
+               Is this broker on Kafka 3.2 or older?",
     },
 ];
 

@@ -28,7 +28,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_after_gap(scenario, 9000, 7),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). See its log and that of the controller for a pause at that time",
+        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). Check the broker and controller logs for a pause at that time",
     },
     Pair {
         // The assumed session timeout is a preference.
@@ -43,7 +43,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (6 s). See its log and that of the controller for a pause at that time",
+        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (6 s). Check the broker and controller logs for a pause at that time",
     },
     Pair {
         // A heartbeat with another epoch belongs to another session.
@@ -52,7 +52,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_after_gap(scenario, 60_000, 8),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). See its log and that of the controller for a pause at that time",
+        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). Check the broker and controller logs for a pause at that time",
     },
     Pair {
         // The metadata log shows either that the broker was fenced, or that the timeout is longer.
@@ -61,7 +61,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| log_during_gap(scenario, batch(40, 0, &[record(0, &fence(2, 7))])),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was fenced, because it sent no heartbeat in time. See its log and that of the controller for a pause at that time",
+        text: "Broker 1 was fenced, because it sent no heartbeat in time. Check the broker and controller logs for a pause at that time",
     },
     Pair {
         rule: "still_fenced",
@@ -152,7 +152,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(4),
-        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log",
+        text: "Broker 1 stays fenced: it makes no progress in the metadata log. See its log",
     },
     Pair {
         // Another node shows how far the log goes.
@@ -177,7 +177,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(6),
-        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log",
+        text: "Broker 1 stays fenced: it makes no progress in the metadata log. See its log",
     },
     Pair {
         rule: "still_fenced",
@@ -226,7 +226,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(6),
-        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log",
+        text: "Broker 1 stays fenced: it makes no progress in the metadata log. See its log",
     },
     Pair {
         rule: "still_fenced",

@@ -15,7 +15,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_and_send(scenario, &heartbeat(1, 7)),
         field: "BrokerEpoch",
         evidence_frame: Some(2),
-        text: "Heartbeat of broker 1 does not have the epoch of its registration: likely rejected with STALE_BROKER_EPOCH (77)",
+        text: "Heartbeat from broker 1 does not match its registered epoch: likely rejected with STALE_BROKER_EPOCH (77)",
     },
     Pair {
         rule: "log_dir_offline",

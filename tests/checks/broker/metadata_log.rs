@@ -138,7 +138,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_then_log(scenario, 1),
         field: "",
         evidence_frame: Some(1),
-        text: "In the metadata log, broker 1 is another process than the one that registered",
+        text: "In the metadata log, broker 1 is not the same process as the one that registered",
     },
 ];
 

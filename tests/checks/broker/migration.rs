@@ -12,8 +12,9 @@ pub const PAIRS: &[Pair] = &[Pair {
     does_not_trigger: |scenario| log_migration_state(scenario, 1),
     field: "",
     evidence_frame: Some(2),
-    text: "Migration from ZooKeeper has not begun: the controller waits for brokers that have not registered. Restart each \
-               ZooKeeper broker with zookeeper.metadata.migration.enable=true. The controller's log names them",
+    text: "Migration from ZooKeeper has not begun: the controller waits for brokers that have not registered. \
+               Restart each ZooKeeper broker with zookeeper.metadata.migration.enable=true. The controller's log \
+               names them",
 }];
 
 /// The metadata log contains this ZooKeeper migration state, and then nothing else for 30 s.

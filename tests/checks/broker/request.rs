@@ -30,7 +30,7 @@ pub const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: Some(2),
         text: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
-               registration v1 cannot name. Likely rejected with INVALID_REGISTRATION (119)",
+               registration v1 cannot list. Likely rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "no_log_dirs",
@@ -39,7 +39,7 @@ pub const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: Some(2),
         text: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
-               registration v0 cannot name. Likely rejected with INVALID_REGISTRATION (119)",
+               registration v0 cannot list. Likely rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "reserved_log_dir",
@@ -171,8 +171,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "Features",
         evidence_frame: Some(2),
-        text: "The broker does not support group.version, but level 1 is finalized. It lacks 2 finalized features in all. \
-               Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)",
+        text: "The broker does not support group.version, but level 1 is finalized. It lacks 2 finalized features in \
+               total. Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "level_not_supported",
@@ -291,7 +291,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_twice(scenario, [1, 1], Some(0)),
         field: "",
         evidence_frame: Some(1),
-        text: "Broker 1 tries to register again after DUPLICATE_BROKER_REGISTRATION (101)",
+        text: "Broker 1 retries its registration after DUPLICATE_BROKER_REGISTRATION (101)",
     },
     Pair {
         rule: "retry",
@@ -299,7 +299,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_twice(scenario, [1, 2], Some(7)),
         field: "",
         evidence_frame: Some(1),
-        text: "Broker 1 tries to register again after REQUEST_TIMED_OUT (7)",
+        text: "Broker 1 retries its registration after REQUEST_TIMED_OUT (7)",
     },
     Pair {
         rule: "retry",
@@ -307,7 +307,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_twice(scenario, [1, 2], None),
         field: "",
         evidence_frame: Some(1),
-        text: "Broker 1 tries to register again: nothing from the controller was captured on the last connection",
+        text: "Broker 1 retries its registration: nothing from the controller was captured on the last connection",
     },
     Pair {
         rule: "retry",
@@ -319,7 +319,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(3),
-        text: "Broker 1 got no response: the server closed the last connection. Compare its security protocol with that of the controller's listener, and see the controller's log",
+        text: "Broker 1 got no response: the server closed the last connection. Compare its security protocol with the controller listener's, and see the controller's log",
     },
     Pair {
         rule: "retry",
@@ -331,7 +331,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(3),
-        text: "Broker 1 got no response and closed the last connection. See the log of the controller",
+        text: "Broker 1 got no response and closed the last connection. See the controller log",
     },
     Pair {
         rule: "retry",
@@ -339,7 +339,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| retry_on_new_connection(scenario, 2, |_, _| ()),
         field: "",
         evidence_frame: Some(3),
-        text: "Broker 1 tries to register again: its last attempt has had no response yet",
+        text: "Broker 1 retries its registration: its last attempt has had no response yet",
     },
     Pair {
         rule: "amended",

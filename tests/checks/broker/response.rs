@@ -173,8 +173,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| restart_within_session(scenario, false),
         field: "ErrorCode",
         evidence_frame: Some(4),
-        text: "Broker 1 must wait until its old session times out (default 9 s). It has shut down and restarted, and tries \
-               again",
+        text: "Broker 1 must wait until its old session times out (default 9 s). It has restarted after a shutdown, \
+               and will retry",
     },
     Pair {
         // The request is captured up to its incarnation id only.
@@ -282,7 +282,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_directories(scenario, &[directory(1)], 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "A log directory is likely registered by another broker, since before the capture. The controller's log \
+        text: "Another broker likely registered one of its log directories before the capture. The controller's log \
                names it",
     },
     Pair {
@@ -302,7 +302,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "metadata.version is missing in the request, which Kafka 4.x rejects. Is this a broker of 3.2 or older?",
+        text: "metadata.version is missing from the request, which Kafka 4.x rejects. Is this broker on Kafka 3.2 or older?",
     },
     Pair {
         rule: "invalid_registration",
@@ -351,7 +351,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ThrottleTimeMs",
         evidence_frame: None,
-        text: "A quota throttled the request. The response says for how long",
+        text: "A quota throttled the request. The response has the throttle time",
     },
 ];
 

@@ -31,8 +31,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ShouldShutDown",
         evidence_frame: Some(3),
-        text: "Broker 1 still waits to shut down: partition leaders are being moved, or another broker is behind in the \
-               metadata log",
+        text: "Broker 1 is still waiting to shut down: partition leaders are being moved, or another broker is behind \
+               in the metadata log",
     },
     Pair {
         rule: "shutdown_takes_long",
@@ -54,8 +54,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ShouldShutDown",
         evidence_frame: Some(3),
-        text: "Broker 1 still waits to shut down: partition leaders are being moved, or another broker is behind in the \
-               metadata log",
+        text: "Broker 1 is still waiting to shut down: partition leaders are being moved, or another broker is behind \
+               in the metadata log",
     },
 ];
 

@@ -14,8 +14,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| start_at_end(scenario, Some(20)),
         field: "Responses[0].Partitions[0].HighWatermark",
         evidence_frame: None,
-        text: "Group billing has no offset for orders-0, so it starts at the end and skips 20 older records. If it should consume them, let \
-               auto.offset.reset choose the earliest offset, and reset the group",
+        text: "Group billing has no offset for orders-0, so it starts at the end and skips 20 older records. To \
+               consume them, set auto.offset.reset to the earliest offset, and reset the group's offsets",
     },
     Pair {
         rule: "consumer_lag_growing",
@@ -23,7 +23,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| consume_with_lag(scenario, 1999, [183, 399]),
         field: "Responses[0].Partitions[0].HighWatermark",
         evidence_frame: None,
-        text: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
+        text: "Group billing is falling behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
     },
     Pair {
         rule: "consumer_lag_growing",
@@ -31,7 +31,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| consume_with_lag(scenario, 2000, [183, 219]),
         field: "Responses[0].Partitions[0].HighWatermark",
         evidence_frame: None,
-        text: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
+        text: "Group billing is falling behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
     },
 ];
 

@@ -161,7 +161,7 @@ fn a_group_that_was_never_seen_working_is_stuck_if_its_log_grows() {
     assert_eq!(reported_rules(&scenario), ["offset_standstill"]);
     assert_eq!(
         report(&scenario).problems[0].text.to_string(),
-        "Group billing has been stuck at offset 5 of orders-0 for 60 s, while at least 55 records wait: worker is \
+        "Group billing has been stuck at offset 5 of orders-0 for 60 s, with at least 55 records waiting: worker is \
          connected, but does not fetch them from the leader"
     );
     assert_eq!(reported_rules(&stuck_group(3)), ["[offset_standstill]"]);
@@ -208,7 +208,7 @@ fn a_consumer_that_may_fetch_from_a_follower_is_not_called_stuck() {
         assert!(report.problems.is_empty(), "{report}");
         assert_eq!(
             report.warnings[0].text.to_string(),
-            "Group billing has stayed at offset 5 of orders-0 for 60 s, while at least 55 records wait: worker is \
+            "Group billing has stayed at offset 5 of orders-0 for 60 s, with at least 55 records waiting: worker is \
              connected, but does not fetch them from the leader"
         );
     }
@@ -231,7 +231,7 @@ fn a_group_is_not_stuck_without_a_reason_to_advance() {
 
 #[test]
 fn a_standstill_is_a_note_if_the_fetches_would_not_be_captured() {
-    let expected = "Group billing has stayed at offset 5 of orders-0 for 60 s, while at least 55 records wait: the \
+    let expected = "Group billing has stayed at offset 5 of orders-0 for 60 s, with at least 55 records waiting: the \
                     capture does not show whether they are fetched";
     let at_other_leader = with_heartbeats(5, |round| Scrape {
         leader: CONTROLLER_2,
@@ -264,7 +264,7 @@ fn a_consumer_that_fetches_may_just_commit_rarely() {
     }
     assert_eq!(
         only_note(&report(&scenario)),
-        "Group billing has stayed at offset 5 of orders-0 for 75 s, while at least 65 records wait: worker fetches \
+        "Group billing has stayed at offset 5 of orders-0 for 75 s, with at least 65 records waiting: worker fetches \
          them, and may just commit rarely"
     );
 }
@@ -303,7 +303,7 @@ fn an_old_log_end_does_not_make_the_backlog_negative() {
         }
     }
     let note = only_note(&report(&scenario));
-    assert!(note.contains("while at least 17 records wait"), "{note}");
+    assert!(note.contains("with at least 17 records waiting"), "{note}");
 }
 
 #[test]

@@ -82,8 +82,7 @@ fn the_record_without_a_schema_and_its_producer_are_named() {
     };
     let avro = b"\0\0\0\0\x01\x12green tea";
     assert!(
-        text([b"{}", avro])
-            .ends_with("offset 5, which shop produced, lacks the Schema Registry prefix that others have")
+        text([b"{}", avro]).ends_with("offset 5, produced by shop, lacks the Schema Registry prefix that others have")
     );
     assert!(!text([b"{}", b"{}"]).contains("Schema") && !text([avro, avro]).contains("Schema"));
 }

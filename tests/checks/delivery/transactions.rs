@@ -33,7 +33,7 @@ fn an_open_transaction_blocks_read_committed_consumers() {
     assert!(
         report(&scene(true, 7)).problems[0]
             .text
-            .starts_with("An open transaction of shop (transactional.id pay-1) holds orders-0 at offset 20")
+            .starts_with("An open transaction of shop (transactional.id pay-1) blocks orders-0 at offset 20")
     );
     assert_eq!(reported_rules(&scene(true, 6)), ["(transaction_open)"]);
     assert_eq!(reported_rules(&scene(false, 7)), ["(transaction_open)"]);
@@ -55,7 +55,7 @@ fn an_unusually_long_transaction_that_has_ended_is_resolved() {
     assert_eq!(
         resolved(&[11, 1]),
         [
-            "An open transaction held orders-0 at offset 20 for at least 50 s: consumers with read_committed had to wait for its end. It was over by 22:14:20"
+            "An open transaction blocked orders-0 at offset 20 for at least 50 s: consumers with read_committed had to wait for it to end. It was over by 22:14:20"
         ]
     );
     assert_eq!(resolved(&[5, 1]), [""; 0]);

@@ -13,7 +13,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| bootstrap_producer(scenario, true),
         field: "",
         evidence_frame: None,
-        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Check that it can resolve this name, and advertised.listeners of the brokers",
+        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Check that the client can resolve this name, and check advertised.listeners on the brokers",
     },
     Pair {
         rule: "advertised_name",
@@ -21,7 +21,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| poll_metadata(scenario, 5000),
         field: "",
         evidence_frame: None,
-        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Check that it can resolve this name, and advertised.listeners of the brokers",
+        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Check that the client can resolve this name, and check advertised.listeners on the brokers",
     },
     Pair {
         rule: "brokers_share_address",
@@ -29,8 +29,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| _ = discover_brokers(scenario, &[9092, 9094]),
         field: "",
         evidence_frame: None,
-        text: "Brokers 1, 2 advertise the same address, localhost:9092. Each needs its own in advertised.listeners, unless a proxy there knows \
-               the leaders",
+        text: "Brokers 1, 2 advertise the same address, localhost:9092. Each needs its own address in \
+               advertised.listeners, unless a proxy there routes to the leaders",
     },
 ];
 

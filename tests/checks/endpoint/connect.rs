@@ -29,7 +29,7 @@ const ACCEPTED: Outcome = (seen::SYN | seen::SYN_ACK, CONTROLLER_SIDE);
 fn a_broker_that_advertises_a_wrong_address_is_named() {
     let wrong = findings_for_refused_broker("kafka-1", 9093, 5, false);
     assert_eq!((wrong.len(), wrong[0].rule), (1, "advertised_address"));
-    let text = "kafka-1:9093 refuses connections from clients, but broker 1 advertises this address. Check advertised.listeners";
+    let text = "Likely: kafka-1:9093 refuses connections from clients, but broker 1 advertises this address. Check advertised.listeners";
     assert!(wrong[0].text.starts_with(text), "{wrong:?}");
     assert!(
         findings_for_refused_broker("localhost", 9093, 5, false).is_empty(),

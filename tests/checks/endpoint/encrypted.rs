@@ -321,7 +321,7 @@ fn names_that_share_an_address_have_their_own_failed_handshakes() {
     };
     assert!(
         old.headline().starts_with(
-            "old.test:443 closed a new connection from 10.20.0.1 before any response to the TLS ClientHello, once"
+            "old.test:443 closed a new connection from 10.20.0.1 before any response to the TLS ClientHello (once)"
         ),
         "{report}"
     );
@@ -329,7 +329,7 @@ fn names_that_share_an_address_have_their_own_failed_handshakes() {
         new.headline().contains("rejects the certificate of new.test:443"),
         "{report}"
     );
-    assert!(new.text.contains("with new.test:443 failed once"), "{report}");
+    assert!(new.text.contains("and new.test:443 failed once"), "{report}");
 }
 
 /// Sends a record, and retransmits it so many times, each after `interval`.

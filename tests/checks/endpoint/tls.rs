@@ -87,13 +87,13 @@ fn a_readable_certificate_shows_why_it_was_rejected() {
     assert!(server_warning(0..DAY_S / 2, &[]).starts_with("The certificate of 10.0.0.1:9093 expired on 1970-01-01. "));
     let early = server_warning(5 * DAY_S..9 * DAY_S, &[]);
     assert!(
-        early.starts_with("The certificate of 10.0.0.1:9093 is only valid from 1970-01-06 on. "),
+        early.starts_with("The certificate of 10.0.0.1:9093 is not valid before 1970-01-06. "),
         "{early}"
     );
     let other = server_warning(0..9 * DAY_S, &["a", "b", "c"]);
-    assert!(other.starts_with("The certificate of 10.0.0.1:9093 is not for c1.example.test, only for a, b ..."));
+    assert!(other.starts_with("The certificate of 10.0.0.1:9093 is not valid for c1.example.test, only for a, b ..."));
     let fits = server_warning(0..9 * DAY_S, &["*.example.test"]);
-    assert!(fits.starts_with("10.0.0.9 rejects the certificate of 10.0.0.1:9093. Check that it is for c1.example"));
+    assert!(fits.starts_with("10.0.0.9 rejects the certificate of 10.0.0.1:9093. Check that it covers c1.example"));
     let client_warning = warning_text(&certificate_failure(
         TlsFailureCause::ClientCertificate,
         0..DAY_S / 2,

@@ -1,9 +1,12 @@
 //! Tests `src/checks/latency/backlog.rs`.
 
+use expect_test::expect;
 use kraft::NotReadReason;
 
+use crate::support::consumer::Consumer;
 use crate::support::frames::frames;
 use crate::support::recordings::{report_of_frames, report_of_recording};
+use crate::support::scenario::Scenario;
 use crate::support::scenes::progress::{NOTHING, records, rules_after};
 
 #[test]
@@ -19,6 +22,23 @@ fn a_group_that_commits_ever_further_behind_falls_behind() {
     };
     assert_eq!(handles(2), ["consumer_slow"]);
     assert_eq!(handles(9), NOTHING);
+}
+
+#[test]
+fn a_consumer_is_only_called_slower_than_its_producers_if_its_lag_grows() {
+    let words = |produced_per_round: i64| {
+        let mut scenario = Scenario::new();
+        Consumer::join(&mut scenario, 1).repeat(8, 5, |consumer, round| {
+            let offset = round * 9;
+            let log_end = 100 + round * produced_per_round;
+            consumer
+                .fetch(offset, records(offset..offset + 9), log_end)
+                .commit(offset + 9)
+        });
+        scenario.analysis.fired_rules()["consumer_slow"].text.clone()
+    };
+    expect!["Consumer worker processes records more slowly than they arrive"].assert_eq(&words(90));
+    expect!["Consumer worker is behind, and spends 100 % of its time processing between fetches"].assert_eq(&words(0));
 }
 
 #[test]

@@ -9,15 +9,19 @@ use crate::support::frames::{frames, pcap};
 /// Each recording with the rule of its only problem, and part of that problem's text.
 const PROBLEMS: &[(&str, &str, &str)] = &[
     ("acks-0", "window_too_small", "send.buffer.bytes"),
-    ("application", "backlog_growing", "commits them later and later"),
-    ("broker", "produce_slow", "and another broker only"),
-    ("java-consumer", "consumer_slow", "falls behind"),
+    (
+        "application",
+        "backlog_growing",
+        "its commits are further and further behind",
+    ),
+    ("broker", "produce_slow", "while another broker takes only"),
+    ("java-consumer", "consumer_slow", "is falling behind"),
     ("linger-sync", "linger_delay", "linger.ms"),
     ("metadata", "metadata_storm", "times per second"),
     ("transaction-each", "transaction_per_record", "14 per second"),
     ("commit-each", "commit_per_record", "17 per second"),
     ("follower-at-leader", "follower_slow", "follower 3"),
-    ("hot-partition", "hot_partition", "More consumers do not help"),
+    ("hot-partition", "hot_partition", "More consumers will not help"),
     ("packet-loss", "packet_loss", "No Kafka setting helps"),
     ("receive-buffer", "window_too_small", "receive window of 86 kB is full"),
     ("request-queue", "request_queueing", "queue up for 12.3 s"),
@@ -25,7 +29,7 @@ const PROBLEMS: &[(&str, &str, &str)] = &[
     (
         "small-fetch",
         "fetches_too_small",
-        "max.partition.fetch.bytes, which is 4096",
+        "max.partition.fetch.bytes, currently 4096",
     ),
     (
         "sync-send",

@@ -37,7 +37,10 @@ fn responses_must_come_in_the_order_of_their_requests() {
 
 #[test]
 fn a_response_that_no_request_awaits_is_a_problem() {
-    for (acks, id, words) in [(-1, 77, "which no request in flight has"), (0, 2, "acks=0 gets none")] {
+    for (acks, id, words) in [
+        (-1, 77, "which matches no request in flight"),
+        (0, 2, "acks=0 gets none"),
+    ] {
         let mut conversation = Conversation::new();
         conversation.produce(1, valid_batch(1), 0);
         conversation.request(&produce_request(2, acks, valid_batch(2)));

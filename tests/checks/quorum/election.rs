@@ -227,7 +227,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "Nodes 1 and 2 lead the same epoch. Compare the metadata logs and controller.quorum.voters of both",
+        text: "Nodes 1 and 2 are both leaders in the same epoch. Compare the metadata logs and controller.quorum.voters on both",
     },
     Pair {
         rule: "metadata_lost",
@@ -321,7 +321,7 @@ fn elections_are_a_problem_unless_their_leaders_last() {
     assert_eq!(reported_rules(&scenario), ["election_loop"]);
     assert_eq!(
         report(&scenario).problems[0].text.to_string(),
-        "The quorum keeps electing a leader, 5 times in 20 s (every 5.0 s)"
+        "The quorum keeps electing leaders, 5 times in 20 s (every 5.0 s)"
     );
     assert_eq!(reported_rules(&elections(&[5; 4])), NOTHING);
     assert_eq!(reported_rules(&elections(&[15; 5])), ["[election_loop]"]);

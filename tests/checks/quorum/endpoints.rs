@@ -14,8 +14,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| advertise_leader_at(scenario, "controller-1"),
         field: "NodeEndpoints[0].Host",
         evidence_frame: None,
-        text: "Controller 1 is advertised as localhost:9093, which other machines cannot reach. Check advertised.listeners of the \
-               controllers",
+        text: "Controller 1 is advertised as localhost:9093, which other machines cannot reach. Check \
+               advertised.listeners on the controllers",
     },
     Pair {
         rule: "shared_address",
@@ -23,8 +23,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| respond_as_leaders(scenario, [1, 1]),
         field: "",
         evidence_frame: None,
-        text: "[::]:9093 leads to several controllers: 1 and 2. Is it a load balancer or a service? List each controller in \
-               controller.quorum.voters or controller.quorum.bootstrap.servers",
+        text: "[::]:9093 routes to several controllers: 1 and 2. Is it a load balancer or a service? List each \
+               controller in controller.quorum.voters or controller.quorum.bootstrap.servers",
     },
 ];
 

@@ -21,7 +21,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(2),
-        text: "Node 2 fetches the metadata log but does not register. See its log for what it is waiting for. A broker can only register with a leader that its controller.quorum.voters names",
+        text: "Node 2 fetches the metadata log but does not register. Check its log for what it is waiting on. A broker can only register with a leader listed in its controller.quorum.voters",
     },
     Pair {
         rule: "never_registers",
@@ -29,7 +29,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log_for(scenario, 29_999),
         field: "",
         evidence_frame: Some(2),
-        text: "Node 2 fetches the metadata log but does not register. See its log for what it is waiting for. A broker can only register with a leader that its controller.quorum.voters names",
+        text: "Node 2 fetches the metadata log but does not register. Check its log for what it is waiting on. A broker can only register with a leader listed in its controller.quorum.voters",
     },
     Pair {
         rule: "node_has_leader_id",

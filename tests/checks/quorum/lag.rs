@@ -30,7 +30,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| repeat_same_fetch(scenario, 30),
         field: "",
         evidence_frame: Some(3),
-        text: "Node 9 is stuck in the metadata log. Check the node's log and its metadata directory",
+        text: "Node 9 makes no progress in the metadata log. Check the node's log and its metadata directory",
     },
     Pair {
         rule: "fetch_gap",
@@ -38,7 +38,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| pause_fetching(scenario, 7999),
         field: "",
         evidence_frame: Some(3),
-        text: "Node 9 did not fetch while the metadata log grew. See its log and its GC log for a pause at that time",
+        text: "Node 9 did not fetch while the metadata log grew. Check its log and GC log for a pause at that time",
     },
     Pair {
         rule: "duplicate_node_id",
@@ -78,7 +78,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_snapshot(scenario, 29_999),
         field: "",
         evidence_frame: Some(1),
-        text: "Node 9 fetches the metadata snapshot slowly. Until it has all of it, its metadata is out of date",
+        text: "Node 9 fetches the metadata snapshot slowly. Its metadata is stale until the transfer completes",
     },
     Pair {
         rule: "duplicate_controller_id",
@@ -99,8 +99,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| redirect_to_leader(scenario, 2),
         field: "",
         evidence_frame: None,
-        text: "Node 9 stops each time it learns that node 2 is the leader. Is 2 missing in its controller.quorum.voters? See the log of \
-               node 9",
+        text: "Node 9 stops each time it learns that node 2 is the leader. Is 2 missing from its \
+               controller.quorum.voters? See the log of node 9",
     },
     Pair {
         rule: "snapshot_fetch_loop",
@@ -116,8 +116,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "Node 9 keeps restarting the metadata snapshot fetch: it never arrives in time. Check the speed of the network, or \
-               raise controller.quorum.request.timeout.ms",
+        text: "Node 9 keeps restarting the metadata snapshot fetch: it never arrives in time. Check the network \
+               throughput, or raise controller.quorum.request.timeout.ms",
     },
 ];
 

@@ -17,7 +17,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| resign_without_voters(scenario, 3999),
         field: "",
         evidence_frame: Some(8),
-        text: "No leader, because voters 2, 3 are silent. Check that these controllers are running, and that the others reach them",
+        text: "No leader, because voters 2, 3 are silent. Check that these controllers are running, and that the others can reach them",
     },
     Pair {
         rule: "no_leader",
@@ -29,7 +29,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "No leader, because nobody wins the elections. See the logs of the controllers",
+        text: "No leader, because no candidate wins an election. See the controller logs",
     },
     Pair {
         rule: "no_leader",
@@ -50,7 +50,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(2),
-        text: "No leader. See the logs of the controllers",
+        text: "No leader. See the controller logs",
     },
 ];
 

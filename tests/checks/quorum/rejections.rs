@@ -82,7 +82,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_vote_without_directory(scenario, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 is not voter 3002. Compare node.id and controller.quorum.voters of all controllers",
+        text: "Controller [::]:9093 is not voter 3002. Compare node.id and controller.quorum.voters on all controllers",
     },
     Pair {
         rule: "quorum_voter_key",
@@ -122,7 +122,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(74, -1, 4)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "[::]:9093 is still in an older epoch than the node that asks. That is normal for a moment",
+        text: "[::]:9093 is still in an older epoch than the requesting node. This is normal if it is brief",
     },
     Pair {
         rule: "quorum_unknown_epoch",
@@ -130,7 +130,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log_truncated(scenario, &partition_error(74)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "[::]:9093 is still in an older epoch than the node that asks. That is normal for a moment",
+        text: "[::]:9093 is still in an older epoch than the requesting node. This is normal if it is brief",
     },
     Pair {
         rule: "quorum_shutting_down",

@@ -107,7 +107,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| look_up_topic(scenario, 5),
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for DESCRIBE on topic orders. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
+        text: "Client shop is not authorized for DESCRIBE on topic orders. Check the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "access_denied",
@@ -115,7 +115,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce(scenario, 0, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for WRITE on topic orders. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
+        text: "Client shop is not authorized for WRITE on topic orders. Check the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "access_denied",
@@ -123,7 +123,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| find_coordinator(scenario, 15),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for READ on group billing. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
+        text: "Client shop is not authorized for READ on group billing. Check the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "access_denied",
@@ -140,7 +140,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| init_producer_id(scenario, "shop", Some("pay-1"), 51),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for WRITE on transactional.id pay-1. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
+        text: "Client shop is not authorized for WRITE on transactional.id pay-1. Check the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "access_denied",
@@ -148,7 +148,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| delete_group(scenario, 68),
         field: "Results[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for DELETE on group billing. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
+        text: "Client shop is not authorized for DELETE on group billing. Check the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "access_denied",

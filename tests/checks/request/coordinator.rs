@@ -24,8 +24,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| find_unavailable_coordinator(scenario, &[9092, 9094, 9096]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Client shop finds no coordinator: __consumer_offsets likely cannot be created on 1 broker. Set offsets.topic.replication.factor \
-               to 1 on the brokers, or start those that are missing",
+        text: "Client shop finds no coordinator: __consumer_offsets likely cannot be created on 1 broker. Set \
+               offsets.topic.replication.factor to 1 on the brokers, or start the missing brokers",
     },
     Pair {
         rule: "too_few_brokers",
@@ -34,7 +34,7 @@ pub const PAIRS: &[Pair] = &[
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
         text: "Clients get no coordinator: the cluster has too few brokers to create __consumer_offsets. Lower \
-               offsets.topic.replication.factor on the brokers, or start those that are missing",
+               offsets.topic.replication.factor on the brokers, or start the missing brokers",
     },
     Pair {
         rule: "commit_by_non_member",
@@ -48,8 +48,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: Some(1),
-        text: "Client broker cannot commit offsets of group billing: it is not a member, and the group has active members. Stop the members first. A consumer \
-               that assigns its partitions itself needs a group id of its own",
+        text: "Client broker cannot commit offsets for group billing: it is not a member, and the group has active \
+               members. Stop the members first. A consumer with manually assigned partitions needs its own group id",
     },
     Pair {
         rule: "duplicate_instance_id",
@@ -57,8 +57,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| share_instance_id(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(3),
-        text: "pod-1 and pod-2 have the same group.instance.id in group billing: instance-1. Give each its own, or the broker rejects one \
-               of them",
+        text: "pod-1 and pod-2 have the same group.instance.id in group billing: instance-1. Give each a unique id, \
+               or the broker rejects one of them",
     },
     Pair {
         rule: "no_common_assignor",

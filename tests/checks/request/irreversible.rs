@@ -15,8 +15,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop", "shop-b"], 51),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(8),
-        text: "Producer shop was fenced: shop-b uses transactional.id pay-1, too. Give each instance of the application a \
-               transactional.id of its own",
+        text: "Producer shop was fenced: shop-b also uses transactional.id pay-1. Give each application instance its \
+               own transactional.id",
     },
     Pair {
         rule: "producer_fenced",
@@ -32,8 +32,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce_around_second_init(scenario, 0),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(12),
-        text: "Producer shop was fenced: another instance uses transactional.id pay-1, too. Give each instance of the application \
-               a transactional.id of its own",
+        text: "Producer shop was fenced: another instance also uses transactional.id pay-1. Give each application \
+               instance its own transactional.id",
     },
     Pair {
         rule: "producer_fenced",
@@ -50,8 +50,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop-b"], 0),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(4),
-        text: "Producer shop was fenced: shop-b uses transactional.id pay-1, too. Give each instance of the application a \
-               transactional.id of its own",
+        text: "Producer shop was fenced: shop-b also uses transactional.id pay-1. Give each application instance its \
+               own transactional.id",
     },
     Pair {
         rule: "producer_fenced",
@@ -67,8 +67,9 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_out_of_range(scenario, "broker-1-fetcher-0", 1),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(3),
-        text: "Records of topic orders were likely deleted before worker-1 consumed them: its offset is out of range. Raise retention.ms of \
-               the topic, or consume sooner. auto.offset.reset decides where the consumer resumes",
+        text: "Records of topic orders were likely deleted before worker-1 consumed them: its offset is out of range. \
+               Raise retention.ms on the topic, or consume sooner. auto.offset.reset decides where the consumer \
+               resumes",
     },
     Pair {
         rule: "lock_expired",
@@ -76,8 +77,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| share_acknowledge(scenario, 6),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(3),
-        text: "worker-1 acknowledges records of its topic too late: their lock has likely expired. Process records faster, or raise \
-               share.record.lock.duration.ms of the group. The records are delivered again",
+        text: "worker-1 acknowledges records of its topic too late: their lock has likely expired. Process records \
+               faster, or raise share.record.lock.duration.ms on the group. The records are delivered again",
     },
 ];
 

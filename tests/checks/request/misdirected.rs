@@ -17,8 +17,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| redirect_to(scenario, 2),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
-        text: "The address [::]:9093 likely leads to another broker than 1: it keeps redirecting to broker 1. Check DNS, port \
-               mappings and advertised.listeners",
+        text: "The address [::]:9093 likely routes to a broker other than 1: it keeps redirecting to broker 1. Check \
+               DNS, port mappings and advertised.listeners",
     },
     Pair {
         rule: "wrong_broker",
@@ -26,8 +26,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce_to_non_leader(scenario, &[9092, 9094], 100),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
-        text: "Brokers 1, 2 advertise the same address, localhost:9092. So requests reach the wrong one, and get NOT_LEADER_OR_FOLLOWER (6). \
-               Give each broker its own in advertised.listeners",
+        text: "Brokers 1, 2 advertise the same address, localhost:9092. Requests reach the wrong broker and get \
+               NOT_LEADER_OR_FOLLOWER (6). Give each its own address in advertised.listeners",
     },
 ];
 

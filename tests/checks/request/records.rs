@@ -18,7 +18,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce_beside_larger_batch(scenario, 7),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(3),
-        text: "A batch from shop is too large for topic orders. Raise max.message.bytes of the topic, or send smaller \
+        text: "A batch from shop is too large for topic orders. Raise max.message.bytes on the topic, or send smaller \
                batches (batch.size, compression.type)",
     },
     Pair {
@@ -27,8 +27,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce(scenario, 7, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(3),
-        text: "A batch of 20000 bytes from shop is too large for topic orders. Raise max.message.bytes of the topic, or send smaller \
-               batches (batch.size, compression.type)",
+        text: "A batch of 20000 bytes from shop is too large for topic orders. Raise max.message.bytes on the topic, \
+               or send smaller batches (batch.size, compression.type)",
     },
     Pair {
         rule: "records_rejected",
@@ -36,8 +36,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce(scenario, 0, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(3),
-        text: "Records of shop for topic orders are rejected: INVALID_RECORD (87). The broker says: Compacted topic cannot accept \
-               message without key",
+        text: "Records from shop for topic orders are rejected: INVALID_RECORD (87). The broker says: Compacted topic \
+               cannot accept message without key",
     },
     Pair {
         rule: "not_enough_replicas",
@@ -86,7 +86,7 @@ fn rejected_records_stay_a_problem_if_the_producer_goes_on_without_them() {
     assert_eq!(reported_rules(&dropped), ["records_rejected"]);
     assert_eq!(
         report(&dropped).problems[0].text.text,
-        "Client shop had 1 record for orders-0 rejected with MESSAGE_TOO_LARGE (10), and went on without a retry"
+        "Client shop had 1 record for orders-0 rejected with MESSAGE_TOO_LARGE (10), and continued without retrying"
     );
     assert_eq!(reported_rules(&accepted_after(MESSAGE_TOO_LARGE, 0)), NOTHING);
     assert_eq!(

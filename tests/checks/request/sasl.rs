@@ -21,8 +21,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| send_bearer_token(scenario, 180),
         field: "AuthBytes",
         evidence_frame: None,
-        text: "The OAUTHBEARER token had expired 3 min before this authentication. Check the clock of the client, and whether it gets \
-               a new token in time",
+        text: "The OAUTHBEARER token had expired 3 min before this authentication. Check the client's clock, and \
+               whether it refreshes its token in time",
     },
     Pair {
         rule: "sasl_mechanism",
@@ -48,7 +48,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_handshake(scenario, false, 34, &[]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL mechanism SCRAM-SHA-256 is not enabled on the server, and no other is. Check \
+        text: "SASL mechanism SCRAM-SHA-256 is not enabled on the server, nor is any other. Check \
                sasl.enabled.mechanisms there",
     },
     Pair {
@@ -57,8 +57,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_authenticate(scenario, ALICE, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL user alice failed to authenticate. Check user and password (sasl.jaas.config) on both sides. The server says: Authentication \
-               failed: Invalid username or password",
+        text: "SASL user alice failed to authenticate. Check user and password (sasl.jaas.config) on both sides. \
+               The server says: Authentication failed: Invalid username or password",
     },
     Pair {
         rule: "sasl_failed",
@@ -74,8 +74,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_authenticate(scenario, BEARER, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL authentication failed. Check user and password (sasl.jaas.config) on both sides. The server says: Authentication \
-               failed: Invalid username or password",
+        text: "SASL authentication failed. Check user and password (sasl.jaas.config) on both sides. The server \
+               says: Authentication failed: Invalid username or password",
     },
     Pair {
         rule: "sasl_failed",
@@ -115,8 +115,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| client_sasl_handshake(scenario, 33),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "[::]:9093 does not use SASL, but a client tries to authenticate. Check security.protocol of the client: this listener needs \
-               PLAINTEXT or SSL",
+        text: "[::]:9093 does not use SASL, but a client tries to authenticate. Check security.protocol on the \
+               client: this listener needs PLAINTEXT or SSL",
     },
 ];
 

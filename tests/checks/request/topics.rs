@@ -23,8 +23,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| look_up_leaderless_topic(scenario, 4),
         field: "Topics[0].ErrorCode",
         evidence_frame: Some(4),
-        text: "Topic orders has partitions without a leader: clients cannot produce to or consume from them. The brokers with their data are likely \
-               down: start them again",
+        text: "Topic orders has partitions without a leader: clients cannot produce to or consume from them. The \
+               brokers with their replicas are likely down: restart them",
     },
 ];
 

@@ -35,8 +35,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| produce(scenario, 46, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop cannot produce to partition orders-0: earlier batches of this producer are missing. The error is \
-               OUT_OF_ORDER_SEQUENCE_NUMBER (45). See the producer log for earlier batches that have failed",
+        text: "Client shop cannot produce to partition orders-0: earlier batches from this producer are missing. The \
+               error is OUT_OF_ORDER_SEQUENCE_NUMBER (45). See the producer log for earlier batches that have failed",
     },
     Pair {
         rule: "request_failed",
@@ -44,8 +44,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| update_features(scenario, 41),
         field: "Results[0].ErrorCode",
         evidence_frame: None,
-        text: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. The error is \
-               INVALID_UPDATE_VERSION (95). Upgrade or unregister the nodes that lack it",
+        text: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. The error \
+               is INVALID_UPDATE_VERSION (95). Upgrade or unregister the nodes that do not support it",
     },
     Pair {
         rule: "request_failed",
@@ -77,8 +77,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| forward_create_topics(scenario, 29),
         field: "ResponseData..Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "Client admin (user alice) cannot create topic orders: Replication factor: 3 larger than available brokers: 1. The error is \
-               INVALID_REPLICATION_FACTOR (38). Use from 1 to the number of running brokers",
+        text: "Client admin (user alice) cannot create topic orders: Replication factor: 3 larger than available \
+               brokers: 1. The error is INVALID_REPLICATION_FACTOR (38). Choose 1 to the number of running brokers",
     },
     Pair {
         rule: "expected_error",
@@ -86,7 +86,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| create_topic(scenario, 38),
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "Client admin cannot create topic orders: the topic exists already. The error is TOPIC_ALREADY_EXISTS (36)",
+        text: "Client admin cannot create topic orders: the topic already exists. The error is TOPIC_ALREADY_EXISTS (36)",
     },
 ];
 
@@ -136,8 +136,8 @@ fn nobody_is_told_to_create_an_internal_topic() {
     assert_eq!(remedy_for("__orders"), "Check the name, or create the topic");
     assert_eq!(
         remedy_for("__consumer_offsets"),
-        "The error is UNKNOWN_TOPIC_OR_PARTITION (retriable). Brokers create this topic on first use, if there are enough \
-         for its replication factor"
+        "The error is UNKNOWN_TOPIC_OR_PARTITION (retriable). Brokers create this topic on first use, if there are \
+         enough brokers for its replication factor"
     );
 }
 

@@ -38,7 +38,7 @@ pub const MISTAKES: [Mistake; 25] = [
     mistake("software-version", "invalid_value", "invalid_value", "software version \"(devel)\""),
     mistake("sasl-bare-token", "wrong_sasl_framing", "wrong_sasl_framing", "inside SaslAuthenticate"),
     mistake("resp-answered-twice", "unexpected_response", "unexpected_response", "responded twice"),
-    mistake("resp-leader-not-listed", "inconsistent_metadata", "inconsistent_metadata", "not in its list of brokers"),
+    mistake("resp-leader-not-listed", "inconsistent_metadata", "inconsistent_metadata", "not in its broker list"),
     mistake("resp-fetch-null-records", "null_records_fetched", "null_records_fetched", "null records for events-1"),
     mistake("resp-fetch-partition-missing", "partitions_mismatch", "partitions_mismatch", "partition events-1"),
     mistake("resp-fetch-base-offset-0", "invalid_batch_fetched", "batches_before_fetch_offset", "base offset"),
