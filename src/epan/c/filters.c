@@ -1,8 +1,9 @@
-/* The entries in Analyze > Conversation Filter, which take the client id or the group id from the selected packet. */
+/* The entries in Analyze > Conversation Filter, which take the client or the group from the selected packet. */
 #include "parts.h"
 
 #include <epan/conversation_filter.h>
 #include <epan/epan_dissect.h>
+#include <epan/to_str.h>
 
 #if KRAFT_WIRESHARK >= 402
 #define USER_DATA_PARAMETER , void *user_data _U_
@@ -43,10 +44,21 @@ has_client(packet_info *pinfo USER_DATA_PARAMETER)
     return selected_field(pinfo, "kraft.client_id") != NULL;
 }
 
+/* A client is a client id on a host: many hosts have the default id of their library. */
 static char *
 client_filter(packet_info *pinfo USER_DATA_PARAMETER)
 {
-    return filter_for(pinfo, "kraft.client_id");
+    const gboolean is_response = selected_field(pinfo, "kraft.response_to") != NULL;
+    const address *host = is_response ? &pinfo->net_dst : &pinfo->net_src;
+    char *of_id = filter_for(pinfo, "kraft.client_id");
+    char *filter;
+
+    if (!of_id || (host->type != AT_IPv4 && host->type != AT_IPv6))
+        return of_id;
+    filter = g_strdup_printf("%s and %s == %s", of_id, host->type == AT_IPv4 ? "ip.addr" : "ipv6.addr",
+        address_to_str(pinfo->pool, host));
+    g_free(of_id);
+    return filter;
 }
 
 static kraft_bool
