@@ -19,6 +19,7 @@
 static struct {
     funnel_text_window_t *text; /* NULL if it is closed */
     char *shown;                /* the current text; setting it again would scroll to the top */
+    char *filter;               /* the last display filter of Show packets, or NULL; it outlasts the window */
     gboolean is_masked;
     gboolean is_rich;           /* whether it shows HTML */
     gboolean missed_start;      /* opened while Wireshark was reading; waits for the next pass */
@@ -192,15 +193,51 @@ on_file_close(void)
 
 /* --- Buttons --- */
 
+/* Filters the packet list on the evidence for the selected entry. The view must be the latest one, and have a filter. */
+static void
+show_packets(const kraft_view *view)
+{
+    char *filter = g_strdup(view->filter);
+    char *status = NULL;
+
+    g_free(window.filter);
+    window.filter = g_strdup(filter);
+    if (view->omitted_frames > 0)
+        status = g_strdup_printf("The last %u packets do not fit into the filter. For all of them, filter on "
+            "kraft.problem or kraft.warning.", view->omitted_frames);
+    show_report(status);
+    g_free(status);
+    plugin_if_apply_filter(filter, TRUE);
+    plugin_if_goto_frame(view->frame);
+    g_free(filter);
+}
+
+/* Whether the display filter hides a frame. Asked to go there, Wireshark would select another one, or stay where it is. */
+static gboolean
+is_hidden(const capture_file *file, guint32 number)
+{
+    const frame_data *frame = file->provider.frames ? frame_data_sequence_find(file->provider.frames, number) : NULL;
+
+    return frame && !frame->passed_dfilter;
+}
+
+/* Selects another entry, and goes to its packets. The filter of Show packets follows; one of the user stays. */
 static void
 select_entry(int step)
 {
+    const capture_file *file = kraft_gui_file();
     kraft_view view;
 
     kraft_window_select(step);
+    show_report(kraft_window_view(window.is_masked).entries > 1 ? NULL : "There are no other problems or notes.");
     view = kraft_window_view(window.is_masked);
-    show_report(view.entries > 1 ? NULL : "There are no other problems or notes.");
-    if (view.frame > 0 && !view.is_renumbered)
+    if (!file || !view.filter || view.is_renumbered)
+        return;
+    if (view.entries > 1 && window.filter && g_strcmp0(window.filter, file->dfilter) == 0)
+        show_packets(&view);
+    else if (is_hidden(file, view.frame))
+        show_report("The display filter hides the first frame of this entry. Click Show packets.");
+    else
         plugin_if_goto_frame(view.frame);
 }
 
@@ -229,27 +266,13 @@ static kraft_bool
 on_show_packets(funnel_text_window_t *text _U_, void *data _U_)
 {
     const kraft_view view = kraft_window_view(window.is_masked);
-    char *filter;
 
-    if (view.is_renumbered) {
+    if (view.is_renumbered)
         show_report("A read filter has renumbered the frames. To show the packets, open the file without it.");
-        return TRUE;
-    }
-    if (!view.filter) {
+    else if (!view.filter)
         show_report("There are no problems or notes, so there are no packets to show.");
-        return TRUE;
-    }
-    filter = g_strdup(view.filter);
-    if (view.omitted_frames > 0) {
-        char *status = g_strdup_printf("The last %u packets do not fit into the filter. For all of them, filter on "
-            "kraft.problem or kraft.warning.", view.omitted_frames);
-
-        show_report(status);
-        g_free(status);
-    }
-    plugin_if_apply_filter(filter, TRUE);
-    plugin_if_goto_frame(view.frame);
-    g_free(filter);
+    else
+        show_packets(&view);
     return TRUE;
 }
 
