@@ -34,7 +34,8 @@ fn element(block: &TextBlock) -> Markup {
     html! { p style={ (layout) (font) } { (label) (block.text) } }
 }
 
-/// The CSS for a style of the terminal. The colors can be read on a light background and on a dark one.
+/// The CSS for a style of the terminal. epan does not tell whether the theme is light or dark, and no color is easy to
+/// read in both. So each color brings its own background, and faint text has the color of the theme.
 fn font_css(style: TextStyle) -> String {
     let effects = style.get_effects();
     let weight = if effects.contains(Effects::BOLD) {
@@ -43,10 +44,9 @@ fn font_css(style: TextStyle) -> String {
         ""
     };
     let color = match style.get_fg_color() {
-        Some(Color::Ansi(AnsiColor::Red)) => "color:#d93025;",
-        Some(Color::Ansi(AnsiColor::Yellow)) => "color:#b06f00;",
-        Some(Color::Ansi(AnsiColor::Green)) => "color:#1e8e3e;",
-        _ if effects.contains(Effects::DIMMED) => "color:#777777;",
+        Some(Color::Ansi(AnsiColor::Red)) => "color:#a50e0e;background-color:#fce8e6;",
+        Some(Color::Ansi(AnsiColor::Yellow)) => "color:#6b4400;background-color:#fef3cd;",
+        Some(Color::Ansi(AnsiColor::Green)) => "color:#0d652d;background-color:#e6f4ea;",
         _ => "",
     };
     format!("{weight}{color}")
