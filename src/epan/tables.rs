@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::io::{self, BufWriter, ErrorKind, Write};
+use std::ptr;
 use std::sync::{Mutex, OnceLock};
 
 use super::grid::{Grid, add_message};
@@ -22,6 +23,7 @@ use crate::bytes::tape::Tape;
 use crate::decode::avro::AvroDecoder;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
+use crate::report::menu::submenu_of;
 use crate::report::rows::TableSection;
 use crate::report::scope::{Narrowing, Scope};
 use crate::report::selection::TappedPdu;
@@ -75,11 +77,12 @@ fn describe_printed_table(index: usize) -> (TapId, sys::kraft_table) {
     (TapId::whole(index), describe_table(name, title, &grid))
 }
 
-/// Describes a window for each section. One that several tables have gets only one.
+/// Describes a window for each section, in the order of the menu. One that several tables have gets only one.
 fn describe_windows() -> Vec<(TapId, sys::kraft_table)> {
     let mut names = Vec::new();
     let mut windows = Vec::new();
-    for index in 0..=EVENTS_TAP {
+    for index in [EVENTS_TAP].into_iter().chain(0..EVENTS_TAP) {
+        let (table, _) = Tap::new(index).names();
         for (position, section) in empty_sections(index).into_iter().enumerate() {
             let name = section.name;
             if names.contains(&name) {
@@ -91,7 +94,9 @@ fn describe_windows() -> Vec<(TapId, sys::kraft_table)> {
                 section: Some(position),
             };
             let title = format!("Kafka KRaft {}", section.title);
-            windows.push((id, describe_table(name, &title, &Grid::for_window(section))));
+            let mut window = describe_table(name, &title, &Grid::for_window(section));
+            window.submenu = submenu_of(table).map_or(ptr::null(), leak_name);
+            windows.push((id, window));
         }
     }
     windows
@@ -112,6 +117,7 @@ fn describe_table(name: &str, title: &str, grid: &Grid) -> sys::kraft_table {
     sys::kraft_table {
         title: leak_name(title),
         argument: leak_name(&format!("kraft,{name}")),
+        submenu: ptr::null(),
         column_count: columns.len() as u32,
         columns: columns.leak().as_ptr(),
         section_count: section_titles.len() as u32,

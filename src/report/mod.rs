@@ -11,6 +11,7 @@ mod headline;
 mod html;
 pub mod marks;
 pub(crate) mod mask;
+pub(crate) mod menu;
 pub(crate) mod not_read;
 mod overview;
 mod row_entries;

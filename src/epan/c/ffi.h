@@ -141,6 +141,7 @@ typedef struct {
 typedef struct {
     const char *title;
     const char *argument; /* for tshark's option -z */
+    const char *submenu;  /* in the menu Kafka; NULL for its top level */
     const kraft_column *columns;
     guint32 column_count;
     const char *const *sections;

@@ -25,18 +25,25 @@ on_statistics(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer argum
         start_requested_stats();
 }
 
+/* The tables of a submenu are adjacent, and the last ones are about latency. */
 void
 kraft_register_menu(const kraft_table *tables, guint32 count)
 {
     ext_menu_t *menu = ext_menubar_register_menu(proto_kraft, "&Kafka", TRUE);
+    ext_menu_t *parent = menu;
 
     ext_menubar_add_entry(menu, "&Diagnosis", "Diagnose the Kafka traffic in this capture", on_diagnosis, NULL);
     ext_menubar_add_separator(menu);
     for (guint32 i = 0; i < count; i++) {
         const char *title = tables[i].title;
         const char *label = g_str_has_prefix(title, TITLE_PREFIX) ? title + strlen(TITLE_PREFIX) : title;
+        const char *submenu = tables[i].submenu;
 
-        ext_menubar_add_entry(menu, label, title, on_statistics, (gpointer)tables[i].argument);
+        if (!submenu)
+            parent = menu;
+        else if (strcmp(submenu, parent->label) != 0)
+            parent = ext_menubar_add_submenu(menu, submenu);
+        ext_menubar_add_entry(parent, label, title, on_statistics, (gpointer)tables[i].argument);
     }
-    ext_menubar_add_entry(menu, "Service Response Time", "KRaft Service Response Time", on_statistics, "kraft,srt");
+    ext_menubar_add_entry(parent, "Service Response Time", "KRaft Service Response Time", on_statistics, "kraft,srt");
 }

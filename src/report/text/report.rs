@@ -16,7 +16,7 @@ use crate::report::headline::Headline;
 use crate::report::overview::{MAX_OVERVIEW_ROWS, Overview};
 use crate::report::tables::layouts;
 use crate::report::updates::ProblemUpdate;
-use crate::report::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict};
+use crate::report::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict, menu};
 use crate::state::capture::coverage::Frontend;
 
 const INDENT: &str = "  ";
@@ -432,7 +432,7 @@ impl<'a> ReportWriter<'a> {
     fn place_of_table(&self, name: &str, title: &str) -> String {
         match self.frontend {
             Frontend::CommandLine => format!("--table {name}, or tshark -z kraft,{name}"),
-            Frontend::Gui => format!("Kafka > {title}"),
+            Frontend::Gui => menu::path_of(name, title),
         }
     }
 
