@@ -42,7 +42,6 @@ extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
         plugin.trees = StatsTrees::default();
         plugin.taps = Taps::default();
         plugin.evidence = EvidenceLog::default();
-        plugin.marks = Marks::default();
 
         // SAFETY: the shim passes the ranges of the preference.
         let ranges = (0..count as usize).map(|index| unsafe { &*ranges.add(index) });

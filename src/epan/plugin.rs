@@ -1,6 +1,7 @@
 //! The global state of the plugin, which lives between calls from epan.
 
 use std::cell::RefCell;
+use std::ffi::c_int;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::diagnosis::DiagnosisWindow;
@@ -39,7 +40,7 @@ pub(super) struct Plugin {
     pub(super) taps: Taps,
     /// The messages that may prove an entry of the report.
     pub(super) evidence: EvidenceLog,
-    /// The frames that are evidence. Empty until the first pass has ended.
+    /// The frames that are evidence. `marks.c` decides when they are computed and shown.
     pub(super) marks: Marks,
     /// The state of `-z kraft,records` and the like.
     pub(super) exports: Exports,
@@ -102,13 +103,17 @@ pub(super) fn closed_sessions() -> u64 {
     CLOSED_SESSIONS.load(Ordering::Relaxed)
 }
 
-/// Frees the state when the capture file is closed. The exports that tshark has not finished go on in its next session.
+/// Frees the state when the capture file is closed. The exports that tshark has not finished go on in its next session,
+/// and so do the marks if `keeps_marks` is set.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_file_closed() {
+extern "C" fn kraft_file_closed(keeps_marks: c_int) {
     let exports = catch_panic(|| {
-        let closed = PLUGIN.0.take()?;
+        let closed = *PLUGIN.0.take()?;
         if closed.analysis.state.capture.coverage.frames > 0 {
             CLOSED_SESSIONS.fetch_add(1, Ordering::Relaxed);
+        }
+        if keeps_marks != 0 {
+            with_plugin(|plugin| plugin.marks = closed.marks);
         }
         closed.exports.for_next_session(&closed.analysis.state)
     });

@@ -207,7 +207,7 @@ void kraft_set_schema_folder(const char *folder);
 gboolean kraft_is_avro_referenced(void);
 void kraft_add_tls_ports(guint16 low, guint16 high);
 void kraft_add_builtin_port(guint16 port);
-void kraft_file_closed(void);
+void kraft_file_closed(gboolean keeps_marks);
 void kraft_options_free(void);
 gboolean kraft_collect_pdu_stats(const kraft_pdu *pdu, kraft_pdu_stats *stats);
 void kraft_tree_init(stats_tree *tree);

@@ -3,7 +3,8 @@
  * any frame can change the verdict.
  *
  * epan announces that end for a file and for a live capture, but not for a redissection. So the marks are also computed
- * at the first frame that is revisited while Wireshark is not reading.
+ * at the first frame that is revisited while Wireshark is not reading. That is too late for the display filter, which
+ * runs during the redissection. A redissection that only serves to show the marks therefore keeps them.
  */
 #include "parts.h"
 
@@ -12,7 +13,9 @@
 static struct {
     gboolean are_computed;
     gboolean exist;
-    gboolean has_unmarked_row; /* a frame was shown before the first pass ended, as in a live capture */
+    gboolean has_unmarked_row;   /* a frame was shown before the first pass ended, as in a live capture */
+    gboolean await_redissection; /* one was requested for such rows; Wireshark starts it later */
+    gboolean are_kept;           /* from before that redissection, for its first pass */
 } marks;
 
 /* Whether the GUI is in its first pass. Other programs revisit no frame during theirs. */
@@ -33,10 +36,12 @@ compute_marks(void)
     marks.exist = kraft_is_enabled() && kraft_compute_marks();
 }
 
-/* Whether any frame has a mark. Call this only for a frame that is revisited. */
+/* Whether any frame has a mark in the pass that dissects this packet. */
 gboolean
-kraft_has_marks(void)
+kraft_has_marks(const packet_info *pinfo)
 {
+    if (!PINFO_FD_VISITED(pinfo))
+        return marks.are_kept;
     if (!marks.are_computed && kraft_is_reading())
         marks.has_unmarked_row = TRUE;
     else
@@ -66,15 +71,29 @@ on_first_pass_done(void)
     compute_marks();
     if (!marks.exist)
         return;
-    if (marks.has_unmarked_row)
+    if (marks.has_unmarked_row) {
+        marks.await_redissection = TRUE;
         ops->redissect_packets(ops->ops_id);
+        return;
+    }
     ops->set_filter(ops->ops_id, filter_of(file));
     ops->apply_filter(ops->ops_id);
+}
+
+/* Whether the file is closed and opened only for the redissection that shows the marks. */
+gboolean
+kraft_keeps_marks(void)
+{
+    const capture_file *file = kraft_gui_file();
+
+    return marks.await_redissection && file && file->redissecting;
 }
 
 static void
 on_file_open(void)
 {
+    marks.are_kept = kraft_keeps_marks();
+    marks.await_redissection = FALSE;
     marks.are_computed = FALSE;
     marks.exist = FALSE;
     marks.has_unmarked_row = FALSE;

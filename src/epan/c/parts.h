@@ -140,7 +140,8 @@ void kraft_register_conversation_filters(void);
 
 /* marks.c: decides when the evidence for problems is marked */
 gboolean kraft_is_reading(void);
-gboolean kraft_has_marks(void);
+gboolean kraft_has_marks(const packet_info *pinfo);
+gboolean kraft_keeps_marks(void);
 void kraft_register_marks(void);
 
 /* window.c: the Diagnosis window */

@@ -37,6 +37,12 @@ on_file_open(void)
     kraft_reset_first_pass();
 }
 
+static void
+on_file_close(void)
+{
+    kraft_file_closed(kraft_keeps_marks());
+}
+
 /* Registers the ports and heuristics that lead to the dissector. This is the second call from Wireshark. */
 static void
 kraft_register_handoff(void)
@@ -57,7 +63,7 @@ kraft_register_plugin(void)
 {
     static const proto_plugin plugin = { kraft_register_protocol, kraft_register_handoff };
 
-    register_cleanup_routine(kraft_file_closed);
+    register_cleanup_routine(on_file_close);
     register_shutdown_routine(kraft_options_free);
     proto_register_plugin(&plugin);
 }

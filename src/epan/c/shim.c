@@ -354,7 +354,7 @@ kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, voi
     kraft_refresh_windows(pinfo->num);
     if (has_findings)
         paint_frame(kraft_paint_connection, tvb, pinfo, tree);
-    if (PINFO_FD_VISITED(pinfo) && kraft_has_marks())
+    if (kraft_has_marks(pinfo))
         paint_frame(kraft_paint_marks, tvb, pinfo, tree);
     return 0;
 }
