@@ -536,9 +536,10 @@ fn the_hidden_columns_of_the_profile_have_ports_broker_and_group() {
 /// Each column needs an explicit width in the profile, because Wireshark's default truncates its contents.
 #[test]
 fn the_profile_leaves_room_for_the_info_column() {
-    const SCREEN_WIDTH: u32 = 1440;
+    /// That of a 14-inch laptop.
+    const SCREEN_WIDTH: u32 = 1512;
     /// Enough for the example of the README, up to `two brokers have node.id 1`.
-    const INFO_WIDTH: u32 = 880;
+    const INFO_WIDTH: u32 = 882;
     let columns = read(&profile().join("preferences"));
     let widths = read(&profile().join("recent"));
     let formats = columns
@@ -559,10 +560,7 @@ fn the_profile_leaves_room_for_the_info_column() {
             width.unwrap_or_else(|| panic!("{format} has no width"))
         });
     let taken: u32 = widths.sum();
-    assert!(
-        taken > 0 && taken <= SCREEN_WIDTH - INFO_WIDTH,
-        "{taken} pixels left of Info"
-    );
+    assert_eq!(taken, SCREEN_WIDTH - INFO_WIDTH, "pixels left of Info");
 }
 
 #[test]
@@ -606,7 +604,14 @@ fn each_filter_button_and_each_graph_of_the_profile_finds_something() {
         let [_, label, filter, ..] = &values[..] else {
             panic!("{line}")
         };
-        // Field references need a selected packet, which only the GUI has.
+        // Field references need a selected packet, which only the GUI has. tshark at least rejects an invalid filter.
+        if filter.contains("${") {
+            assert_eq!(
+                in_profile("faults/report-poison-pill.pcap", &["-Y", filter]),
+                "",
+                "{label}"
+            );
+        }
         let filter = filter.split_once(" == ${").map_or(&**filter, |(field, _)| field);
         let mut captures = PROFILE_CAPTURES.iter().chain(&["faults/report-poison-pill.pcap"]);
         assert!(
