@@ -5,6 +5,7 @@ Usage: .ci/window.py PLUGIN [unittest's arguments]. It needs wireshark, Xvfb, xd
 With KRAFT_SCREENS=FOLDER, each test leaves a screenshot there; that needs imagemagick.
 """
 
+import csv
 import os
 import re
 import shutil
@@ -31,6 +32,9 @@ CAPTURES = {
 }
 # Five rejected registrations with their requests, and a heartbeat of the broker that has the id.
 DUPLICATE_EVIDENCE = [92, 93, 95, 96, 122, 123, 152, 153, 182, 183, 212, 213]
+# Frames of the capture "stuck".
+FETCH_REQUEST = 56
+FETCH_RESPONSE = 62
 
 
 class Window(unittest.TestCase):
@@ -102,6 +106,22 @@ class Window(unittest.TestCase):
     def marked(self, title):
         return [int(row[0]) for row in self.rows(title) if row[-1].startswith("[Problem 1] ")]
 
+    def display_filter(self, title):
+        self.press(title, "ctrl+slash", "ctrl+a", "ctrl+c")
+        return self.clipboard()
+
+    def apply_button(self, title, label):
+        """Types the filter of a button of the profile, whose place depends on the font."""
+        buttons = csv.reader((ROOT / "packaging/profile/KRaft/dfilter_buttons").read_text().splitlines())
+        [text] = [button[2] for button in buttons if button[1:2] == [label]]
+        self.press(title, "ctrl+slash", "ctrl+a")
+        self.tool("xdotool", "type", f"{text} ")  # the space closes the list of completions
+        self.tool("xdotool", "sleep", "1", "key", "Return", "sleep", "1")
+
+    def select(self, title, frame):
+        self.until("the packets", lambda: self.rows(title))
+        self.press(title, "ctrl+g", "ctrl+a", *str(frame), "Return")
+
     def start_live(self, length):
         """Writes the start of a capture to a pipe. Returns the pipe and the rest."""
         capture = (self.home / "duplicate.pcap").read_bytes()
@@ -149,10 +169,44 @@ class Window(unittest.TestCase):
         self.assertIn("\nProblems\n", self.copied("Note 1 of 2\n  Brokers 1, 2 advertise the same address"))
         self.click("Next problem", "Next problem", "Show packets")
         self.assertIn("Brokers 1, 2 advertise", self.copied("Problem 1 of 1"), "a display filter hides nothing of the report")
-        self.press("address.pcap", "ctrl+slash", "ctrl+a", "ctrl+c")
-        self.assertRegex(self.clipboard(), r"^frame\.number in \{\d+, \d+, 17, 19, .*\}$", "Metadata, then the resets")
+        self.assertRegex(self.display_filter("address.pcap"), r"^frame\.number in \{\d+, \d+, 17, 19, .*\}$", "Metadata, then the resets")
         self.click("Previous problem")
         self.copied("Note 2 of 2")
+
+    def test_the_filter_of_show_packets_follows_the_selected_entry(self):
+        self.open("address.pcap", "-r", "address.pcap")
+        self.copied("Problem 1 of 1")
+        self.click("Show packets")
+        of_problem = self.display_filter("address.pcap")
+        self.click("Next problem")
+        of_note = self.display_filter("address.pcap")
+        self.assertNotEqual(of_note, of_problem)
+        self.click("Show packets")
+        self.assertEqual(self.display_filter("address.pcap"), of_note)
+
+    def test_next_problem_keeps_the_filter_of_the_user_and_says_what_it_hides(self):
+        self.open("address.pcap", "-r", "address.pcap", "-Y", "frame.number == 1")
+        self.copied("Problem 1 of 1")
+        self.click("Next problem")
+        self.assertIn("The display filter hides the first frame of this entry. Click Show packets.", self.shown())
+        self.assertEqual(self.display_filter("address.pcap"), "frame.number == 1")
+        self.click("Show packets")
+        self.assertNotIn("The display filter hides", self.shown())
+
+    def test_the_conversation_filter_has_the_address_of_the_client(self):
+        self.launch("-r", "stuck.pcap")
+        for frame in FETCH_REQUEST, FETCH_RESPONSE:
+            self.select("stuck.pcap", frame)
+            # Conversation Filter is the sixth entry that is enabled, and Kafka client is its last one.
+            self.press("stuck.pcap", "alt+a", *["Down"] * 5, "Right", "Up", "Return")
+            self.assertEqual(self.display_filter("stuck.pcap"), 'kraft.client_id == "consumer-pill-1" and ip.addr == 10.77.0.26')
+            self.press("stuck.pcap", "BackSpace", "Return")
+
+    def test_this_group_on_a_fetch_shows_the_group_messages_of_its_client(self):
+        self.launch("-r", "stuck.pcap")
+        self.select("stuck.pcap", FETCH_RESPONSE)
+        self.apply_button("stuck.pcap", "This group")
+        self.until("FindCoordinator and JoinGroup", lambda: [row[0] for row in self.rows("stuck.pcap")[:4]] == ["14", "27", "36", "38"])
 
     def test_show_packets_selects_the_marked_requests_and_responses(self):
         self.open("duplicate.pcap", "-r", "duplicate.pcap")
@@ -184,6 +238,16 @@ class Window(unittest.TestCase):
         pipe.close()
         self.until("the marks", lambda: self.marked("live") == DUPLICATE_EVIDENCE)
 
+    def test_a_filter_on_the_marks_shows_them_when_a_live_capture_is_stopped(self):
+        self.start_live(None)
+        self.launch("-k", "-i", "./live")
+        self.until("all packets", lambda: len(self.rows("live")) == 242)
+        self.apply_button("live", "Problems")
+        self.press("live", "shift")
+        self.tool("xdotool", "mousemove", "53", "40", "click", "1")  # Stop
+        self.until("the marks", lambda: self.marked("live") == DUPLICATE_EVIDENCE)
+        self.assertEqual(len(self.rows("live")), len(DUPLICATE_EVIDENCE))
+
     def test_export_objects_saves_the_values(self):
         folder = self.home / "saved"
         folder.mkdir()
@@ -201,7 +265,13 @@ class Window(unittest.TestCase):
 
     def test_the_menu_opens_the_tables(self):
         self.wireshark = self.start([*AS_USER, "wireshark", "-r", "duplicate.pcap"], env=self.env, cwd=self.home)
-        for title, keys in ("Kafka KRaft Clients", ["Down"]), ("Service Response Time", ["Up"]):
+        entries = {
+            "Kafka KRaft Timeline": ["Down"],
+            "Kafka KRaft Clients": ["Down", "Down"],
+            "Kafka KRaft Brokers": ["Up", "Up", "Right"],
+            "Service Response Time": ["Up", "Right", "Up"],
+        }
+        for title, keys in entries.items():
             self.until(title, lambda: self.find(title) or self.press("duplicate.pcap", "alt+k", *keys, "Return"))
             # Its title has the name of the file, too.
             self.press(title, "Escape")
