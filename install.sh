@@ -230,13 +230,12 @@ tshark could not decode $CAPTURE."
     sed -n '/^Apache Kafka/,$p' <<<"$tree"
 }
 
-# Prints the problems in the same capture, without the overview and the timeline.
+# Prints the report of the same capture.
 show_report() {
-    local command=$1 report
+    local command=$1
     step "That broker does not start. Why?"
     say "\$ kraftshark $CAPTURE"
-    report=$("$command" "$CAPTURE") || die "kraftshark could not read $CAPTURE."
-    sed '/^Overview/,$d' <<<"$report"
+    "$command" "$CAPTURE" || die "kraftshark could not read $CAPTURE."
     say "The plugin prints the same report: tshark -q -r $CAPTURE -z kraft,report"
 }
 

@@ -67,7 +67,7 @@ fn check_output(report: &Report) {
     };
     report.write_json(&mut json).expect("writing to a Vec should not fail");
     report
-        .write_text(narrow, &mut text)
+        .write_verbose_text(narrow, &mut text)
         .expect("writing to a Vec should not fail");
     for name in Report::table_names() {
         report

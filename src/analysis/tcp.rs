@@ -252,7 +252,7 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     let timed = TimedSegment {
         header: &segment.header,
         analysis,
-        time: tracked.frame.time,
+        at: tracked.frame,
         sender: tracked.sender,
         scale,
     };

@@ -2,7 +2,7 @@
 //!
 //! A check reads the message and the state before it, and stores nothing. Of another subject, it only uses the rules.
 
-mod broker;
+pub(crate) mod broker;
 pub mod context;
 mod controller;
 mod delivery;

@@ -100,6 +100,15 @@ impl Engine {
             .filter_map(|episode| Some(episode.past.as_ref()?.recovered_at?.at.frame))
     }
 
+    /// The last evidence of the past episodes of one detail of a component with this symptom.
+    pub(crate) fn last_past_failure(&self, component: Component, detail: Detail, symptom: &Rule) -> Option<PduId> {
+        let episodes = self.past.of_detail(component, detail).iter();
+        episodes
+            .filter(|episode| episode.symptom == symptom)
+            .filter_map(|episode| episode.last.pdu)
+            .max()
+    }
+
     /// The open episodes of one detail of a component.
     pub(crate) fn open_episodes(&self, component: Component, detail: Detail) -> &[Rc<Episode>] {
         self.open.of_detail(component, detail)

@@ -7,7 +7,7 @@ use std::ops::Deref;
 use smallvec::SmallVec;
 
 use super::component::{Component, ComponentKind, Involved};
-use super::finding::{FindingKey, Location, add_client, hash_of};
+use super::finding::{Citation, FindingKey, Location, add_client, hash_of};
 use super::frames::FrameSet;
 use super::repeat::Repeat;
 use super::rule::Rule;
@@ -94,6 +94,8 @@ pub(crate) struct Failure {
     pub(crate) first: Location,
     /// The latest evidence of the failure.
     pub(crate) last: Location,
+    /// The packets that show a state. Without any, the first and the last evidence stand for it.
+    pub(crate) citations: Vec<Citation>,
     /// The number of failed attempts.
     pub(crate) attempts: u32,
     /// How long the failure speaks for its component.
@@ -138,6 +140,7 @@ impl Failure {
             max_pause: EPISODE_GAP,
             first: at,
             last: at,
+            citations: Vec::new(),
             attempts: 1,
             persistence: Persistence::Transient,
             grace: TimeDelta::ZERO,
@@ -186,6 +189,13 @@ impl Failure {
     /// Sets the observation, which contains no guess, and where to look. The text may have [extents](super::sentence::Extent).
     pub(crate) fn saying(mut self, text: Sentence, remedy: &'static str) -> Failure {
         self.words = Some((text, remedy));
+        self
+    }
+
+    /// Adds a packet that shows the failure, and what it proves. An episode keeps those of its latest failure, and its very first one.
+    pub(crate) fn shown_by(mut self, at: impl Into<Location>, reason: impl Into<Sentence>) -> Failure {
+        self.citations.reserve_exact(1);
+        self.citations.push(Citation::new(at, reason));
         self
     }
 
@@ -337,10 +347,14 @@ impl Failure {
         self.involved.error != other.involved.error || outcomes.is_some_and(|(own, other)| own != other)
     }
 
-    /// Keeps only what the repeats of this failure have in common with those of an `earlier` one.
+    /// Keeps only what the repeats of this failure have in common with those of an `earlier` one, and takes over its
+    /// first citation.
     fn after(mut self, earlier: &Failure) -> Failure {
         if let (Some(repeat), Some(earlier)) = (&mut self.repeat, &earlier.repeat) {
             repeat.intersect(earlier);
+        }
+        if let (Some(first), false) = (earlier.citations.first(), self.citations.is_empty()) {
+            self.citations.insert(0, first.clone());
         }
         self
     }
@@ -556,6 +570,9 @@ impl Episode {
         }
         if let Some((text, _)) = &mut failure.words {
             text.name_topics(names);
+        }
+        for citation in &mut failure.citations {
+            citation.reason.name_topics(names);
         }
     }
 

@@ -4,6 +4,7 @@ use std::hash::{BuildHasher, Hash};
 use std::ops::Deref;
 
 use foldhash::quality::FixedState;
+use smallvec::{SmallVec, smallvec};
 
 use super::component::{Component, Involved};
 use super::frames::FrameSet;
@@ -41,6 +42,38 @@ impl From<FrameRef> for Location {
     }
 }
 
+/// Packets that show a fault, and what each of them proves.
+#[derive(Clone, Debug)]
+pub(crate) struct Citation {
+    /// The messages or frames, in capture order. Never empty.
+    pub(crate) places: SmallVec<[Location; 1]>,
+    /// A few words that hold for each of them: `The group commits offset 3 of orders-0 again`.
+    pub(crate) reason: Sentence,
+}
+
+impl Citation {
+    /// Cites one message or frame.
+    pub(crate) fn new(at: impl Into<Location>, reason: impl Into<Sentence>) -> Citation {
+        Citation {
+            places: smallvec![at.into()],
+            reason: reason.into(),
+        }
+    }
+
+    /// Cites several frames for the same reason. Returns `None` if there are none.
+    pub(crate) fn of_frames(frames: impl Iterator<Item = FrameRef>, reason: &'static str) -> Option<Citation> {
+        let mut places: SmallVec<[Location; 1]> = frames.map(Location::from).collect();
+        if places.is_empty() {
+            return None;
+        }
+        places.sort_by_key(|place| place.at.frame);
+        Some(Citation {
+            places,
+            reason: reason.into(),
+        })
+    }
+}
+
 /// An event of a connection, as an arrow between its client and its server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventLabel {
@@ -63,6 +96,8 @@ pub(crate) struct Finding {
     pub(crate) remedy: Sentence,
     /// The earlier message that is evidence.
     pub(crate) evidence: Option<PduId>,
+    /// The packets that show a finding about many messages better than the first and the last of those.
+    pub(crate) citation: Option<Box<Citation>>,
     pub(super) range: ByteRange,
     pub(super) once_per: Option<u64>,
     pub(super) component: Option<Component>,
@@ -82,6 +117,7 @@ impl Rule {
             text: text.into(),
             remedy: remedy.into(),
             evidence: None,
+            citation: None,
             range,
             once_per: None,
             component: None,
@@ -100,6 +136,12 @@ impl Finding {
     /// Sets the earlier message that is evidence.
     pub(crate) fn citing(mut self, evidence: impl Into<Option<PduId>>) -> Finding {
         self.evidence = evidence.into();
+        self
+    }
+
+    /// Sets the packets that show the finding, if they are known.
+    pub(crate) fn shown_by(mut self, citation: Option<Citation>) -> Finding {
+        self.citation = citation.map(Box::new);
         self
     }
 

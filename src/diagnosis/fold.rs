@@ -7,7 +7,7 @@ use foldhash::{HashMap, HashSet};
 
 use super::component::{Component, ComponentKind, Status};
 use super::episode::Persistence;
-use super::finding::Occasion;
+use super::finding::{LoggedFinding, Occasion};
 use super::problems::{Diagnosed, FailedConnections, JudgedCapture};
 use crate::bytes::expert::ExpertGroup;
 use crate::diagnosis::sentence::{Argument, Certainty};
@@ -151,6 +151,20 @@ impl<'a> EntryGroup<'a> {
     pub(crate) fn all_members(&self) -> impl Iterator<Item = &'a Diagnosed> {
         let related = self.related.iter().flat_map(|related| &related.members);
         self.members.iter().chain(related).copied()
+    }
+
+    /// The occurrences of a member that the text of the entry describes. Returns `None` if they are of another rule: two
+    /// rules may find the same cause, in a request and in its error response, and that is one occurrence.
+    pub(crate) fn observation_of(&self, member: &'a Diagnosed) -> Option<&'a LoggedFinding> {
+        let observed = match (self.main().explained_symptom(), &member.symptom) {
+            (Some(_), Some(symptom)) => symptom,
+            _ => &member.headline,
+        };
+        if observed.rule == self.main().described().rule {
+            Some(observed)
+        } else {
+            None
+        }
     }
 
     /// Whether all problems of the entry lie in the past.

@@ -10,7 +10,7 @@ use foldhash::{HashMap, HashSet};
 use super::component::{Component, ComponentKind, Status};
 use super::engine::Engine;
 use super::episode::{Detail, Episode, MAX_CAUSES, Persistence};
-use super::finding::{EventLabel, Finding, Location, LoggedFinding, Occasion};
+use super::finding::{Citation, EventLabel, Finding, Location, LoggedFinding, Occasion};
 use super::frames::FrameSet;
 use super::rule::RuleRole;
 use super::sentence::Certainty;
@@ -116,6 +116,24 @@ impl Diagnosed {
             (self.component, symptom, variant),
             (self.component.as_counted(), self.headline.rule.name, variant),
         ]
+    }
+
+    /// The packets that the checks have chosen for the symptom and its cause.
+    pub(crate) fn citations(&self) -> impl Iterator<Item = &Citation> {
+        self.episode.citations.iter().chain(self.headline.citation.as_deref())
+    }
+
+    /// Whether the problem only says in other words what another one says about the same component.
+    pub(crate) fn restates(&self, other: &Diagnosed) -> bool {
+        let names = [other.episode.symptom.name, other.headline.rule.name];
+        let restated = [self.episode.symptom.restated, self.headline.rule.restated];
+        self.component.as_node() == other.component.as_node()
+            && restated.iter().flatten().any(|name| names.contains(name))
+    }
+
+    /// The observation that the text of an entry describes: the symptom if it is shown, and otherwise the finding.
+    pub(crate) fn described(&self) -> &LoggedFinding {
+        self.explained_symptom().unwrap_or(&self.headline)
     }
 
     /// The symptom, if the headline is its cause. A finding that names no cause only describes it more precisely.

@@ -98,6 +98,8 @@ pub struct Rule {
     pub(crate) is_about_log: bool,
     /// See [`Rule::if_peer_reacts`].
     pub(crate) needs_reaction: bool,
+    /// The name of a rule that describes the same fault better.
+    pub restated: Option<&'static str>,
     pub(super) is_state: bool,
     pub(super) can_end: bool,
     pub(super) blames_endpoint: bool,
@@ -134,6 +136,7 @@ impl Rule {
             repeats_error: false,
             is_about_log: false,
             needs_reaction: false,
+            restated: None,
             is_state: false,
             can_end: false,
             blames_endpoint: false,
@@ -261,6 +264,13 @@ impl Rule {
         self
     }
 
+    /// Says that the rule with this name describes the same fault. Under an entry of that rule about the same component, a
+    /// text report leaves this one out.
+    pub(crate) const fn restates(mut self, name: &'static str) -> Rule {
+        self.restated = Some(name);
+        self
+    }
+
     /// Says that a message violates the protocol, and how a real peer reacts.
     pub(crate) const fn violation(mut self, reaction: PeerReaction) -> Rule {
         self.info.severity = Severity::Error;
@@ -281,7 +291,7 @@ impl Rule {
     }
 
     /// Whether the rule is a symptom that is only a note.
-    pub(super) fn is_note(&self) -> bool {
+    pub(crate) fn is_note(&self) -> bool {
         self.role == RuleRole::Symptom(Status::Unsure)
     }
 }

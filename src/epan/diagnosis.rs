@@ -94,10 +94,11 @@ impl DiagnosisWindow {
         let mut text = Vec::new();
         lines.write(&mut text).ok()?;
         let entries = entries_of(&report).count() as u32;
-        let frame = entries_of(&report)
-            .nth(self.selected)
-            .map_or(0, |entry| entry.first_frame);
         let evidence = self.marks.frames_of(self.selected);
+        // The first occurrence says most, unless the check has chosen other evidence.
+        let first = entries_of(&report).nth(self.selected).map(|entry| entry.first_frame);
+        let marked = first.filter(|frame| evidence.contains(frame));
+        let frame = marked.or(evidence.first().copied()).unwrap_or(0);
         let (listed, omitted) = evidence.split_at(evidence.len().min(MAX_SELECTED_FRAMES));
 
         // Control characters were replaced, so there is no zero byte.

@@ -7,6 +7,15 @@ use crate::export::records::transfer::RecordFilter;
 use crate::report::scope::{ClientFilter, Narrowing};
 use crate::schema::Api;
 
+/// The arguments of an option that prints the report.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ReportRequest {
+    /// The names that the report is narrowed to.
+    pub(super) narrowing: Narrowing,
+    /// Whether a text has all its sections.
+    pub(super) is_verbose: bool,
+}
+
 /// The text after the name of an option, of which arguments are taken from the start.
 pub(super) struct OptionArguments<'a> {
     /// The text that was not taken.
@@ -38,8 +47,9 @@ impl OptionArguments<'_> {
         }
     }
 
-    /// Takes `,client=ID`, `,group=ID` and `,topic=NAME`.
-    pub(super) fn take_narrowing(&mut self) -> Narrowing {
+    /// Takes `,verbose`, `,client=ID`, `,group=ID` and `,topic=NAME`.
+    pub(super) fn take_report_request(&mut self) -> ReportRequest {
+        let mut is_verbose = false;
         let mut narrowing = Narrowing::default();
         loop {
             if let Some(client) = self.take(",client=") {
@@ -48,8 +58,10 @@ impl OptionArguments<'_> {
                 narrowing.groups.push(group);
             } else if let Some(topic) = self.take(",topic=") {
                 narrowing.topics.push(topic);
+            } else if self.take_flag(",verbose") {
+                is_verbose = true;
             } else {
-                return narrowing;
+                return ReportRequest { narrowing, is_verbose };
             }
         }
     }
@@ -72,10 +84,7 @@ impl OptionArguments<'_> {
     pub(super) fn take_baseline_options(&mut self) -> BaselineOptions {
         let mut options = BaselineOptions::default();
         self.take_clients(&mut options.clients);
-        if let Some(rest) = self.rest.strip_prefix(",api-versions") {
-            self.rest = rest;
-            options.has_api_versions = true;
-        }
+        options.has_api_versions = self.take_flag(",api-versions");
         self.take_clients(&mut options.clients);
         options
     }
@@ -83,6 +92,17 @@ impl OptionArguments<'_> {
     fn take_clients(&mut self, clients: &mut ClientFilter) {
         while let Some(client) = self.take(",client=") {
             clients.add(client);
+        }
+    }
+
+    /// Takes an argument without a value, and returns whether it was there.
+    fn take_flag(&mut self, flag: &str) -> bool {
+        match self.rest.strip_prefix(flag) {
+            Some(rest) if rest.is_empty() || rest.starts_with(',') => {
+                self.rest = rest;
+                true
+            }
+            _ => false,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Handles to the fields, subtrees and expert items that the plugin has registered, and which of them are needed.
 
-use std::ffi::{CString, c_int};
+use std::ffi::{CStr, CString, c_int};
 use std::ops::Range;
 use std::sync::OnceLock;
 
@@ -92,6 +92,31 @@ impl RegisteredExpert {
     }
 }
 
+/// An expert item that stands for one entry of the report. *Expert Information* groups by item, and labels each group with
+/// the registered summary. epan keeps only the pointer to that text, so the plugin can rewrite it for each capture.
+pub(crate) struct ExpertRow {
+    pub(super) expert: RegisteredExpert,
+    /// The leaked buffer that was registered as the summary.
+    pub(super) summary: *mut [u8; ExpertRow::CAPACITY],
+}
+
+impl ExpertRow {
+    /// The size of the summary with its NUL, in bytes.
+    pub(super) const CAPACITY: usize = 240;
+
+    /// Sets the summary, which must fit, and the severity that the user has chosen for all marks. Returns the item.
+    pub(crate) fn relabel(&self, summary: &CStr, severity: c_int) -> RegisteredExpert {
+        let bytes = summary.to_bytes_with_nul();
+        // SAFETY: the buffer and the item are never freed, and epan and the GUI only read them on this thread.
+        unsafe {
+            let buffer = &mut *self.summary;
+            buffer[..bytes.len()].copy_from_slice(bytes);
+            (*self.expert.0).eiinfo.severity = severity;
+        }
+        self.expert
+    }
+}
+
 /// Points to where epan stores whether a field is referenced, or to a constant. The memory is never freed.
 pub(super) type ReferenceFlag = *const sys::hf_ref_type;
 
@@ -131,6 +156,8 @@ pub(crate) struct Registry {
     pub(super) ubiquitous_flags: Vec<ReferenceFlag>,
     /// The expert items by their names.
     pub(super) experts: HashMap<&'static str, RegisteredExpert>,
+    /// The rows of the first problems, and of the first warnings.
+    pub(super) mark_rows: [Vec<ExpertRow>; 2],
     /// The subtree of the protocol.
     pub(crate) ett: c_int,
     /// The items of keys and values that are Avro.

@@ -13,7 +13,7 @@ use std::ptr;
 use std::sync::{Mutex, OnceLock};
 
 use super::grid::{Grid, add_message};
-use super::option_arguments::OptionArguments;
+use super::option_arguments::{OptionArguments, ReportRequest};
 use super::panics::catch_panic;
 use super::plugin::{Plugin, with_plugin};
 use super::registry::INTERNAL_ERROR;
@@ -34,8 +34,8 @@ use crate::state::capture::coverage::Frontend;
 /// The tap of each table that the shim has, in the order of their registration.
 static TABLE_TAPS: OnceLock<Vec<TapId>> = OnceLock::new();
 
-/// The names that each printed report is narrowed to, by its tap. They outlast tshark's resets of its session.
-static NARROWINGS: Mutex<BTreeMap<u32, Narrowing>> = Mutex::new(BTreeMap::new());
+/// The arguments of each printed report, by its tap. They outlast tshark's resets of its session.
+static REPORT_REQUESTS: Mutex<BTreeMap<u32, ReportRequest>> = Mutex::new(BTreeMap::new());
 
 /// Registers the tables, and the options that print the report. Their data is never freed.
 #[unsafe(no_mangle)]
@@ -211,11 +211,13 @@ fn failure_sections(id: TapId) -> Vec<TableSection> {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_print_report(name: *const c_char, tap: u32, is_masked: c_int) {
     let result = with_plugin(|plugin| {
-        let mut report = take_report(plugin, tap)?;
+        let request = REPORT_REQUESTS.lock().ok().and_then(|all| all.get(&tap).cloned());
+        let request = request.unwrap_or_default();
+        let mut report = take_report(plugin, tap, &request.narrowing)?;
         if is_masked != 0 {
             NameMasker::default().mask_report(&mut report);
         }
-        print_report(&report, tap as usize)
+        print_report(&report, tap as usize, request.is_verbose)
     });
     let message = match result {
         Some(Ok(())) => return,
@@ -230,11 +232,10 @@ extern "C" fn kraft_print_report(name: *const c_char, tap: u32, is_masked: c_int
 }
 
 /// Closes a tap, and returns its report.
-fn take_report(plugin: &mut Plugin, tap: u32) -> io::Result<Report> {
+fn take_report(plugin: &mut Plugin, tap: u32, narrowing: &Narrowing) -> io::Result<Report> {
     // The report can use the memory of the last message.
     plugin.tape = Tape::new();
-    let narrowing = NARROWINGS.lock().ok().and_then(|all| all.get(&tap).cloned());
-    let scope = Scope::new(&narrowing.unwrap_or_default(), &plugin.analysis.state)?;
+    let scope = Scope::new(narrowing, &plugin.analysis.state)?;
     let index = tap as usize;
     let mut tap = plugin
         .taps
@@ -250,9 +251,10 @@ unsafe fn warn_about_option(name: *const c_char, message: &str) {
     catch_panic(|| demand::warn_in_tshark(&format!("-z {name}: {message}")));
 }
 
-fn print_report(report: &Report, tap: usize) -> io::Result<()> {
+fn print_report(report: &Report, tap: usize, is_verbose: bool) -> io::Result<()> {
     let mut out = BufWriter::new(io::stdout().lock());
     match tap {
+        REPORT_TAP if is_verbose => report.write_verbose_text(Style::of_stdout(), &mut out)?,
         REPORT_TAP => report.write_text(Style::of_stdout(), &mut out)?,
         EVENTS_TAP => report.write_tables(&["events"], Style::of_stdout(), &mut out)?,
         HTML_TAP => report.write_html(&mut out)?,
@@ -312,8 +314,8 @@ extern "C" fn kraft_option_start(name: *const c_char, listener: u32, arguments: 
 #[unsafe(no_mangle)]
 extern "C" fn kraft_options_free() {
     catch_panic(|| {
-        if let Ok(mut narrowings) = NARROWINGS.lock() {
-            narrowings.clear();
+        if let Ok(mut requests) = REPORT_REQUESTS.lock() {
+            requests.clear();
         }
     });
 }
@@ -322,8 +324,8 @@ fn start_option(listener: u32, arguments: &mut OptionArguments, plugin: &mut Plu
     if listener >= sys::KRAFT_RECORDS {
         let schema_folder = plugin.avro.as_ref().map(AvroDecoder::folder);
         plugin.exports.start(listener, arguments, schema_folder)?;
-    } else if let Ok(mut narrowings) = NARROWINGS.lock() {
-        narrowings.insert(listener, arguments.take_narrowing());
+    } else if let Ok(mut requests) = REPORT_REQUESTS.lock() {
+        requests.insert(listener, arguments.take_report_request());
     }
     Ok(())
 }

@@ -10,6 +10,7 @@ use super::recognize::Side;
 use super::sequence::{SeqRange, seq_distance};
 use super::tcp::{LARGE_SEGMENT, TcpHeader, WindowScale};
 use super::tcp_tracker::SeqAnalysis;
+use crate::util::pdu::FrameRef;
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// A host reacts to an ACK within this time.
@@ -23,8 +24,8 @@ pub(crate) struct TimedSegment<'a> {
     pub(crate) header: &'a TcpHeader,
     /// How the segment relates to earlier segments.
     pub(crate) analysis: &'a SeqAnalysis,
-    /// The time of the frame.
-    pub(crate) time: Timestamp,
+    /// The frame and its time.
+    pub(crate) at: FrameRef,
     pub(crate) sender: Side,
     /// The scale of the window in the header.
     pub(crate) scale: WindowScale,
@@ -48,6 +49,46 @@ pub(crate) struct TcpStall {
     pub(crate) from: Timestamp,
     /// The end of the stall.
     pub(crate) to: Timestamp,
+}
+
+/// The first frames that show stalls: retransmissions, and segments that close a receive window.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StallFrames(Vec<(StallCause, FrameRef)>);
+
+impl StallFrames {
+    /// The maximum number of frames for each cause.
+    const MAX_FRAMES: usize = 100;
+
+    fn add(&mut self, cause: StallCause, at: FrameRef) {
+        if self.of(cause).count() < StallFrames::MAX_FRAMES {
+            self.0.push((cause, at));
+        }
+    }
+
+    fn of(&self, cause: StallCause) -> impl Iterator<Item = FrameRef> {
+        self.0.iter().filter(move |(own, _)| *own == cause).map(|(_, at)| *at)
+    }
+
+    /// Moves the frames of a connection here. Its `client` becomes side A, and the window of its server is left out.
+    pub(crate) fn take_from(&mut self, connection: &mut StallFrames, client: Side) {
+        for (cause, at) in std::mem::take(&mut connection.0) {
+            match cause {
+                StallCause::Loss => self.add(cause, at),
+                StallCause::ZeroWindow(side) if side == client => self.add(StallCause::ZeroWindow(Side::A), at),
+                StallCause::ZeroWindow(_) => {}
+            }
+        }
+    }
+
+    /// The retransmissions in both directions.
+    pub(crate) fn retransmissions(&self) -> impl Iterator<Item = FrameRef> {
+        self.of(StallCause::Loss)
+    }
+
+    /// The segments in which the client closes its window, among those that were [taken](StallFrames::take_from).
+    pub(crate) fn zero_windows(&self) -> impl Iterator<Item = FrameRef> {
+        self.of(StallCause::ZeroWindow(Side::A))
+    }
 }
 
 /// A receive window as it was advertised.
@@ -107,6 +148,8 @@ pub(crate) struct TcpTiming {
     pub(crate) round_trips: [Option<TimeDelta>; 2],
     /// The stalls since the last response.
     pub(crate) stalls: Vec<TcpStall>,
+    /// The frames that show stalls, until a breakdown takes them.
+    pub(crate) stall_frames: StallFrames,
     /// Whether the capture has missed bytes since the last response.
     pub(crate) has_missing_bytes: bool,
 }
@@ -135,16 +178,17 @@ impl TcpTiming {
             let range = segment.header.payload_range();
             let round_trips = self.round_trips.map(Option::unwrap_or_default);
             let end_to_end = round_trips[0] + round_trips[1];
-            half.count_new_segment(range.length(), segment.time, continues_message, end_to_end);
-            half.count_small_segment(range, segment.time, round_trips[sender], end_to_end);
+            half.count_new_segment(range.length(), segment.at.time, continues_message, end_to_end);
+            half.count_small_segment(range, segment.at.time, round_trips[sender], end_to_end);
         } else if let Some(lost_since) = payload.lost_since {
             half.stats.retransmits = half.stats.retransmits.saturating_add(1);
-            self.add_stall(StallCause::Loss, lost_since, segment.time);
+            self.stall_frames.add(StallCause::Loss, segment.at);
+            self.add_stall(StallCause::Loss, lost_since, segment.at.time);
         }
     }
 
     fn on_ack(&mut self, segment: &TimedSegment, ack: u32) {
-        let now = segment.time;
+        let now = segment.at.time;
         let window = segment.header.window;
         self.has_missing_bytes |= segment.analysis.ack.covers_hole;
 
@@ -162,7 +206,11 @@ impl TcpTiming {
         }
 
         if window == 0 {
-            half.zero_window_since.get_or_insert(now);
+            if half.zero_window_since.is_none() {
+                half.zero_window_since = Some(now);
+                self.stall_frames
+                    .add(StallCause::ZeroWindow(segment.sender), segment.at);
+            }
         } else if let Some(since) = half.zero_window_since.take() {
             self.add_stall(StallCause::ZeroWindow(segment.sender), since, now);
         }
@@ -176,7 +224,7 @@ impl TcpTiming {
         let is_large = segment.header.length >= LARGE_SEGMENT;
         is_large
             && half.last_ack_at > half.last_data_at
-            && segment.time - round_trip - half.last_ack_at <= REACTION_TIME
+            && segment.at.time - round_trip - half.last_ack_at <= REACTION_TIME
     }
 
     fn add_stall(&mut self, cause: StallCause, from: Timestamp, to: Timestamp) {

@@ -79,6 +79,12 @@ pub struct Entry {
     /// A few messages that show the problem, in capture order. Only the first 50 entries of a list have them.
     #[serde(default)]
     pub proof: Vec<EvidenceItem>,
+    /// A display filter for at most five frames of the proof, or without one, for the first and the last frame.
+    #[serde(default)]
+    pub proof_filter: String,
+    /// Whether this related entry only says in other words what its parent says. The text report leaves it out.
+    #[serde(default)]
+    pub redundant: bool,
     /// The entries that likely follow from this one.
     pub related: Vec<Entry>,
 }
@@ -118,6 +124,9 @@ pub struct EvidenceItem {
     pub is_error: bool,
     /// A short description: `Fetch v17 response: 64 records of orders`.
     pub text: RedactableText,
+    /// The fact that the frame proves: `The group commits offset 3 of orders-0 again`.
+    #[serde(default)]
+    pub reason: RedactableText,
 }
 
 impl Entry {
@@ -125,12 +134,6 @@ impl Entry {
     #[must_use]
     pub fn headline(&self) -> &RedactableText {
         self.cause.as_ref().map_or(&self.text, |cause| &cause.text)
-    }
-
-    /// The filter as the text report prints it: `Filter: frame.number in {7, 9}`. A long list of frames is shortened.
-    pub(crate) fn labeled_filter(&self) -> String {
-        let (label, filter) = filter::for_people(&self.filter);
-        format!("{label}: {filter}")
     }
 
     /// This entry, followed by those that are folded under it.
@@ -149,26 +152,16 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    /// Adds up what the text of an entry describes: the symptom if it is shown, and otherwise the finding.
+    /// Adds up what the text of an entry describes.
     pub(super) fn of(group: &EntryGroup) -> Tally {
-        let main = group.main();
-        let shown_symptom = main.explained_symptom();
-        let described = shown_symptom.unwrap_or(&main.headline);
+        let described = group.main().described();
         let mut tally = Tally {
             frames: FrameSet::default(),
             first: described.occurrences.first,
             last: described.occurrences.last,
             is_over: group.is_over(),
         };
-        for member in &group.members {
-            let observed = match (shown_symptom, &member.symptom) {
-                (Some(_), Some(symptom)) => symptom,
-                _ => &member.headline,
-            };
-            // Two rules may find the same cause, in a request and in its error response. That is one occurrence.
-            if observed.rule != described.rule {
-                continue;
-            }
+        for observed in group.members.iter().filter_map(|member| group.observation_of(member)) {
             let occurrences = observed.occurrences;
             tally.frames.extend(&observed.frames);
             tally.first = std::cmp::min_by_key(tally.first, occurrences.first, |at| at.frame);
@@ -272,7 +265,7 @@ impl<'a> EntryBuilder<'a> {
             entry.related = room
                 .take(&group.related)
                 .iter()
-                .map(|related| self.consequence(related))
+                .map(|related| self.consequence(related, group))
                 .collect();
             entry
         };
@@ -328,9 +321,10 @@ impl<'a> EntryBuilder<'a> {
     }
 
     /// An entry that is folded under another one. One fault has one piece of advice, so it has none.
-    fn consequence(&self, group: &EntryGroup) -> Entry {
+    fn consequence(&self, group: &EntryGroup, parent: &EntryGroup) -> Entry {
         let mut entry = self.entry(group);
         entry.remedy = RedactableText::default();
+        entry.redundant = group.members.iter().all(|member| member.restates(parent.main()));
         if let Some(outage) = self.lasting_outage(group) {
             outage.write_next(&self.state.names, &mut entry.text);
         }
@@ -389,6 +383,8 @@ impl<'a> EntryBuilder<'a> {
                 ),
             },
             proof: Vec::new(),
+            proof_filter: filter::of_first_frames([tally.first.frame, tally.last.frame]),
+            redundant: false,
             related: Vec::new(),
         }
     }

@@ -15,6 +15,7 @@ use super::scope::{LabelKind, LabelSet, Labels, Scope};
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
 use crate::bytes::expert::Severity;
+use crate::checks::broker::metadata_log::{BROKER_FENCED, BROKER_UNREGISTERED};
 use crate::diagnosis::component::{Component, ComponentKind};
 use crate::diagnosis::finding::{LoggedFinding, hash_of};
 use crate::diagnosis::log::{ExpertItem, ExpertLog};
@@ -71,6 +72,8 @@ pub enum Importance {
     Cluster,
     /// An administrative change.
     Administrative,
+    /// The fencing or the removal of a broker, which explains changes of leaders and ISRs.
+    Fencing,
     /// A planned restart of a broker, which explains many other events.
     Restart,
 }
@@ -221,6 +224,7 @@ impl PendingEvent {
             | Change::VoteCast { .. }
             | Change::FetchStarted { .. }
             | Change::Broker(_, BrokerChange::FirstHeartbeat { .. }) => Importance::Routine,
+            Change::Broker(_, BrokerChange::Fenced) => Importance::Fencing,
             Change::Broker(_, BrokerChange::Restarted { .. }) => Importance::Restart,
             _ => Importance::Cluster,
         }
@@ -249,7 +253,9 @@ impl PendingEvent {
 fn importance_of_finding(finding: &LoggedFinding) -> Importance {
     let occasion = &finding.occasion;
     let is_redirect = occasion.involved.error.is_some_and(|code| REDIRECTS.contains(&code));
-    if occasion.component.kind() <= ComponentKind::Partition {
+    if [&BROKER_FENCED, &BROKER_UNREGISTERED].contains(&finding.rule) {
+        Importance::Fencing
+    } else if occasion.component.kind() <= ComponentKind::Partition {
         Importance::Cluster
     } else if is_redirect && finding.rule.repeats_error {
         Importance::Routine

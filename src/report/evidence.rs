@@ -6,18 +6,17 @@ use std::fmt::Write;
 
 use foldhash::HashSet;
 
-use super::changes;
-use super::entry::{EvidenceItem, build_text, write_who};
+use super::entry::{Entry, EvidenceItem, build_text, write_who};
 use super::selection::TappedPdu;
+use super::{changes, filter};
 use crate::analysis::Analysis;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
-use crate::diagnosis::finding::{EventLabel, Occasion};
+use crate::diagnosis::finding::{Citation, Finding, Location, Occasion};
 use crate::diagnosis::problems::Diagnosed;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::diagnosis::sentence::{Argument, Certainty, Sentence, say};
 use crate::facts::client::ClientKey;
 use crate::schema;
-use crate::schema::messages::METADATA_REQUEST;
 use crate::state::State;
 use crate::state::connection::copies::OriginalsOnly;
 use crate::state::connection::parties::Requester;
@@ -31,6 +30,8 @@ const MAX_DIGESTS: usize = 12_000;
 const RECENT_DIGESTS_KEPT: usize = 2_000;
 /// The number of older exchanges (request and response) that eviction keeps.
 const OLD_EXCHANGES_KEPT: usize = 2_000;
+/// The number of packets that a proof lists for one reason. All of them are marked.
+const MAX_LISTED_PLACES: usize = 5;
 
 /// The data about a message that its [`EvidenceItem`] needs.
 #[derive(Clone, Copy, Debug)]
@@ -112,42 +113,147 @@ impl EvidenceLog {
             .retain(|digest| digest.id >= first_recent || kept_requests.contains(&digest.request));
     }
 
-    /// The messages and connection events that show a problem, in capture order.
-    pub(crate) fn evidence_for(&self, problem: &Diagnosed, state: &State) -> Vec<EvidenceItem> {
-        let headline = &problem.headline;
-        let mut occasion = &headline.occasion;
-        // A cause that is found at the end of the capture has no event of its own.
-        if let (None, None, Some(symptom)) = (occasion.event, occasion.location.pdu, &problem.symptom) {
-            occasion = &symptom.occasion;
+    /// Gives an entry the proof of its main problem, and the filter for that.
+    pub(crate) fn add_proof(&self, entry: &mut Entry, problem: &Diagnosed, state: &State) {
+        let mut items: Vec<EvidenceItem> = Vec::new();
+        let mut counterparts = Vec::new();
+        let mut listed = HashSet::default();
+        for citation in self.citations_for(problem, state) {
+            let reason = build_text(|out| citation.reason.write(&state.names, out));
+            for &place in citation.places.iter().take(MAX_LISTED_PLACES) {
+                if !listed.insert(place.at.frame) {
+                    continue;
+                }
+                let Some(digest) = self.message_at(place) else {
+                    items.push(self.frame_item(place, reason.clone(), problem, state));
+                    continue;
+                };
+                items.push(digest.to_item(reason.clone(), state));
+                if let Some(other) = self.counterpart(digest) {
+                    counterparts.push((other, reason_in_other_frame(&reason, place.at.frame, other.frame.frame)));
+                }
+            }
         }
-        let mut relevant: Vec<&MessageDigest> = Vec::new();
-        relevant.extend(problem.recovery().and_then(|recovery| self.get(recovery.pdu?)));
-        relevant.extend(self.last_records(occasion, state));
-
-        let mut connection_event = None;
-        if let Some(label) = occasion.event {
-            let previous = self.message_before_event(label, occasion, state);
-            relevant.extend(previous);
-            connection_event = Some(event_item(label, occasion, previous, state));
-        } else {
-            let message = occasion.location.pdu.and_then(|pdu| self.get(pdu));
-            relevant.extend(message);
-            relevant.extend(headline.evidence.and_then(|pdu| self.get(pdu)));
-            relevant.extend(self.in_frame(headline.occurrences.first, message));
-            relevant.extend(self.in_frame(headline.occurrences.last, message));
-        }
-
         // Each message is shown together with its request or response.
-        let requests: HashSet<PduId> = relevant.iter().map(|digest| digest.request).collect();
-        let mut items: Vec<EvidenceItem> = self
-            .digests
-            .iter()
-            .filter(|digest| requests.contains(&digest.request))
-            .map(|digest| digest.to_item(state))
-            .collect();
-        items.extend(connection_event);
+        for (digest, reason) in counterparts {
+            if listed.insert(digest.frame.frame) {
+                items.push(digest.to_item(reason, state));
+            }
+        }
+        entry.proof_filter = filter::of_first_frames(items.iter().map(|item| item.frame));
         items.sort_by_key(|item| item.frame);
-        items
+        entry.proof = items;
+    }
+
+    /// The packets that show a problem, the most telling first.
+    fn citations_for(&self, problem: &Diagnosed, state: &State) -> Vec<Citation> {
+        let headline = &problem.headline;
+        let mut citations = chosen_citations(problem);
+        if citations.is_empty() {
+            citations.push(self.first_and_last(problem));
+        }
+        if headline.rule.has_expert_item {
+            citations.push(Citation::new(headline.occasion.location, summary_of(headline)));
+        }
+        citations.extend(advertisement(occasion_of(problem), state));
+        citations.extend(self.context_of(problem, state));
+        citations
+    }
+
+    /// The messages that lead up to a problem, and the one that ends it.
+    fn context_of(&self, problem: &Diagnosed, state: &State) -> Vec<Citation> {
+        let headline = &problem.headline;
+        let occasion = occasion_of(problem);
+        let own_request = self.message_at(occasion.location).map(|message| message.request);
+        let mut citations = Vec::new();
+        let mut cite = |message: Option<&MessageDigest>, reason: Sentence| {
+            let other = message.filter(|message| Some(message.request) != own_request);
+            citations.extend(other.map(|message| Citation::new(message.location(), reason)));
+        };
+
+        let frame = occasion.location.at.frame;
+        cite(
+            self.message_before_event(occasion),
+            say!("The message that precedes the failure in frame {frame}", frame),
+        );
+        if headline.rule.has_expert_item || problem.citations().next().is_none() {
+            let earlier = headline.evidence.and_then(|pdu| self.get(pdu));
+            cite(earlier, say!("Earlier message, to compare with frame {frame}", frame));
+        }
+        if let Some(message) = self.last_records(occasion, state) {
+            let verb = if message.class.is_request { "sends" } else { "receives" };
+            let client = message.class.client;
+            cite(
+                Some(message),
+                say!("{client} {verb} records of the affected topic", client, verb),
+            );
+        }
+        let recovery = problem.recovery().and_then(|recovery| self.get(recovery.pdu?));
+        cite(recovery, say!("It works again"));
+        citations
+    }
+
+    /// The first and the last occurrence of what the text of a problem describes.
+    fn first_and_last(&self, problem: &Diagnosed) -> Citation {
+        let described = problem.described();
+        let own = described.occasion.location;
+        let model = self.message_at(own);
+        let locate = |at: FrameRef| {
+            if at == own.at {
+                return own;
+            }
+            self.in_frame(at, model).map_or(at.into(), MessageDigest::location)
+        };
+        let first = locate(described.frames.first().unwrap_or(described.occurrences.first));
+        let last = locate(described.occurrences.last);
+        Citation {
+            places: [first, last].into_iter().collect(),
+            reason: reason_of_occurrence(problem),
+        }
+    }
+
+    /// The item for a frame without a digest: a packet of TCP, TLS or DNS, or a message that was evicted.
+    fn frame_item(&self, place: Location, reason: RedactableText, problem: &Diagnosed, state: &State) -> EvidenceItem {
+        let occasion = occasion_of(problem);
+        let label = if occasion.location.at == place.at {
+            occasion.event
+        } else {
+            None
+        };
+        // The previous message may identify the client better than the event does.
+        let previous = self.message_before_event(occasion);
+        let is_evicted = place.pdu.is_some_and(|pdu| self.get(pdu).is_none());
+        let client = match previous {
+            // It may be the message of somebody else, such as a lag exporter.
+            _ if is_evicted => "a client".to_owned().into(),
+            Some(message) => message.client_name(state),
+            None => build_text(|out| write_who(occasion.affected(), &state.names, out)),
+        };
+        let server = occasion.involved.server.unwrap_or(Endpoint::UNKNOWN);
+        EvidenceItem {
+            time: place.at.time,
+            frame: place.at.frame,
+            client,
+            server: build_text(|out| state.names.write_endpoint(server, out)),
+            is_from_client: label.and_then(|label| label.is_from_client),
+            is_error: !is_evicted,
+            text: label.map_or_else(|| reason.clone(), |label| label.text.to_owned().into()),
+            reason,
+        }
+    }
+
+    /// The message at a place. A connection that is closed while a request waits has that request, but another frame.
+    fn message_at(&self, place: Location) -> Option<&MessageDigest> {
+        self.get(place.pdu?)
+            .filter(|digest| digest.frame.frame == place.at.frame)
+    }
+
+    /// The response to a request, or the request of a response.
+    fn counterpart(&self, message: &MessageDigest) -> Option<&MessageDigest> {
+        let start = self.digests.partition_point(|digest| digest.id < message.request);
+        self.digests[start..]
+            .iter()
+            .find(|other| other.request == message.request && other.id != message.id)
     }
 
     fn get(&self, pdu: PduId) -> Option<&MessageDigest> {
@@ -185,25 +291,91 @@ impl EvidenceLog {
             .find(|digest| digest.class.client == client && digest.records.is_some_and(is_of_topic))
     }
 
-    /// The message that led to a connection event: the last one on that connection, or else the Metadata response that
-    /// may have advertised the address to the client.
-    fn message_before_event(&self, label: EventLabel, occasion: &Occasion, state: &State) -> Option<&MessageDigest> {
-        if let Some(connection) = label.connection {
-            return self
-                .backwards_from(occasion.location.at)
-                .find(|digest| digest.connection == connection);
-        }
-        let host = occasion.affected().client()?.host;
-        let _advertised = state
-            .endpoints
-            .advertised
-            .find(occasion.involved.server?, &state.names)?;
-        self.backwards_from(occasion.location.at).find(|digest| {
-            let class = &digest.class;
-            let is_metadata = class.api.is_some_and(|(key, _)| key == METADATA_REQUEST.key);
-            class.client.host == host && is_metadata && !class.is_request
-        })
+    /// The last message on the connection of an event.
+    fn message_before_event(&self, occasion: &Occasion) -> Option<&MessageDigest> {
+        let connection = occasion.event?.connection?;
+        self.backwards_from(occasion.location.at)
+            .find(|digest| digest.connection == connection)
     }
+}
+
+/// The packets that the checks have chosen. One that shows the symptom and its cause has both reasons.
+fn chosen_citations(problem: &Diagnosed) -> Vec<Citation> {
+    let mut citations = problem.episode.citations.clone();
+    let Some(cause) = problem.headline.citation.as_deref() else {
+        return citations;
+    };
+    match citations.iter_mut().find(|known| known.places == cause.places) {
+        Some(known) => {
+            known.reason = say!(
+                "{cause}. {effect}",
+                cause = cause.reason.clone(),
+                effect = known.reason.clone()
+            );
+        }
+        None => citations.push(cause.clone()),
+    }
+    citations
+}
+
+/// The response that has advertised the address of a connection on which nothing was read.
+fn advertisement(occasion: &Occasion, state: &State) -> Option<Citation> {
+    let is_endpoint = matches!(occasion.component, Component::Endpoint { .. });
+    if !is_endpoint || occasion.event?.connection.is_some() {
+        return None;
+    }
+    let advertised = &state.endpoints.advertised;
+    let found = advertised.find(occasion.involved.server?, &state.names)?;
+    let reason = say!(
+        "Broker {id} advertises {address}",
+        id = found.broker?,
+        address = found.address
+    );
+    Some(Citation::new(advertised.first_response(found.address)?, reason))
+}
+
+/// The summary of the rule of a finding, as certain as that finding is.
+fn summary_of(finding: &Finding) -> Sentence {
+    let summary = Sentence::from(finding.rule.summary);
+    if finding.certainty() == Certainty::Likely {
+        summary.likely()
+    } else {
+        summary
+    }
+}
+
+/// The message or event at which a problem was found. A cause that is found at the end of the capture has none of its own.
+fn occasion_of(problem: &Diagnosed) -> &Occasion {
+    let own = &problem.headline.occasion;
+    match (own.event, own.location.pdu, &problem.symptom) {
+        (None, None, Some(symptom)) => &symptom.occasion,
+        _ => own,
+    }
+}
+
+/// The words for any occurrence of a problem: what it is, with its error or its partition.
+pub(super) fn reason_of_occurrence(problem: &Diagnosed) -> Sentence {
+    let episode = &problem.episode;
+    let described = problem.described();
+    // The symptom of a client that is slow all along says little about one of its messages.
+    let has_better_cause = problem.headline.rule.is_note() && described.frames.numbers().is_none();
+    let summary = summary_of(if has_better_cause { &problem.headline } else { described });
+    match episode.involved.error {
+        Some(code) if !episode.has_mixed_failures => say!("{error}: {summary}", error = Argument::Error(code), summary),
+        _ => match episode.involved.with(problem.component).target {
+            Some(target) => say!("{target}: {summary}", target, summary),
+            None => summary,
+        },
+    }
+}
+
+/// The reason for the half of an exchange in `frame`, whose other half in `shown_in` is the evidence.
+pub(super) fn reason_in_other_frame(reason: &RedactableText, shown_in: u32, frame: u32) -> RedactableText {
+    let half = if shown_in < frame { "request" } else { "response" };
+    build_text(|out| {
+        let _ = write!(out.text, "See its {half} in frame {shown_in}: ");
+        out.push(reason);
+    })
 }
 
 /// The requests of the old exchanges that are most likely to be needed: first those that problems refer to, then the
@@ -218,6 +390,10 @@ fn exchanges_to_keep(old: &[MessageDigest], engine: &Engine) -> HashSet<PduId> {
             finding.occurrences.last.frame,
         ]);
         referenced_pdus.extend(finding.evidence);
+    }
+
+    for citation in engine.episodes().flat_map(|episode| &episode.citations) {
+        referenced_pdus.extend(citation.places.iter().filter_map(|place| place.pdu));
     }
 
     let referenced = old
@@ -284,7 +460,14 @@ impl MessageDigest {
         }
     }
 
-    fn to_item(self, state: &State) -> EvidenceItem {
+    const fn location(&self) -> Location {
+        Location {
+            at: self.frame,
+            pdu: Some(self.id),
+        }
+    }
+
+    fn to_item(self, reason: RedactableText, state: &State) -> EvidenceItem {
         EvidenceItem {
             time: self.frame.time,
             frame: self.frame.frame,
@@ -293,6 +476,7 @@ impl MessageDigest {
             is_from_client: Some(self.class.is_request),
             is_error: self.class.error.is_some(),
             text: self.describe(state),
+            reason,
         }
     }
 
@@ -351,26 +535,5 @@ fn requester_name(requester: Requester, state: &State) -> Option<Sentence> {
             let second = if node.is_duplicate { ", second process" } else { "" };
             Some(say!("node {id}{second}", id = node.node, second))
         }
-    }
-}
-
-/// The item for a connection event. The `previous` message may identify the client better than the event does.
-fn event_item(label: EventLabel, occasion: &Occasion, previous: Option<&MessageDigest>, state: &State) -> EvidenceItem {
-    let client = match previous {
-        Some(message) => message.client_name(state),
-        None => build_text(|out| write_who(occasion.affected(), &state.names, out)),
-    };
-    EvidenceItem {
-        time: occasion.location.at.time,
-        frame: occasion.location.at.frame,
-        client,
-        server: build_text(|out| {
-            state
-                .names
-                .write_endpoint(occasion.involved.server.unwrap_or(Endpoint::UNKNOWN), out);
-        }),
-        is_from_client: label.is_from_client,
-        is_error: true,
-        text: label.text.to_owned().into(),
     }
 }

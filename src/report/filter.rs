@@ -18,7 +18,7 @@ use crate::util::name::{Endpoint, Name, NameKind, NameTable};
 const FRAME_LIST: &str = "frame.number in {";
 
 /// The maximum number of frames in a filter that is printed for people.
-const MAX_PRINTED_FRAMES: usize = 12;
+const MAX_PRINTED_FRAMES: usize = 5;
 
 /// The filter for exactly these frames.
 pub(crate) fn of_frames(frames: &[u32]) -> String {
@@ -29,6 +29,15 @@ pub(crate) fn of_frames(frames: &[u32]) -> String {
     }
     filter.push('}');
     filter
+}
+
+/// The filter for the first few of some frames, which may be in any order and may repeat.
+pub(super) fn of_first_frames(frames: impl IntoIterator<Item = u32>) -> String {
+    let mut known = HashSet::default();
+    let distinct = frames.into_iter().filter(|frame| known.insert(*frame));
+    let mut first: Vec<u32> = distinct.take(MAX_PRINTED_FRAMES).collect();
+    first.sort_unstable();
+    of_frames(&first)
 }
 
 /// The filter for the traffic of a component. `evidence` are the first and the last frame that show its state, and
@@ -121,15 +130,4 @@ pub(super) fn is_quotable(name: &[u8]) -> bool {
     const MAX_LENGTH: usize = 255;
     let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
     name.len() <= MAX_LENGTH && name.iter().all(is_plain)
-}
-
-/// The label and the text of a filter, as they are printed for people. Of many frames, only the first ones are listed.
-pub(super) fn for_people(filter: &str) -> (String, String) {
-    match filter.match_indices(',').nth(MAX_PRINTED_FRAMES - 1) {
-        Some((end, _)) if filter.starts_with(FRAME_LIST) => (
-            format!("Filter for the first {MAX_PRINTED_FRAMES}"),
-            format!("{}}}", &filter[..end]),
-        ),
-        _ => ("Filter".to_owned(), filter.to_owned()),
-    }
 }

@@ -35,7 +35,9 @@ impl Headline {
                 ("No Kafka messages found", Some(advice))
             }
         };
+        // With a warning, the text has no section Resolved unless it is verbose.
         let title = match report.resolved.iter().filter(|entry| entry.pause).count() {
+            _ if report.verdict == Verdict::Warnings => title.to_owned(),
             0 => title.to_owned(),
             1 => format!("{title}. 1 pause is listed under Resolved"),
             pauses => format!("{title}. {pauses} pauses are listed under Resolved"),

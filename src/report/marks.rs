@@ -1,15 +1,20 @@
 //! The report as seen from the packets: which frames are evidence for which entry.
 
-use std::ops::RangeInclusive;
+use std::collections::BTreeMap;
+use std::rc::Rc;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 
-use super::entry::{Entry, EntryRoom, Tally};
-use super::evidence::EvidenceLog;
+use super::entry::{Entry, EntryRoom, build_text};
+use super::evidence::{EvidenceLog, reason_in_other_frame, reason_of_occurrence};
 use crate::analysis::Analysis;
 use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
+use crate::diagnosis::finding::LoggedFinding;
 use crate::diagnosis::fold::{Diagnosis, EntryGroup};
 use crate::diagnosis::log::Site;
+use crate::diagnosis::problems::Diagnosed;
+use crate::diagnosis::sentence::Sentence;
+use crate::util::name::RedactableText;
 use crate::util::pdu::FindingId;
 
 /// The expert items that repeat a problem and a warning of the report on its evidence.
@@ -66,13 +71,37 @@ impl Mark {
     }
 }
 
+/// A frame that is evidence for an entry.
+#[derive(Debug)]
+pub(crate) struct MarkedFrame {
+    frame: u32,
+    /// The index of the entry.
+    entry: u32,
+    reason: Rc<RedactableText>,
+    /// The frame that `reason` is about. It may have the other half of the exchange.
+    shown_in: u32,
+    /// Whether the check has chosen this message, whose Info may be about other things.
+    pub(crate) is_cited: bool,
+}
+
+impl MarkedFrame {
+    /// The fact that the frame proves, in a few words.
+    pub(crate) fn reason(&self) -> String {
+        if self.shown_in == self.frame {
+            self.reason.to_string()
+        } else {
+            reason_in_other_frame(&self.reason, self.shown_in, self.frame).text
+        }
+    }
+}
+
 /// The evidence for all entries of the unfiltered report. It needs an analysis that has evicted no PDUs.
 #[derive(Debug, Default)]
 pub(crate) struct Marks {
     /// The problems and then the warnings, which are the first entries of a report.
     marks: Vec<Mark>,
-    /// Each frame with the index of an entry, in ascending order. This includes resolved problems and notes.
-    evidence: Vec<(u32, u32)>,
+    /// In ascending order of frame and entry. This includes resolved problems and notes.
+    evidence: Vec<MarkedFrame>,
 }
 
 impl Marks {
@@ -87,10 +116,9 @@ impl Marks {
         let entries = sections.flat_map(|(groups, entries)| groups.iter().zip(entries));
         let mut evidence = Vec::new();
         for (index, (group, entry)) in (0..).zip(entries) {
-            let frames = evidence_frames(group, entry, &logged, analysis);
-            evidence.extend(frames.into_iter().map(|frame| (frame, index)));
+            evidence.extend(marked_frames(index, group, entry, &logged, analysis));
         }
-        evidence.sort_unstable();
+        evidence.sort_unstable_by_key(|marked| (marked.frame, marked.entry));
 
         let [problems, warnings, ..] = lists;
         let mut marks = Vec::new();
@@ -109,18 +137,18 @@ impl Marks {
     }
 
     /// The marks of a frame, in the order of the report.
-    pub(crate) fn in_frame(&self, frame: u32) -> impl Iterator<Item = &Mark> {
-        let start = self.evidence.partition_point(|(other, _)| *other < frame);
+    pub(crate) fn in_frame(&self, frame: u32) -> impl Iterator<Item = (&Mark, &MarkedFrame)> {
+        let start = self.evidence.partition_point(|marked| marked.frame < frame);
         let own = self.evidence[start..]
             .iter()
-            .take_while(move |(other, _)| *other == frame);
-        own.filter_map(|(_, index)| self.marks.get(*index as usize))
+            .take_while(move |marked| marked.frame == frame);
+        own.filter_map(|marked| Some((self.marks.get(marked.entry as usize)?, marked)))
     }
 
     /// The evidence for the entry at this index of [`numbered_entries`](super::Report::numbered_entries), in ascending order.
     pub(crate) fn frames_of(&self, entry: usize) -> Vec<u32> {
-        let own = self.evidence.iter().filter(|(_, index)| *index as usize == entry);
-        own.map(|(frame, _)| *frame).collect()
+        let own = self.evidence.iter().filter(|marked| marked.entry as usize == entry);
+        own.map(|marked| marked.frame).collect()
     }
 }
 
@@ -139,38 +167,83 @@ fn logged_frames(analysis: &Analysis) -> LoggedFrames {
     logged
 }
 
-/// The proof and the occurrences of an entry, with both halves of each exchange.
-fn evidence_frames(group: &EntryGroup, entry: &Entry, logged: &LoggedFrames, analysis: &Analysis) -> Vec<u32> {
-    let occurrences = match Tally::of(group).frames.numbers() {
-        Some(frames) => frames.to_vec(),
-        None => unlisted_occurrences(group, entry.first_frame..=entry.last_frame, logged),
+/// The proof, the citations and the occurrences of the entry at `index`, with both halves of each exchange.
+fn marked_frames(
+    index: u32,
+    group: &EntryGroup,
+    entry: &Entry,
+    logged: &LoggedFrames,
+    analysis: &Analysis,
+) -> Vec<MarkedFrame> {
+    let words = |reason: &Sentence| Rc::new(build_text(|out| reason.write(&analysis.state.names, out)));
+    let cited = cited_messages(group);
+    let mut marked = BTreeMap::new();
+    // The first reason for a frame is the most specific one.
+    let mut mark = |frame, reason: &Rc<RedactableText>, shown_in| {
+        marked.entry(frame).or_insert_with(|| MarkedFrame {
+            frame,
+            entry: index,
+            reason: Rc::clone(reason),
+            shown_in,
+            is_cited: cited.contains(&frame),
+        });
     };
-    let pdus = &analysis.state.capture.pdus;
-    let mut frames: Vec<u32> = entry.proof.iter().map(|item| item.frame).collect();
-    for frame in occurrences {
-        frames.push(frame);
-        frames.extend(
-            pdus.in_frame(frame)
-                .filter_map(|pdu| pdus.frame(pdus.counterpart_id(pdu)?)),
-        );
+    for item in &entry.proof {
+        mark(item.frame, &Rc::new(item.reason.clone()), item.frame);
     }
-    frames.sort_unstable();
-    frames.dedup();
-    frames
+
+    let pdus = &analysis.state.capture.pdus;
+    let counterpart = |pdu| pdus.frame(pdus.counterpart_id(pdu)?);
+
+    let mut findings = HashSet::default();
+    for member in &group.members {
+        for citation in member.citations() {
+            let reason = words(&citation.reason);
+            for place in &citation.places {
+                mark(place.at.frame, &reason, place.at.frame);
+                if let Some(other) = place.pdu.and_then(counterpart) {
+                    mark(other, &reason, place.at.frame);
+                }
+            }
+        }
+        let Some(observed) = group.observation_of(member) else {
+            continue;
+        };
+        let reason = words(&reason_of_occurrence(member));
+        // Many members may share a finding.
+        let is_new = findings.insert(member.headline.id);
+        let of_finding = if is_new { logged.get(&member.headline.id) } else { None };
+        for frame in occurrences(member, observed, of_finding.map_or(&[], Vec::as_slice), entry) {
+            mark(frame, &reason, frame);
+            for other in pdus.in_frame(frame).filter_map(counterpart) {
+                mark(other, &reason, frame);
+            }
+        }
+    }
+    marked.into_values().collect()
 }
 
-/// The occurrences of an entry that has too many to list, or that is a lasting state: both ends of its `period`, and
-/// its findings in between.
-fn unlisted_occurrences(group: &EntryGroup, period: RangeInclusive<u32>, logged: &LoggedFrames) -> Vec<u32> {
-    let mut findings: Vec<FindingId> = group.members.iter().map(|member| member.headline.id).collect();
-    findings.sort_unstable();
-    findings.dedup();
+/// The frames of the messages that the checks have chosen.
+fn cited_messages(group: &EntryGroup) -> HashSet<u32> {
+    let citations = group.members.iter().flat_map(|member| member.citations());
+    let places = citations.flat_map(|citation| &citation.places);
+    places
+        .filter(|place| place.pdu.is_some())
+        .map(|place| place.at.frame)
+        .collect()
+}
 
-    let mut frames = vec![*period.start(), *period.end()];
-    for of_finding in findings.iter().filter_map(|finding| logged.get(finding)) {
-        frames.extend(of_finding.iter().filter(|frame| period.contains(frame)));
+/// The frames in which a problem was `observed`. If they are too many to list, or if it is a lasting state, those are the
+/// frames with its finding, and both ends of its period unless its check has chosen better ones.
+fn occurrences(problem: &Diagnosed, observed: &LoggedFinding, of_finding: &[u32], entry: &Entry) -> Vec<u32> {
+    if let Some(frames) = observed.frames.numbers() {
+        return frames.to_vec();
     }
-    frames.sort_unstable();
-    frames.dedup();
+    let period = entry.first_frame..=entry.last_frame;
+    let mut frames = of_finding.to_vec();
+    frames.retain(|frame| period.contains(frame));
+    if problem.citations().next().is_none() {
+        frames.extend([observed.occurrences.first.frame, observed.occurrences.last.frame]);
+    }
     frames
 }

@@ -86,6 +86,7 @@ impl NameMasker {
         for item in entries.into_iter().flat_map(|entry| &mut entry.proof) {
             self.mask_text(&mut item.client);
             self.mask_text(&mut item.server);
+            self.mask_text(&mut item.reason);
             self.mask_text(&mut item.text);
         }
         for lane in &mut timeline.lanes {

@@ -379,7 +379,7 @@ fn entry_lists(
         let mut entries = builder.entries(groups, room);
         if let Some(evidence) = &evidence {
             for (entry, group) in entries.iter_mut().zip(groups).take(MAX_ENTRIES_SHOWN) {
-                entry.proof = evidence.evidence_for(group.main(), state);
+                evidence.add_proof(entry, group.main(), state);
             }
         }
         entries

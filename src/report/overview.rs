@@ -16,6 +16,21 @@ use crate::summary::phrases::METADATA_TOPIC;
 /// The maximum number of rows that the overview shows of one section.
 pub(super) const MAX_OVERVIEW_ROWS: usize = 8;
 
+/// The sections of a short overview.
+const MAIN_SECTIONS: [&str; 8] = [
+    "errors",
+    "producers",
+    "consumers",
+    "groups",
+    "brokers",
+    "quorum",
+    "servers",
+    "failed_connections",
+];
+
+/// The maximum number of rows that a short overview shows of one section.
+const MAX_SHORT_ROWS: usize = 3;
+
 /// The maximum number of rebalances in an overview of the components involved. Each takes several lines.
 const MAX_INVOLVED_REBALANCES: usize = 2;
 
@@ -102,7 +117,7 @@ const EXCERPTS: [Excerpt; 14] = [
         "Group", "Cluster", "Client", CLIENT_ADDRESS, "Status", "State", "First", "Last", "Subscription", "Assignment", "Rebalance timeout",
     ]),
     Excerpt::new("offsets", "Lag", &[
-        "Group", "Cluster", "Status", "Partition", "Owner", CLIENT_ADDRESS, "Committed", "Position", "Log end", "Lag", "Last advance",
+        "Group", "Cluster", "Status", "Partition", "Lag", "Committed", "Position", "Log end", "Owner", CLIENT_ADDRESS, "Last advance",
         "Last fetch",
     ]),
     Excerpt::new("rebalances", "Start", &["Group", "Cluster", "Generation", "Start", "Duration", "Trigger", "Assignment"]),
@@ -175,6 +190,7 @@ pub(super) struct ShownColumn {
 
 /// One section of the overview.
 pub(super) struct OverviewSection<'a> {
+    name: &'static str,
     /// The heading.
     pub(super) title: &'static str,
     /// The table that has all columns and rows.
@@ -205,7 +221,7 @@ impl Report {
     }
 
     /// Selects the rows and columns of the overview. `layouts` are those of all tables.
-    pub(super) fn overview(&self, layouts: &[Layout]) -> Overview<'_> {
+    pub(super) fn overview(&self, layouts: &[Layout], max_rows: usize) -> Overview<'_> {
         let mut overview = Overview::default();
         let shared_ids = self.shared_client_ids();
         let only_involved = self.shows_only_involved();
@@ -216,7 +232,7 @@ impl Report {
             };
             let mut candidates: Vec<&Cells> = all.iter().collect();
             let mut omitted = self.omitted_rows_of(excerpt.section);
-            let mut limit = MAX_OVERVIEW_ROWS;
+            let mut limit = max_rows;
             if only_involved {
                 candidates = self.involved_rows(excerpt.section, all);
                 overview.uninvolved_rows += (all.len() - candidates.len()) as u64;
@@ -231,6 +247,7 @@ impl Report {
             omitted += (candidates.len() - rows.len()) as u64;
             if !rows.is_empty() {
                 overview.sections.push(OverviewSection {
+                    name: excerpt.section,
                     title: layout.section.title,
                     table: layout.table,
                     columns: excerpt.select_columns(layout, &rows, &shared_ids),
@@ -240,6 +257,26 @@ impl Report {
             }
         }
         overview
+    }
+
+    /// The main sections of the overview, with fewer rows.
+    pub(super) fn short_overview(&self, layouts: &[Layout]) -> Overview<'_> {
+        let mut overview = self.overview(layouts, MAX_SHORT_ROWS);
+        overview
+            .sections
+            .retain(|section| MAIN_SECTIONS.contains(&section.name));
+        overview
+    }
+
+    /// The number of clients in the table of producers or consumers, without those that only have failures.
+    pub(super) fn count_working_clients(&self, table: &str) -> u64 {
+        let mut clients = HashSet::default();
+        for row in self.tables.get(table).into_iter().flatten() {
+            if number_in(row, "failed") == 0 || number_in(row, "acknowledged") > 0 {
+                clients.insert((text_in(row, "client"), text_in(row, "client_address")));
+            }
+        }
+        clients.len() as u64
     }
 
     /// The rows of a section that have an entry, or that are a part of a client, a group or a quorum that has one.

@@ -83,8 +83,8 @@ impl FromStr for RuleName {
         let is_error_code = ERROR_CODES.iter().any(|error| error.name.eq_ignore_ascii_case(name));
         let advice = match similar_names(name, &known)[..] {
             // A rule with a similar name may be about something else.
-            _ if is_error_code => "That is a Kafka error code. --json has the rule of each entry".to_owned(),
-            [] => "--json has the rule of each entry".to_owned(),
+            _ if is_error_code => "That is a Kafka error code. The report names the rule of each entry".to_owned(),
+            [] => "The report names the rule of each entry".to_owned(),
             ref similar => format!("Similar: {}", similar.join(", ")),
         };
         Err(io::Error::new(

@@ -568,7 +568,7 @@ fn unknown_name(kind: LabelKind, wanted: &str, spellings: &[Spelling], state: &S
     let known: Vec<String> = comparable.map(|known| known.text(state)).collect();
     let advice = match similar_names(wanted, &known)[..] {
         [] if spellings.is_empty() => format!("No {noun} could be read at all"),
-        [] => format!("The table {noun}s lists them"),
+        [] => format!("The {noun}s table lists them"),
         ref similar => format!("Similar: {}", similar.join(", ")),
     };
     let mut message = String::new();

@@ -15,7 +15,7 @@ use crate::facts::partitions::PartitionEntry;
 use crate::facts::traffic::{MessageTraffic, TopicUse};
 use crate::net::pdus::{ForwardedHeader, PduKind};
 use crate::schema::Direction;
-use crate::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST};
+use crate::schema::messages::{FETCH_REQUEST, JOIN_GROUP_REQUEST, OFFSET_FETCH_REQUEST, SYNC_GROUP_REQUEST};
 use crate::state::State;
 use crate::state::cluster::process::ProcessId;
 use crate::state::cluster::quorum_node::QuorumNodeId;
@@ -113,16 +113,24 @@ impl TappedPdu {
         self.api.map(|(key, _)| key)
     }
 
-    /// The latency of the request that this response completes, excluding its long poll. Returns `None` for other PDUs.
+    /// The latency of the request that this response completes, excluding its long poll and its time queued behind one.
+    /// Returns `None` for other PDUs.
     pub(crate) fn latency(&self) -> Option<TimeDelta> {
         let (total, timing) = self.timing?;
-        Some((total - timing.long_poll).max(TimeDelta::ZERO))
+        Some((total - timing.long_poll - timing.behind_hold).max(TimeDelta::ZERO))
     }
 
     /// The time of the first byte of the request that this response completes, or else the time of this PDU.
     pub(crate) fn began_at(&self) -> Timestamp {
         self.timing
             .map_or(self.frame_ref.time, |(total, _)| self.frame_ref.time - total)
+    }
+
+    /// Whether the PDU belongs to a JoinGroup or SyncGroup request, which waits for the other members of its group.
+    pub(crate) fn waits_for_group(&self) -> bool {
+        [JOIN_GROUP_REQUEST.key, SYNC_GROUP_REQUEST.key]
+            .map(Some)
+            .contains(&self.api_key())
     }
 
     /// Whether the PDU is a Fetch request of a broker or controller, or the response to one.

@@ -57,7 +57,7 @@ fn the_command_prints_the_same_report_as_the_library() {
 
 #[test]
 fn quiet_leaves_out_the_overview() {
-    let whole = run(&[WITH_PROBLEM]).stdout;
+    let whole = run(&["-v", WITH_PROBLEM]).stdout;
     let (verdict, _) = whole
         .split_once("\nOverview of the components involved.")
         .expect("a report has an overview");

@@ -9,7 +9,7 @@ use crate::support::frames::frames_in;
 use crate::support::recordings::{
     only_alarm, problem_rules, read_capture, relocated, report_of_frames, report_of_sorted,
 };
-use crate::support::reports::report;
+use crate::support::reports::{report, verbose};
 use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 use crate::support::scenes::clients::{exchange_produce, produce_request, produce_response};
 use crate::support::scenes::messages::{accepted, heartbeat, incarnation, registration, rejected, unfenced};
@@ -44,7 +44,7 @@ fn a_rolling_restart_has_no_entry_and_leads_the_timeline() {
         "Broker 3 was restarted (down for 16 s)",
     ];
     assert_eq!(restarts(&report), expected);
-    let text = report.to_string();
+    let text = verbose(&report);
     assert!(expected.iter().all(|event| text.contains(event)), "{text}");
     assert_eq!(report.tables["groups"][0]["state"].to_string(), "");
 }
@@ -168,7 +168,7 @@ fn a_broken_link_between_brokers_is_one_entry() {
     let outage = only_alarm(&report);
     assert_eq!(
         &*outage.text,
-        "10.83.0.2:9091 receives Fetch requests but does not respond to them"
+        "10.83.0.2:9091 receives Fetch requests but does not respond to them in time"
     );
     assert!(outage.remedy.starts_with("Check the network"), "{outage}");
     for victim in ["cannot commit offsets", "cannot produce"] {
@@ -186,7 +186,7 @@ fn an_outage_that_is_over_is_told_in_the_past_tense() {
     let outage = only_alarm(&report);
     assert_eq!(
         &*outage.text,
-        "10.83.0.2:9091 received Fetch requests but did not respond to them. It works again at the end of the capture"
+        "10.83.0.2:9091 received Fetch requests but did not respond to them in time. It works again at the end of the capture"
     );
     assert_eq!(
         &*outage.related[0].text,

@@ -13,6 +13,7 @@ use crate::support::recordings::{
     alarms, recording, relocated, report_of_case, report_of_file, report_of_frames, report_of_recording, rules,
     with_snap_length,
 };
+use crate::support::reports::verbose;
 use crate::support::sections::ReportSection::{Notes, Problems, Resolved, Warnings};
 use crate::support::sections::{ReportSection, listed_entries, listed_rules};
 
@@ -193,7 +194,7 @@ const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
         "streams-changelog-partitions",
         Problems,
         "rebalance_stuck",
-        "the log of the group's leader",
+        "the group leader's log",
     ),
     ("timestamps-in-seconds", Problems, "old_timestamps", "passes seconds"),
     (
@@ -386,7 +387,7 @@ fn a_fault_that_only_looks_like_a_known_one_is_not_blamed_on_its_cause() {
         for (_, entry) in listed_entries(&report) {
             assert_eq!((entry.certainty, &entry.cause), (Certainty::Symptom, &None), "{name}");
         }
-        assert!(!report.to_string().contains(false_cause), "{name}: {report}");
+        assert!(!verbose(&report).contains(false_cause), "{name}: {report}");
     }
 }
 

@@ -7,6 +7,7 @@ use kraft::Verdict;
 use crate::support::capture_writer::CaptureWriter;
 use crate::support::crowds::{exchange, produce, run_job};
 use crate::support::recordings::{alarms, report_of_written};
+use crate::support::reports::verbose;
 
 const DENIED: i16 = 29;
 
@@ -50,7 +51,7 @@ fn a_warning_that_has_ended_outlasts_resolved_problems_whose_loss_leaves_the_rep
     // An eighth is evicted, which includes one tally.
     assert_eq!(report.rows_omitted["episodes"], 1_299);
     assert_eq!(report.rows_omitted["notes"], 10_500 - 1_299 - 999);
-    assert!(report.to_string().contains("lacks at least 8202"), "{report}");
+    assert!(verbose(&report).contains("lacks at least 8202"), "{report}");
 }
 
 #[test]

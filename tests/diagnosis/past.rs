@@ -7,7 +7,7 @@ use kraft::Verdict;
 use kraft::internals::net::recognize::Side;
 
 use crate::support::consumer::Consumer;
-use crate::support::reports::report;
+use crate::support::reports::{report, verbose};
 use crate::support::scenario::{ConnectionHandle, HOST_2, Scenario};
 use crate::support::scenes::clients::{produce_request, produce_response};
 use crate::support::scenes::messages::{accepted, heartbeat, registration, rejected, unfenced};
@@ -154,7 +154,7 @@ fn a_pause_that_may_be_intended_is_resolved_and_counted_in_the_headline() {
     assert_eq!(reported_rules(consumer.scenario), ["[member_idle]"]);
     expect!["resolved, 185 s: Consumer worker sent heartbeats to group billing, but the capture has no Fetch from it for 185 s. It was over by 22:16:40"].assert_eq(&entries_after_recovery(&mut consumer, 3));
 
-    let text = report(&scenario).to_string();
+    let text = verbose(&report(&scenario));
     assert_eq!(
         text.lines().next(),
         Some("No problems detected. 1 pause is listed under Resolved.")

@@ -536,10 +536,9 @@ fn the_hidden_columns_of_the_profile_have_ports_broker_and_group() {
 /// Each column needs an explicit width in the profile, because Wireshark's default truncates its contents.
 #[test]
 fn the_profile_leaves_room_for_the_info_column() {
-    /// That of a 14-inch laptop.
-    const SCREEN_WIDTH: u32 = 1512;
-    /// Enough for the example of the README, up to `two brokers have node.id 1`.
-    const INFO_WIDTH: u32 = 882;
+    const SCREEN_WIDTH: u32 = 1440;
+    /// Enough for the example of the README, up to `two brokers have node.`.
+    const INFO_WIDTH: u32 = 810;
     let columns = read(&profile().join("preferences"));
     let widths = read(&profile().join("recent"));
     let formats = columns

@@ -84,7 +84,7 @@ fn report_text(capture: &Path) -> String {
     let mut report = tshark_report(capture);
     let mut text = Vec::new();
     let written = if IN_DETAIL.contains(&name(capture)) {
-        report.write_text(Style::PLAIN, &mut text)
+        report.write_verbose_text(Style::PLAIN, &mut text)
     } else {
         report.write_verdict(Style::PLAIN, &mut text)
     };

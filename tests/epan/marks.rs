@@ -56,7 +56,11 @@ fn the_proof_of_each_entry_has_its_number_and_severity_and_no_other_number_occur
             assert!(marked.keys().copied().eq(1..=entries.len()), "{}", name(capture));
             for (entry, frames) in entries.iter().zip(marked.values()) {
                 assert!(entry.proof.iter().all(|item| frames.contains(&item.frame)), "{entry}");
-                assert!(frames.contains(&entry.first_frame), "{entry}");
+                let numbers = entry.proof_filter.split(|c: char| !c.is_ascii_digit());
+                let printed: BTreeSet<u32> = numbers.filter_map(|number| number.parse().ok()).collect();
+                assert!((1..=5).contains(&printed.len()) && printed.is_subset(frames), "{entry}");
+                // The check of a state chooses its own evidence.
+                assert!(entry.count.is_none() || frames.contains(&entry.first_frame), "{entry}");
             }
         }
     });
@@ -94,8 +98,12 @@ fn a_state_that_only_the_report_finds_is_an_expert_error_with_its_first_sentence
         ("frames", json!({"filter": "kraft.problem"})),
     ]);
     assert_eq!(
-        rows.to_string().matches("\"[Problem 1] ").count(),
+        rows.to_string().matches("\"[Problem 1").count(),
         frames(&file, "kraft.problem").len()
+    );
+    assert!(
+        rows.to_string()
+            .contains("\"[Problem 1: The group still commits offset 3 of pill-0] OffsetCommit")
     );
 }
 
@@ -164,4 +172,35 @@ fn tshark_warns_once_if_its_first_pass_is_asked_for_marks() {
     );
     assert_eq!(warnings(&["-2Y", "kraft.problem"]), "");
     assert_eq!(warnings(&["-V"]), "");
+}
+
+#[test]
+fn packet_loss_marks_the_retransmissions_and_the_tree_says_so() {
+    let file = readable("captures/faults/slow-packet-loss.pcap");
+    let marked = frames(&file, "kraft.problem == 1");
+    assert_eq!(marked.len(), 88);
+    let repeated = "kraft.problem == 1 and (tcp.analysis.retransmission or tcp.analysis.out_of_order)";
+    assert_eq!(frames(&file, repeated), marked);
+    let tree = tshark().run(&["-2Vr", &file, "-Y", "kraft.problem"]);
+    assert_eq!(tree.matches("[Problem 1: TCP retransmits a segment]").count(), 88);
+}
+
+#[test]
+fn the_severity_that_the_user_chooses_holds_for_the_row_of_each_problem() {
+    let file = readable(POISON_PILL);
+    let preference = r#"uat:expert_severity:"kraft.expert.problem","Note""#;
+    let lists_problem = |level| {
+        tshark()
+            .run(&["-o", preference, "-2qr", &file, "-z", level])
+            .contains("Problem 1")
+    };
+    assert_eq!(["expert,note", "expert,warn"].map(lists_problem), [true, false]);
+}
+
+#[test]
+fn verbose_adds_the_overview_and_may_precede_a_filter() {
+    let file = readable(POISON_PILL);
+    let has_overview = |option| tshark().run(&["-qr", &file, "-z", option]).contains("\nOverview");
+    let options = ["kraft,report", "kraft,report,verbose", "kraft,report,verbose,tcp"];
+    assert_eq!(options.map(has_overview), [false, true, true]);
 }

@@ -173,7 +173,9 @@ fn tshark_narrows_a_report_like_the_command() {
         printed,
         tshark().run_command(&["--client", "shop@10.20.0.11", "--topic", "orders", &file])
     );
-    assert!(printed.starts_with("Narrowed to client shop@10.20.0.11, topic orders, which hides 1 problem."));
+    assert!(
+        printed.starts_with("1 problem.\nNarrowed to client shop@10.20.0.11, topic orders, which hides 1 problem.")
+    );
 
     let filtered = tshark().run(&["-qr", &file, "-z", "kraft,report,ip.addr==10.20.0.12"]);
     assert!(

@@ -108,7 +108,7 @@ fn wireshark_shows_no_password_that_a_server_repeats() {
         );
     }
     let file = tshark().write("echoes.pcap", &writer.finish());
-    let report_options = ["-q", "-z", "kraft,report", "-z", "expert"];
+    let report_options = ["-q", "-z", "kraft,report,verbose", "-z", "expert"];
     for output in [
         &[][..],
         &["-V"],

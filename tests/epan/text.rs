@@ -13,6 +13,7 @@ use kraft::internals::util::time::TimeDelta;
 
 use super::report::tshark_report;
 use crate::support::corpus::{all_captures, in_parallel, name};
+use crate::support::reports::verbose;
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{table, totals};
 
@@ -51,7 +52,7 @@ fn only_a_healthy_report_begins_with_no_problems_detected() {
             Verdict::Incomplete => "No problems in the traffic that could be read.\nKafka, ",
             Verdict::Warnings => "No problems, but there are warnings.\nKafka, ",
             Verdict::NoKafka => "No Kafka messages found",
-            Verdict::Problems => "Kafka, ",
+            Verdict::Problems => &format!("{} problem", report.problems.len()),
         };
         assert!(report.to_string().starts_with(beginning), "{report}");
         assert_eq!(
@@ -66,7 +67,7 @@ fn only_a_healthy_report_begins_with_no_problems_detected() {
 fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
     in_parallel(&all_captures(), |capture| {
         let report = tshark_report(capture);
-        let text = report.to_string();
+        let text = verbose(&report);
         let timeline = text.split_once("\nTimeline").map_or("", |(_, timeline)| timeline);
         let numbered = [&report.problems, &report.warnings].map(|entries| (1..).map(Some).zip(entries));
         let others = report.resolved.iter().chain(&report.notes).map(|entry| (None, entry));
@@ -84,8 +85,7 @@ fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
             let parts = [
                 format!("\n{margin}{}.\n", entry.text),
                 entry.remedy.to_string(),
-                // A long list of frames is shortened.
-                format!(": {}", entry.filter.split(',').next().unwrap_or_default()),
+                format!("Rule: {}. Filter: {}\n", entry.rule, entry.proof_filter),
             ];
             assert!(parts.iter().all(|part| text.contains(part)), "{entry}\n{text}");
             assert!(!timeline.contains(&format!("{} (", entry.text)), "{entry}\n{text}");
@@ -99,7 +99,7 @@ fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
 
 #[test]
 fn the_timeline_keeps_a_rejection_but_not_its_reason() {
-    let text = tshark_report(Path::new(OLD_BROKER)).to_string();
+    let text = verbose(&tshark_report(Path::new(OLD_BROKER)));
     assert!(
         words(&text).contains("was rejected: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)"),
         "{text}"
@@ -161,13 +161,13 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
     assert!(
         report
             .to_string()
-            .contains("\n     21:04:34 to 21:04:42, 5 times, first in frame 93."),
+            .contains("\n     21:04:34 to 21:04:42. Rule: duplicate_registration."),
         "{report}"
     );
     report.capture.end = report.capture.end.map(|end| end + TimeDelta::from_secs(86_400));
     for part in [
         "21:04:30 to 2026-12-01 21:04:42 UTC",
-        "\n     2026-11-30 21:04:34 to 2026-11-30 21:04:42, 5 times",
+        "\n     2026-11-30 21:04:34 to 2026-11-30 21:04:42. Rule",
     ] {
         assert!(report.to_string().contains(part), "{report}");
     }
@@ -242,7 +242,7 @@ fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
         ]
         .concat();
         tshark()
-            .output_under(&under, &["-q", "-r", &file, "-z", "kraft,report"])
+            .output_under(&under, &["-q", "-r", &file, "-z", "kraft,report,verbose"])
             .0
             .replace("\r\n", "\n")
     };
@@ -355,7 +355,7 @@ pub fn table_of(report: &Report, name: &str) -> String {
 }
 
 fn text_of(report: &Report, style: Style) -> String {
-    written(|out| report.write_text(style, out))
+    written(|out| report.write_verbose_text(style, out))
 }
 
 fn written(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {

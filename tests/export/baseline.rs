@@ -43,12 +43,7 @@ fn a_changed_producer_differs_only_in_what_has_changed() {
 }
 
 #[test]
-fn each_regression_of_an_integration_test_is_named() {
-    let mut all = lines("runs/orders.pcap");
-    for change in ["header-on-half", "no-close", "reset-latest"] {
-        all.push(format!("{change}:"));
-        all.extend(differences("runs/orders.pcap", &format!("runs/orders-{change}.pcap")));
-    }
+fn an_integration_test_has_its_settings_and_record_shapes() {
     expect_test::expect![[r#"
         client billing: API ApiVersions
         client billing: API Fetch
@@ -94,7 +89,18 @@ fn each_regression_of_an_integration_test_is_named() {
         client setup: authentication none
         client setup: creates topic orders-<uuid> with partitions 3
         client setup: creates topic orders-<uuid> with replication factor 1
-        client setup: creates topic orders-<uuid> with retention.ms=-1
+        client setup: creates topic orders-<uuid> with retention.ms=-1"#]]
+    .assert_eq(&lines("runs/orders.pcap").join("\n"));
+}
+
+#[test]
+fn each_regression_of_an_integration_test_is_named() {
+    let mut all = Vec::new();
+    for change in ["header-on-half", "no-close", "reset-latest"] {
+        all.push(format!("{change}:"));
+        all.extend(differences("runs/orders.pcap", &format!("runs/orders-{change}.pcap")));
+    }
+    expect_test::expect![[r#"
         header-on-half:
         -client checkout: produces orders-<uuid> with header traceparent on all records
         +client checkout: produces orders-<uuid> with header traceparent on some records

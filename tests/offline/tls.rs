@@ -11,6 +11,7 @@ use crate::docs::testing_page::empty_folder;
 use crate::support::command::{run, run_with_input};
 use crate::support::random::Random;
 use crate::support::recordings::{only_alarm, read_capture};
+use crate::support::reports::verbose;
 use crate::support::secrets_capture::SecretsCapture;
 
 const VARIETY: &str = "captures/tls/variety.pcapng";
@@ -208,7 +209,7 @@ fn other_protocols_stay_out_of_the_report() {
     for reader in [Reader::new().file(HTTPS), Reader::new().file(HTTPS).port(443)] {
         let report = reader.report().expect("it is a capture");
         assert_eq!(report.verdict, Verdict::NoKafka, "{report}");
-        assert!(!report.to_string().contains("443"), "{report}");
+        assert!(!verbose(&report).contains("443"), "{report}");
     }
 
     // Each session is decrypted, also the resumed ones. They use a port of Kafka for something else.

@@ -24,7 +24,7 @@ use kraft::Importance;
 use crate::support::batches::{METADATA_TOPIC, batch, fetch_response, metadata_record, record};
 use crate::support::consumer::{Consumer, billing, offset_commit, orders};
 use crate::support::recordings::report_of_recording;
-use crate::support::reports::{report, timeline};
+use crate::support::reports::{report, timeline, verbose};
 use crate::support::scenario::{CONTROLLER_2, HOST_1, Scenario};
 use crate::support::scenes::changes::{BROKER, DELETE, SET, TOPIC, alter_config, exchange};
 use crate::support::scenes::progress::{NOTHING, fetch_as_follower};
@@ -215,7 +215,7 @@ fn a_cut_timeline_keeps_a_change_before_later_routine_events() {
             .with_member_id("b".into());
         exchange(&mut scenario, 0, &request, &LeaveGroupResponse::default());
     }
-    let text = report(&scenario).to_string();
+    let text = verbose(&report(&scenario));
     assert!(text.contains("more events"), "{text}");
     assert!(
         text.contains("Config retention.ms of topic orders was set to 1"),
@@ -278,7 +278,7 @@ fn the_timeline_has_the_changes_of_an_admin_client() {
         changes.map(|event| event.text.to_string()).collect::<Vec<_>>(),
         expected.map(|change| format!("{change} by cleanup-job on 127.0.0.1"))
     );
-    assert!(report.to_string().contains("Seen working: 1 partition writer."));
+    assert!(report.to_string().contains("Seen working: 1 producer."));
 }
 
 /// The events of a scenario that are no errors and not about the quorum, with `admin` in place of the client and its host.

@@ -7,11 +7,12 @@ use std::path::Path;
 use kraft::{ReadStep, Reader, Report, Style};
 
 use crate::support::corpus::{all_captures, in_parallel, regression_captures};
+use crate::support::reports::verbose;
 use crate::support::uniform_names;
 
 /// The report as text, as each table, as JSON and as a page.
 fn all_output(report: &Report) -> String {
-    let mut out = report.to_string().into_bytes();
+    let mut out = verbose(report).into_bytes();
     for name in Report::table_names() {
         report
             .write_tables(&[name], Style::PLAIN, &mut out)

@@ -1,5 +1,6 @@
 //! Tests of the report and its tables, on synthetic scenarios and on captures.
 
+mod brief;
 mod changes;
 mod events;
 mod headline;
@@ -8,6 +9,7 @@ mod mask;
 mod numbers;
 mod overview;
 mod parts;
+mod proof;
 mod quorum;
 mod rebalances;
 mod recordings;

@@ -7,6 +7,7 @@ use kraft::{Cell, Cells, ComponentKind, Entry, Report, Style};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
 use crate::support::produce;
+use crate::support::reports::verbose;
 
 const LATE_POLL: &str = "faults/clients-late-poll.pcap";
 
@@ -44,7 +45,7 @@ fn sum(report: &Report, table: &str, key: &str) -> u64 {
 fn every_overview_fits_120_columns_and_agrees_with_its_report() {
     in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
         let report = kraft::report(capture).expect("the bundled capture should be readable");
-        let text = report.to_string();
+        let text = verbose(&report);
         let mut verdict = Vec::new();
         report
             .write_verdict(Style::PLAIN, &mut verdict)
@@ -124,7 +125,7 @@ fn unhealthy_rows_come_first_and_omitted_rows_are_counted() {
     // With problems, the healthy rows would be left out.
     report.problems.clear();
 
-    let text = report.to_string();
+    let text = verbose(&report);
     let lines = section(&text, "Clients");
     assert!(lines[1].starts_with("  worker-2  problem"), "{text}");
     assert_eq!(
@@ -212,7 +213,7 @@ fn an_error_is_shown_even_if_it_is_no_problem() {
         "Metadata | jobs | 1 | note"
     );
     assert!(
-        section(&report.to_string(), "Errors")[1].contains(" UNKNOWN_TOPIC_OR_PARTITION "),
+        section(&verbose(&report), "Errors")[1].contains(" UNKNOWN_TOPIC_OR_PARTITION "),
         "{report}"
     );
 }

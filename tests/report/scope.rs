@@ -5,6 +5,7 @@ use kraft::{Cells, Entry, Narrowing, Reader, Report, Verdict, report_from};
 use crate::support::command::{run, run_with_input};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures, sample};
 use crate::support::recordings::read_capture;
+use crate::support::reports::verbose;
 use crate::support::scenes::producers::{TOPIC_AUTHORIZATION_FAILED, producers, three_producers};
 
 fn of_client(capture: &[u8], client: &str) -> std::io::Result<Report> {
@@ -81,7 +82,9 @@ fn a_narrowed_report_keeps_the_numbers_of_its_problems_and_says_what_it_hides() 
         assert_eq!(narrowed.problems, std::slice::from_ref(problem));
         let text = narrowed.to_string();
         let number = problem.number.expect("a problem has a number");
-        assert!(text.starts_with(&format!("Narrowed to client {client}, which hides 1 problem.\n")));
+        assert!(text.starts_with(&format!(
+            "1 problem.\nNarrowed to client {client}, which hides 1 problem.\n"
+        )));
         assert!(text.contains(&format!("Problems\n  {number}. ")), "{text}");
     }
 }
@@ -105,10 +108,7 @@ fn clients_with_one_id_are_told_apart_by_their_addresses() {
         assert_eq!(healthy.verdict, Verdict::Ok);
         assert_eq!(column(&healthy.tables["clients"], "address"), ["10.20.0.12"]);
         assert_eq!(healthy.hidden.problems, 2);
-        assert!(
-            healthy.to_string().contains("Seen working: 1 partition writer."),
-            "{healthy}"
-        );
+        assert!(healthy.to_string().contains("Seen working: 1 producer."), "{healthy}");
     }
 }
 
@@ -135,7 +135,7 @@ fn a_name_that_matches_nothing_is_an_error_that_suggests_similar_ones() {
             "no client web@10.20.0.11. Similar: web@10.20.0.10, shop@10.20.0.11, shop@10.20.0.12",
         ),
         ("--topic", "order", "no topic order. Similar: orders"),
-        ("--topic", "xyz", "no topic xyz. The table topics lists them"),
+        ("--topic", "xyz", "no topic xyz. The topics table lists them"),
         ("--group", "billing", "no group billing. No group could be read at all"),
     ] {
         let outcome = run_with_input(&[option, name, "-"], &capture);
@@ -186,7 +186,9 @@ fn a_problem_stays_if_the_capture_links_it_to_the_name_only_indirectly() {
 fn the_name_in_a_masked_report_is_masked() {
     let outcome = run_with_input(&["--mask", "--client", "shop@10.20.0.11", "-"], &three_producers());
     assert!(
-        outcome.stdout.starts_with("Narrowed to client client-1@host-1,"),
+        outcome
+            .stdout
+            .starts_with("1 problem.\nNarrowed to client client-1@host-1,"),
         "{outcome:?}"
     );
     assert!(!outcome.stdout.contains("shop") && !outcome.stdout.contains("10.20.0."));
@@ -243,9 +245,7 @@ fn an_allowed_problem_does_not_excuse_a_truncated_file() {
 fn with_a_problem_the_overview_has_only_the_rows_involved_and_counts_the_others() {
     let mut clients = vec![("healthy", 0); 30];
     clients.push(("web", TOPIC_AUTHORIZATION_FAILED));
-    let text = report_from(&producers(&clients)[..])
-        .expect("it is a capture")
-        .to_string();
+    let text = verbose(&report_from(&producers(&clients)[..]).expect("it is a capture"));
     assert!(!text.contains("healthy"), "{text}");
     // A row in Clients and in Producers for each healthy client, the topic, and the server.
     assert!(

@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use crate::support::batches::{METADATA_TOPIC, batch, fetch_response, record, register};
 use crate::support::consumer::{Consumer, orders};
-use crate::support::reports::{cells, first_cell, problem_rules, report, rows, timeline};
+use crate::support::reports::{cells, first_cell, problem_rules, report, rows, timeline, verbose};
 use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 use crate::support::scenes::group::consume_with_lag;
 use crate::support::scenes::messages::{accepted, heartbeat, incarnation, registration, rejected, unfenced};
@@ -336,7 +336,7 @@ fn a_topic_id_gives_way_to_the_name_in_a_later_response() {
     scenario.respond(connection, &MetadataResponse::default().with_topics(vec![topic]));
     let report = report(&scenario);
     assert!(report.problems[0].text.contains("orders-0"), "{report}");
-    assert!(!report.to_string().contains("AAAAAAAA"), "{report}");
+    assert!(!verbose(&report).contains("AAAAAAAA"), "{report}");
 }
 
 #[test]

@@ -81,6 +81,8 @@ fn two_brokers_with_one_id_have_a_lane_each_and_both_are_in_the_proof() {
         [0, 1, 1]
     );
     expect_test::expect![[r#"
+        92 broker 1 at 127.0.0.1:19094 -> 127.0.0.1:9093 BrokerRegistration v4 request
+        93 broker 1 at 127.0.0.1:19094 <- 127.0.0.1:9093 BrokerRegistration v4 response: DUPLICATE_BROKER_REGISTRATION (101)
         95 broker 1 at 127.0.0.1:19092 -> 127.0.0.1:9093 BrokerHeartbeat v1 request
         96 broker 1 at 127.0.0.1:19092 <- 127.0.0.1:9093 BrokerHeartbeat v1 response
         122 broker 1 at 127.0.0.1:19094 -> 127.0.0.1:9093 BrokerRegistration v4 request
@@ -120,7 +122,8 @@ fn a_refused_address_is_shown_with_the_response_that_advertised_it() {
     expect_test::expect![[r#"
         8 orders-app (127.0.0.1) -> 127.0.0.1:9192 Metadata v13 request
         12 orders-app (127.0.0.1) <- 127.0.0.1:9192 Metadata v13 response
-        17 orders-app (127.0.0.1) <- 127.0.0.1:9999 TCP: refuses the connection
+        17 127.0.0.1 <- 127.0.0.1:9999 TCP: refuses the connection
+        124 127.0.0.1 <- 127.0.0.1:9999 Connection attempts fail
     "#]]
     .assert_eq(&proof(&report("faults/clients-wrong-address").problems[0]));
 }

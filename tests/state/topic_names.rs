@@ -60,7 +60,7 @@ fn errors_before_and_after_the_name_have_one_row_and_one_entry() {
     assert_eq!(cells(&errors, &["Resource", "Responses"]), ["orders-0 | 7"]);
     let report = report(&scenario);
     assert_eq!(report.problems.len(), 1, "{report}");
-    assert!(report.problems[0].text.contains("for orders 7 times"), "{report}");
+    assert!(report.problems[0].text.contains("for orders (7 times"), "{report}");
 }
 
 #[test]

@@ -21,6 +21,15 @@ pub fn report(scenario: &Scenario) -> Report {
     run_tap(scenario, REPORT_TAP, |_| true).report(&scenario.analysis, None)
 }
 
+/// The text of a report with all its sections.
+pub fn verbose(report: &Report) -> String {
+    let mut text = Vec::new();
+    report
+        .write_verbose_text(kraft::Style::PLAIN, &mut text)
+        .expect("writing to a Vec cannot fail");
+    String::from_utf8(text).expect("a report is UTF-8")
+}
+
 /// A cell in the first row of a table.
 pub fn first_cell(scenario: &Scenario, table: &str, column: &str) -> String {
     rows(scenario, table, |_| true)[0][column].clone()

@@ -97,7 +97,8 @@ Exit status:
 /// Diagnoses Kafka from a capture of its traffic
 ///
 /// Reads captures from tcpdump, dumpcap or Wireshark, and reports the problems that remain at the end, how to fix
-/// them, which traffic could not be read, and an overview of what each client and node did. It needs no Wireshark, and little memory however large the captures are.
+/// them, and which traffic could not be read. With --verbose, or if nothing is wrong, it adds an overview of what each client and
+/// node did. It needs no Wireshark, and little memory however large the captures are.
 /// On a terminal, the text is colored unless NO_COLOR is set. Without a command, it runs "report".
 #[derive(Debug, Parser)]
 #[command(name = "kraftshark", version, max_term_width = 100)]
@@ -373,9 +374,13 @@ pub struct ReportOptions {
     #[arg(value_parser = PossibleValuesParser::new(Report::table_names().chain(["all"])))]
     pub table: Vec<String>,
 
-    /// Print only the verdict and its entries, without the overview
+    /// Print only the verdict and all its entries, without tables and events
     #[arg(long, short, conflicts_with_all = ["json", "html", "table"])]
     pub quiet: bool,
+
+    /// Also print the resolved problems, the notes and the whole overview
+    #[arg(long, short, conflicts_with_all = ["json", "html", "table", "quiet"])]
+    pub verbose: bool,
 
     /// Exit with 1 if there are problems, and with 3 if the analysis is incomplete
     #[arg(long, value_name = "LEVEL", num_args = 0..=1, require_equals = true, default_missing_value = "problems")]

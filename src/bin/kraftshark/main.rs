@@ -158,6 +158,8 @@ fn print_report(report: &Report, arguments: &ReportArguments) -> io::Result<()> 
                 print_message(entry);
             }
         }
+    } else if options.verbose {
+        report.write_verbose_text(Style::of_stdout(), &mut out)?;
     } else if options.quiet {
         report.write_verdict(Style::of_stdout(), &mut out)?;
     } else {

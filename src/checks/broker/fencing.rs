@@ -154,7 +154,9 @@ fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
                 id
             ),
         };
-        let failure = Failure::new(&HEARTBEATS_STOPPED, state.capture.pdus.pdu_ref(heartbeat)?)
+        let last = state.capture.pdus.pdu_ref(heartbeat)?;
+        let failure = Failure::new(&HEARTBEATS_STOPPED, last)
+            .shown_by(last, say!("Last heartbeat of broker {id}", id))
             .saying(text, SILENCE_REMEDY)
             .lasting(Persistence::Final);
         Some((Component::Broker(process.node), failure))
@@ -208,9 +210,12 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
     let state = context.state;
     let at = context.pdu_ref();
     let text = say!("Broker {id} sent no heartbeat {long}", id, long = Extent::HowLong);
+    let before = state.capture.pdus.pdu_ref(previous).unwrap_or(at);
     let failure = Failure::new(&HEARTBEATS_STOPPED, at)
+        .shown_by(at, "First heartbeat after the gap")
+        .shown_by(before, "Last heartbeat before the gap")
         .saying(text, SILENCE_REMEDY)
-        .since(state.capture.pdus.pdu_ref(previous).unwrap_or(at))
+        .since(before)
         .lasting(Persistence::Final);
     out.episode(Component::Broker(context.cluster().node(id)), failure)
         .because(cause);

@@ -7,7 +7,7 @@ mod fencing;
 mod forwarding;
 mod heartbeat;
 mod listeners;
-mod metadata_log;
+pub(crate) mod metadata_log;
 mod migration;
 mod processes;
 mod replicas;

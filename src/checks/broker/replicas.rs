@@ -19,7 +19,7 @@ use crate::thresholds::{BRIEF, METADATA_AGE, PATIENCE, WINDOW};
 
 rules! {
     symptom PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
-    symptom UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader";
+    symptom UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader", restates("lost_in_unclean_election");
     symptom ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";
     symptom REPLICA_OUT_OF_SYNC = "replica_out_of_sync", "Broker is outside the in-sync replicas", state, outage;
     warning ISR_SHRUNK = "isr_shrunk", "Partition's ISR has shrunk and has not recovered", state, consequence;
@@ -209,7 +209,11 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (NodeId, Failure)>
 fn out_of_sync(node: NodeId, Absences { target, replica, count }: Absences, state: &State) -> Failure {
     let id = node.id;
     let more = (count > 1).then(|| say!(" and {others} more", others = count - 1));
-    let failure = Failure::repeated(&REPLICA_OUT_OF_SYNC, replica.occurrences).lasting(Persistence::Final);
+    let reason = say!("The ISR of {target} lacks broker {id}", target, id);
+    let failure = Failure::repeated(&REPLICA_OUT_OF_SYNC, replica.occurrences)
+        .shown_by(replica.occurrences.first, reason.clone())
+        .shown_by(replica.occurrences.last, reason)
+        .lasting(Persistence::Final);
     if has_dropped_out(node, &replica, state) {
         let text = say!(
             "Broker {id} has dropped out of the in-sync replicas (ISR) of {target}{more}, and has not returned",

@@ -76,7 +76,7 @@ fn behind(context: &Context, partitions: &[FetchedPartition], out: &mut Recorder
         return;
     };
     for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
-        let now = LagSample::of(fetched, context.now);
+        let now = LagSample::of(fetched, context.pdu_ref());
         let target = fetched.target;
         let pace = known.partitions.all().get(&target).and_then(GroupProgress::fetch_trend);
         if LagTrend::after(pace, now).is_falling_behind() {
@@ -146,7 +146,7 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
     let earlier = progress.restarts.as_deref()?.starts.occurrences.last;
     let reached = progress.fetch_trend()?.last;
     let end = reached.offset.min(fetched.end_offset);
-    if resuming.committed.is_some() || reached.time - earlier.time < STALE || end <= fetched.fetch_offset {
+    if resuming.committed.is_some() || reached.response.time - earlier.time < STALE || end <= fetched.fetch_offset {
         return None;
     }
     let group = resuming.group;

@@ -84,7 +84,12 @@ fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response:
         long = Extent::HowLong,
         end = measured(end)
     );
-    let failure = Failure::new(&FETCH_STALLED, response);
+    let reason = say!(
+        "The Fetch makes no progress, although {target} ends at {end}",
+        target,
+        end
+    );
+    let failure = Failure::new(&FETCH_STALLED, response).shown_by(response, reason);
     if matches!(reader, ReaderId::Replica(_)) {
         let remedy = "Check its log for ReplicaFetcher messages, and the replication throttles (kafka-configs.sh)";
         return failure.saying(text, remedy).normal_for(STALE);

@@ -15,7 +15,7 @@ use crate::facts::errors::TopicPartition;
 use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
 use crate::state::connection::Connection;
-use crate::state::group::{ConsumerGroup, GroupProgress, GroupState};
+use crate::state::group::{CommittedOffset, ConsumerGroup, GroupProgress, GroupState, Standstill};
 use crate::state::partition::ConsumedPartition;
 use crate::thresholds::{LONG_STANDSTILL, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, STALE};
 use crate::util::name::{Endpoint, Name};
@@ -23,7 +23,7 @@ use crate::util::time::TimeDelta;
 
 rules! {
     symptom OFFSET_STANDSTILL = "offset_standstill", "Group's committed offset does not advance while the log grows", state,
-        consequence;
+        consequence, restates("backlog_growing");
 }
 
 /// Where to look if a consumer stays at one record.
@@ -139,7 +139,8 @@ impl<'a> StandstillFinder<'a> {
             detail
         );
 
-        let failure = Failure::new(&OFFSET_STANDSTILL, last)
+        let failure = self
+            .failure(target, standstill, committed, fetching)
             .saying(text, remedy)
             .since(since)
             .lasting(Persistence::Final)
@@ -150,6 +151,44 @@ impl<'a> StandstillFinder<'a> {
             Fetching::Unknown => failure.uncertain(true),
         };
         Some((committed.offset, failure))
+    }
+
+    /// The failure with its packets: the same committed offset twice, the start of the wait, and a commit
+    /// of other partitions.
+    fn failure(
+        &self,
+        target: TopicPartition,
+        standstill: &Standstill,
+        committed: CommittedOffset,
+        fetching: Fetching,
+    ) -> Failure {
+        let position = |still| {
+            say!(
+                "Group {group} is {still}at {place}",
+                group = self.name,
+                still,
+                place = offset_in(target, committed.offset)
+            )
+        };
+        let waiting = say!(
+            "Records are waiting: {target} has reached offset {end}",
+            target,
+            end = standstill.first_end
+        );
+        let failure = Failure::new(&OFFSET_STANDSTILL, committed.response)
+            .shown_by(standstill.offset_seen_in, position(""))
+            .shown_by(committed.response, position("still "))
+            .shown_by(standstill.since, waiting);
+        let Fetching::Uncommitted(owner) = fetching else {
+            return failure;
+        };
+        let member = self.group.members.recent().find(|(_, member)| member.client == owner);
+        match member.and_then(|(_, member)| member.last_advance) {
+            Some(commit) if commit.pdu > standstill.since.pdu => {
+                failure.shown_by(commit, say!("The commit does not advance {target}", target))
+            }
+            _ => failure,
+        }
     }
 
     /// Whether the group has members, and is not rebalancing.

@@ -22,7 +22,7 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::library::Library;
 use crate::state::State;
-use crate::state::group::{ClientOccurrences, ConsumerGroup, GroupMember, GroupProgress, Restarts};
+use crate::state::group::{BackwardCommits, ClientOccurrences, ConsumerGroup, GroupMember, GroupProgress, Restarts};
 use crate::state::occurrences::{Occurrences, RepeatedOffset};
 use crate::state::partition::{ConsumedPartition, LastFetch, RecordDefect};
 use crate::thresholds::{PATIENCE, REPEATED, STALE};
@@ -30,7 +30,8 @@ use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 
 rules! {
-    symptom GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state;
+    symptom GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state,
+        restates("backlog_growing");
     symptom COMMITS_STOPPED = "commits_stopped", "Group gets records but no longer commits", state, consequence;
     symptom CONSUMER_RESTART_LOOP = "consumer_restart_loop", "Consumers keep restarting at the same offset", state;
     symptom REFETCH_LOOP = "refetch_loop", "Consumer keeps fetching the same records", state;
@@ -196,7 +197,10 @@ impl Progress<'_> {
             client,
             seconds = Extent::Seconds
         );
+        let place = || offset_in(self.target, committed.offset);
         let failure = Failure::repeated(&GROUP_STUCK, commits)
+            .shown_by(commits.first, say!("The group commits {place}", place = place()))
+            .shown_by(commits.last, say!("The group still commits {place}", place = place()))
             .saying(text, STUCK_REMEDY)
             .of_client(client)
             .lasting(Persistence::Final);
@@ -244,7 +248,8 @@ impl Progress<'_> {
             return None;
         }
 
-        let offset = self.progress.committed?.offset;
+        let committed = self.progress.committed?;
+        let offset = committed.offset;
         // An application may commit once a minute, so it takes two commits to know its pace.
         let is_uncertain = self.progress.advance_count < 2 || self.progress.may_await_timer(waited);
         let text = say!(
@@ -253,7 +258,17 @@ impl Progress<'_> {
             client,
             seconds = Extent::Seconds
         );
+        let position = say!(
+            "The committed offset of {target} is {offset}",
+            target = self.target,
+            offset
+        );
         let failure = Failure::new(&COMMITS_STOPPED, occurrences.last)
+            .shown_by(committed.response, position)
+            .shown_by(
+                occurrences.last,
+                "The consumer still fetches, but has committed nothing new",
+            )
             .saying(text, STUCK_REMEDY)
             .since(occurrences.first)
             .of_client(client)
@@ -273,7 +288,16 @@ impl Progress<'_> {
             stuck = self.describe(client, starts.offset, false),
             often = Extent::HowOften
         );
+        let place = || offset_in(self.target, starts.offset);
         let failure = Failure::repeated(&CONSUMER_RESTART_LOOP, starts.occurrences)
+            .shown_by(
+                starts.occurrences.first,
+                say!("A consumer starts at {place}", place = place()),
+            )
+            .shown_by(
+                starts.occurrences.last,
+                say!("A consumer starts at {place} again", place = place()),
+            )
             .saying(text, STUCK_REMEDY)
             .looping(Repeat::at_same_offset())
             .of_client(client);
@@ -317,7 +341,7 @@ impl Progress<'_> {
 
     /// The group has committed a lower offset than before. Once or twice, that is likely a reset.
     fn went_back(&self) -> Option<Failure> {
-        let commits = **self.progress.backward_commits.as_ref()?;
+        let BackwardCommits { commits, from, to } = **self.progress.backward_commits.as_ref()?;
         let (client, _) = self.progress.committed?.by?;
         let text = say!(
             "Group {group} moved its committed offset for {target} backward {often}, so records may be consumed twice",
@@ -326,7 +350,11 @@ impl Progress<'_> {
             often = Extent::HowOften
         );
         let remedy = "Unless the offset was reset on purpose, check which clients commit it, and in which order";
+        let before = say!("The group is at {place}", place = offset_in(self.target, from.offset));
+        let after = say!("The group goes back to {place}", place = offset_in(self.target, to));
         let failure = Failure::repeated(&OFFSET_REWIND, commits)
+            .shown_by(from.response, before)
+            .shown_by(commits.last, after)
             .saying(text, remedy)
             .of_client(client);
         let is_over = self.state.now - commits.last.time >= PATIENCE;
@@ -386,6 +414,8 @@ fn not_fetched(
     );
     let remedy = "If it has paused this partition, check what should resume it";
     let failure = Failure::new(&PARTITION_NOT_FETCHED, latest)
+        .shown_by(last.response, say!("Last Fetch of {target}", target))
+        .shown_by(latest, say!("A later Fetch, without {target}", target))
         .saying(text, remedy)
         .since(last.response)
         .of_client(client);
@@ -410,7 +440,10 @@ fn refetch_loop(
         place = offset_in(target, offset),
         often = Extent::HowOften
     );
+    let reason = say!("The consumer fetches {place} again", place = offset_in(target, offset));
     let failure = Failure::repeated(&REFETCH_LOOP, occurrences)
+        .shown_by(occurrences.first, reason.clone())
+        .shown_by(occurrences.last, reason)
         .saying(text, STUCK_REMEDY)
         .looping(Repeat::at_same_offset())
         .lasting(Persistence::Final);

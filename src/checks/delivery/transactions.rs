@@ -122,7 +122,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             target,
             offset = measured(open.offset)
         );
-        let failure = Failure::repeated(&TRANSACTION_OPEN, open.occurrences)
+        let failure = with_stable_offset(Failure::repeated(&TRANSACTION_OPEN, open.occurrences), target, open)
             .saying(text, remedy)
             .lasting(Persistence::Final);
         out.failure(
@@ -130,6 +130,21 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             failure.uncertain(is_writing || !is_blocked || length < PATIENCE),
         );
     }
+}
+
+/// Cites the first and the last response in which a transaction is open.
+fn with_stable_offset(failure: Failure, target: TopicPartition, open: RepeatedOffset) -> Failure {
+    let reason = |still| {
+        say!(
+            "The last stable offset of {target} is {still}{offset}, below the high watermark",
+            target,
+            still,
+            offset = open.offset
+        )
+    };
+    failure
+        .shown_by(open.occurrences.first, reason(""))
+        .shown_by(open.occurrences.last, reason("still "))
 }
 
 /// A transaction that has blocked a consumer until the response `end`. It was seen open for `length`.
@@ -141,7 +156,7 @@ fn ended_transaction(target: TopicPartition, open: RepeatedOffset, length: TimeD
         seconds = measured(length.as_secs_f64() as i64)
     );
     let remedy = "If that is too long, find out why its producer did not commit or abort it earlier";
-    Failure::new(&TRANSACTION_OPEN, end)
+    with_stable_offset(Failure::new(&TRANSACTION_OPEN, end), target, open)
         .since(open.occurrences.first)
         .saying(text, remedy)
 }

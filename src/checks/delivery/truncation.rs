@@ -94,7 +94,14 @@ fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
         to = measured(to)
     );
     let remedy = "Check unclean.leader.election.enable, min.insync.replicas and acks";
+    let reason = say!(
+        "The log of {target} goes back from offset {from} to {to}",
+        target,
+        from,
+        to
+    );
     Failure::new(&LOG_TRUNCATED, at)
+        .shown_by(at, reason)
         .saying(text, remedy)
         .lasting(Persistence::Damage)
 }

@@ -320,6 +320,7 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
         "Check that the client can resolve this name, and check advertised.listeners on the brokers"
     };
     let mut failure = Failure::new(&NEVER_CONNECTS, context.pdu_ref())
+        .shown_by(context.pdu_ref(), say!("Broker {id} advertises {address}", id, address))
         .saying(text, remedy)
         .lasting(Persistence::Final);
     failure.involved.server = Some(context.server);

@@ -5,7 +5,7 @@ use super::waiting::{given_up, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::diagnosis::component::{Component, Involved};
-use crate::diagnosis::episode::{Detail, Persistence};
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
@@ -27,7 +27,7 @@ rules! {
     note MTU_BLACK_HOLE = "mtu_black_hole", Warn, Sequence,
         "Large packets are lost, but small ones arrive", of_connection, can_end;
     note REQUEST_LOST = "request_lost", Warn, Sequence,
-        "Request on an idle connection does not reach the broker", of_connection, can_end, observation;
+        "Request on an idle connection does not reach the broker", of_connection, can_end, observation, restates("idle_connection_dropped");
 }
 
 /// The remedy for idle connections that are dropped.
@@ -100,6 +100,7 @@ fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> O
         .lasting(Persistence::Damage)
         .may_be_intended(true)
         .uncertain(loss == IdleLoss::Reset && !is_repeated);
+    failure = with_lost_request(failure, context);
     failure.outcome = match encrypted::replaced_connection(context) {
         Some(old) if is_counted(old, endpoint, out) => None,
         None if loss == IdleLoss::GivenUp => Some(NO_RESPONSE_OUTCOME),
@@ -111,6 +112,25 @@ fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> O
     );
     out.failure(endpoint, failure)
         .because(IDLE_CONNECTION_DROPPED.says(cause.likely(), KEEP))
+}
+
+/// Cites the request that was lost, and the end of its wait.
+fn with_lost_request(mut failure: Failure, context: &EventContext) -> Failure {
+    let is_closed = context.after(TcpEvent::Closed).is_some();
+    let request = if is_closed {
+        request_of_client(context)
+    } else {
+        lost_call(context)
+    };
+    if let Some(sent) = request.and_then(|request| context.state.capture.pdus.pdu_ref(request.request)) {
+        failure = failure.shown_by(sent, "Request after the idle time, which gets no response");
+    }
+    let end = if is_closed {
+        "The connection ends without a response"
+    } else {
+        "A new connection works, after a request on the idle one was lost"
+    };
+    failure.shown_by(context.at, end)
 }
 
 /// Small packets do not get lost if the server accepts new connections in between.

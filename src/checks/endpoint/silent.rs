@@ -74,6 +74,7 @@ fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Reco
     let remedy =
         "Check the client log for what it is waiting on, and that response for a throttle time or missing APIs";
     let failure = Failure::new(&CLIENT_SILENT, until)
+        .shown_by(last_response.frame, "The client sends no request after this response")
         .saying(text, remedy)
         .since(last_response.frame)
         .of(Detail::Server(server))

@@ -257,7 +257,7 @@ fn hangs(context: &EventContext) -> Option<Finding> {
     given_up(context).filter(|unacknowledged| *unacknowledged <= 1)?;
     let request = context.pending_request()?;
     let cause = say!(
-        "{server} receives {api} requests but does not respond to them",
+        "{server} receives {api} requests but does not respond to them in time",
         server = context.server,
         api = api_name(request.api.0)
     );
@@ -400,7 +400,15 @@ fn late_response(
     } else {
         SEE_BREAKDOWN
     };
-    let failure = Failure::new(&SLOW_RESPONSES, at).saying(text, remedy);
+    let waited = say!(
+        "The request in frame {frame} has waited for {time}",
+        frame = sent.frame,
+        time = Argument::Time(at.time - request.sent_at)
+    );
+    let failure = Failure::new(&SLOW_RESPONSES, at)
+        .shown_by(at, waited)
+        .shown_by(sent, "The start of the wait")
+        .saying(text, remedy);
     Some(failure.of(Detail::Server(server)).since(first))
 }
 

@@ -147,6 +147,11 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     );
     let remedy = "Check the consumer log, and take a thread dump";
     let failure = Failure::new(&MEMBER_IDLE, member.last_request)
+        .shown_by(since, "Last fetch, commit or assignment of the consumer")
+        .shown_by(
+            member.last_request,
+            "The consumer is still a member, but has not fetched since",
+        )
         .saying(text, remedy)
         .since(since)
         .of_client(member.client);

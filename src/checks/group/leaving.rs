@@ -6,7 +6,7 @@ use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
+use crate::diagnosis::finding::{Finding, Location};
 use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, Sentence, say};
@@ -26,12 +26,12 @@ use crate::util::pdu::FindingId;
 use crate::util::time::TimeDelta;
 
 rules! {
-    symptom MEMBER_TIMED_OUT = "member_timed_out", "Consumer has lost its membership because of a timeout";
+    symptom MEMBER_TIMED_OUT = "member_timed_out", "Consumer drops out of its group";
     symptom MEMBERS_DROPPED = "members_dropped", "Group keeps losing members that have not left";
-    symptom UNPROMPTED_REJOIN = "unprompted_rejoin", "Consumer keeps rejoining its group unprompted";
+    symptom UNPROMPTED_REJOIN = "unprompted_rejoin", "Consumer keeps rejoining its group unprompted", restates("member_timed_out");
     note MAX_POLL_INTERVAL_EXCEEDED = "max_poll_interval_exceeded", Warn, Sequence,
         "Consumer left its group because it did not call poll() in time", can_end;
-    note REJOIN_LOOP = "rejoin_loop", Warn, Sequence, "Consumer keeps leaving and rejoining its group", can_end;
+    note REJOIN_LOOP = "rejoin_loop", Warn, Sequence, "Consumer has to rejoin its group because it polls too late", can_end;
     note MEMBER_SESSION_EXPIRED = "member_session_expired", Warn, Response,
         "Group has removed a consumer that sent no heartbeat", can_end;
     note COMMIT_AFTER_LEAVE = "commit_after_leave", Warn, Response,
@@ -48,7 +48,7 @@ pub(super) fn on_request(context: &Context, request: &GroupRequest, out: &mut Re
     for leaving in request.leaving_members() {
         let member = context.state.member(group, MemberId::of(leaving.member_id));
         let Some(range) = leaving.poll_timeout_reason() else {
-            if let Some(member) = member {
+            if let Some(member) = member.filter(|member| !continues_rejoin_loop(context, member)) {
                 rebalances::on_leave(context, group, member, out);
             }
             continue;
@@ -71,17 +71,29 @@ pub(super) fn on_request(context: &Context, request: &GroupRequest, out: &mut Re
     }
 }
 
+/// Whether a member leaves as it has twice before on this connection. That is counted when it rejoins.
+fn continues_rejoin_loop(context: &Context, member: &GroupMember) -> bool {
+    let earlier = &context.state.connection(context.connection).usage.unexplained_leaves;
+    earlier.len() >= 2 && member.has_outlasted_poll_interval(context.now)
+}
+
 fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Recorder) {
     let client = context.client;
     // In the new protocol, and with other clients than Kafka's own, members do not say why they leave.
     if membership(client, context.state).is_some_and(|membership| membership.is_in_rejoin_loop(context.connection)) {
         let text = say!(
-            "{who} keeps leaving and rejoining group {group}: it likely calls poll() too late for max.poll.interval.ms{limit}",
+            "{who} likely exceeds max.poll.interval.ms{limit} between calls of poll(), so its library leaves group {group}",
             who = consumer(client),
             group,
             limit = shown(request.timeouts.max_poll_interval)
         );
-        timed_out(group, client, REJOIN_LOOP.says(text.likely(), FEWER), out);
+        let observed = say!(
+            "{who} left group {group} and rejoined it {often}",
+            who = consumer(client),
+            group,
+            often = Extent::HowOften
+        );
+        count_leaves(context, group, &observed, REJOIN_LOOP.says(text.likely(), FEWER), out);
     }
 
     let connection = context.state.connection(context.connection);
@@ -100,7 +112,7 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
             often = Extent::HowOften
         );
         let remedy =
-            "Each time, the group rebalances. See in its log why it ends its session or changes its subscription";
+            "Each rejoin triggers a rebalance. Check in its log why it ends its session or changes its subscription";
 
         let failure = Failure::new(&UNPROMPTED_REJOIN, context.pdu_ref()).saying(text, remedy);
         let mut episode = out.episode(Component::Group(group), failure.of_client(client).setback());
@@ -165,12 +177,18 @@ pub(super) fn on_response(
         return None;
     }
     let text = say!(
-        "{who} has left group {group} before its commit: it likely calls poll() too late for max.poll.interval.ms",
+        "{who} has left group {group} before its commit: it likely exceeds max.poll.interval.ms between calls of poll()",
         who = consumer(client),
         group
     );
     let cause = COMMIT_AFTER_LEAVE.at(range, text.likely(), FEWER);
-    timed_out(group, client, cause, out)
+    Some(count_leaves(
+        context,
+        group,
+        &lost_membership(group, client),
+        cause,
+        out,
+    ))
 }
 
 /// A timeout is only over if its consumer has been a stable member since.
@@ -210,7 +228,7 @@ fn on_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Re
         often = Extent::HowOften,
         client
     );
-    let remedy = "See the end of the logs of these consumers";
+    let remedy = "Check the end of the logs of these consumers";
 
     let failure = Failure::new(&MEMBERS_DROPPED, context.pdu_ref()).saying(text, remedy);
     out.episode(Component::Group(group), failure.of_client(client).setback())
@@ -242,22 +260,48 @@ fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut R
     Some(out.report(cause.of(Component::Client(client, None)).once_per(group)))
 }
 
+/// Records a timeout that the current message shows.
 fn timed_out(group: Name, client: ClientKey, cause: Finding, out: &mut Recorder) -> Option<FindingId> {
-    let text = say!(
-        "{who} lost its membership in group {group} {often}",
+    let failure = timeout(client, out.occasion().location, lost_membership(group, client));
+    out.episode(Component::Group(group), failure)
+        .because(cause.of(Component::Client(client, None)).once_per(group))
+}
+
+/// Records the earlier leaves on a connection that have turned out to be timeouts, each of them once.
+fn count_leaves(context: &Context, group: Name, observed: &Sentence, cause: Finding, out: &mut Recorder) -> FindingId {
+    let client = context.client;
+    let component = Component::Group(group);
+    let cause = out.report(cause.of(Component::Client(client, None)).once_per(group));
+    let counted = out.last_past_failure(component, Detail::Client(client), &MEMBER_TIMED_OUT);
+    let connection = membership(client, context.state).and_then(|membership| membership.leave_connection);
+    let leaves = &context
+        .state
+        .connection(connection.unwrap_or(context.connection))
+        .usage
+        .unexplained_leaves;
+    for &leave in leaves.iter().filter(|leave| Some(leave.pdu) > counted) {
+        out.episode(component, timeout(client, leave.into(), observed.clone()))
+            .explained_by(Some(cause));
+    }
+    cause
+}
+
+fn lost_membership(group: Name, client: ClientKey) -> Sentence {
+    say!(
+        "{who} lost its membership in group {group} ({often})",
         who = consumer(client),
         group,
         often = Extent::HowOften
-    );
-    let remedy = "See in its log whether it has exceeded `max.poll.interval.ms` or `session.timeout.ms`";
+    )
+}
 
-    let failure = Failure::new(&MEMBER_TIMED_OUT, out.occasion().location)
+fn timeout(client: ClientKey, at: Location, text: Sentence) -> Failure {
+    let remedy = "Check in its log whether it exceeded `max.poll.interval.ms` or `session.timeout.ms`";
+    Failure::new(&MEMBER_TIMED_OUT, at)
         .saying(text, remedy)
         .of(Detail::Client(client))
         .lasting(Persistence::Final)
-        .setback();
-    out.episode(Component::Group(group), failure)
-        .because(cause.of(Component::Client(client, None)).once_per(group))
+        .setback()
 }
 
 fn session_expired(group: Name, client: ClientKey, timeouts: MemberTimeouts, range: ByteRange) -> Finding {
@@ -267,7 +311,7 @@ fn session_expired(group: Name, client: ClientKey, timeouts: MemberTimeouts, ran
         group,
         limit = shown(timeouts.session)
     );
-    let remedy = "See in its log, and in that of its machine, why it paused for longer than `session.timeout.ms`";
+    let remedy = "Check its log and its host for a pause (GC, CPU throttling) longer than `session.timeout.ms`";
     MEMBER_SESSION_EXPIRED.at(range, text, remedy)
 }
 

@@ -19,11 +19,11 @@ rules! {
     symptom REBALANCE_STUCK = "rebalance_stuck", "Group does not finish its rebalance", state;
     symptom JOIN_REJECTED = "join_rejected", "JoinGroup requests of a consumer keep failing", state;
     symptom REBALANCE_STORM = "rebalance_storm", "Group keeps rebalancing", state, consequence;
-    symptom MEMBER_CHURN = "member_churn", "Consumers keep leaving their group soon after they have joined";
+    symptom MEMBER_CHURN = "member_churn", "Consumers keep leaving their group soon after they have joined", restates("member_timed_out");
 }
 
-const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that does not join again: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)";
-const NO_ASSIGNMENT: &str = "Members have joined, but none gets an assignment: see the log of the group's leader";
+const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that has not rejoined: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)";
+const NO_ASSIGNMENT: &str = "Members have joined, but none gets an assignment: check the group leader's log";
 
 /// Checks how long a successful JoinGroup request has waited.
 pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
@@ -37,7 +37,13 @@ pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
         group,
         long = Extent::HowLong
     );
-    let failure = Failure::new(&REBALANCE_STUCK, context.pdu_ref()).saying(text, WAITS_FOR_MEMBER);
+    let waited = say!(
+        "JoinGroup has waited for {time}",
+        time = Argument::Time(context.now - sent.time)
+    );
+    let failure = Failure::new(&REBALANCE_STUCK, context.pdu_ref())
+        .shown_by(context.pdu_ref(), waited)
+        .saying(text, WAITS_FOR_MEMBER);
     out.episode(Component::Group(group), failure.since(sent).of_client(context.client));
 }
 
@@ -56,7 +62,7 @@ pub(super) fn on_leave(context: &Context, name: Name, member: &GroupMember, out:
         often = Extent::HowOften,
         common = Extent::InCommon
     );
-    let remedy = "Each one makes the group rebalance. Find out what stops or restarts them: see the end of their logs, and their liveness probes";
+    let remedy = "Each one makes the group rebalance. Find out what stops or restarts them: check the end of their logs and their liveness probes";
 
     let progress_at = if group.has_lag() {
         group.advanced_at
@@ -131,7 +137,7 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
             group = name,
             error = Argument::Error(code)
         );
-        let remedy = "See the logs of the consumer and of the group's coordinator";
+        let remedy = "Check the logs of the consumer and of the group coordinator";
 
         let mut failure = Failure::repeated(&JOIN_REJECTED, occurrences).saying(text, remedy);
         failure.involved.error = Some(code);
@@ -145,6 +151,11 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
         );
         let is_waiting = !group.has_completed_join || (has_open_join && occurrences.duration() < STALE);
         Failure::repeated(&REBALANCE_STUCK, occurrences)
+            .shown_by(
+                occurrences.first,
+                "The group is rebalancing, and no SyncGroup succeeds after this",
+            )
+            .shown_by(occurrences.last, "The group is still rebalancing")
             .saying(text, if is_waiting { WAITS_FOR_MEMBER } else { NO_ASSIGNMENT })
     };
     let persistence = if has_open_join {
@@ -178,7 +189,7 @@ fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
         )
     } else {
         say!(
-            "Group {group} does not become stable: it keeps rebalancing, {often}",
+            "Group {group} keeps rebalancing, {often}",
             group = name,
             often = Extent::HowOften
         )

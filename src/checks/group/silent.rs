@@ -96,6 +96,7 @@ fn overdue_step(name: Name, member: &GroupMember) -> Failure {
     // The session timeout may be longer than the default.
     let may_be_intended = member.last_error.is_none() && member.timeouts.session.is_none();
     Failure::new(&MEMBER_SILENT, member.last_request)
+        .shown_by(member.last_request, "Last request of the consumer to its group")
         .saying(text, remedy)
         .of(Detail::Client(member.client))
         .lasting(Persistence::Held)

@@ -296,6 +296,7 @@ impl<'a> Abandoned<'a> {
 
     fn failure(&self) -> Failure {
         Failure::new(&GROUP_ABANDONED, self.member.last_request)
+            .shown_by(self.member.last_request, "Last request of the group's last member")
             .of_client(self.member.client)
             .lasting(Persistence::Held)
     }

@@ -11,14 +11,15 @@ use crate::checks::words::consumer;
 use crate::checks::words::{SEE_BREAKDOWN, SEE_BROKER};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
+use crate::diagnosis::finding::{Citation, Finding};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, measured, say};
+use crate::diagnosis::sentence::{Argument, Sentence, measured, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
-use crate::state::group::{CommitTrend, GroupProgress, LagTrend};
+use crate::state::group::offsets::CurrentOffsets;
+use crate::state::group::{CommitTrend, GroupProgress, LagSample, LagTrend};
 use crate::state::latency::breakdown::{ConnectionRole, Phase};
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ConsumedPartition;
@@ -45,7 +46,7 @@ pub(super) fn on_growth(client: ClientKey, target: TopicPartition, state: &State
         Some(earlier) if state.now - earlier.last.at.time <= EPISODE_GAP => earlier.first,
         _ => backlog.seen.last.into(),
     };
-    out.stall(backlog.component(), failure(&backlog, None).since(start));
+    out.stall(backlog.component(), failure(&backlog, None, None).since(start));
 }
 
 /// Adds the consumers that fall behind, and notes those that are slow while records wait.
@@ -71,10 +72,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             None => it.fetches.with_backlog >= (it.load.requests / 2).max(1),
         };
         let is_lag_growing = backlogs.contains_key(&it.key.client);
-        slow.insert(
-            it.key.client,
-            it.conclude(has_records_waiting.then(|| slow_consumer(it, is_lag_growing)), out),
-        );
+        let cause = has_records_waiting.then(|| slow_consumer(it, is_lag_growing).shown_by(longest_pause(it)));
+        slow.insert(it.key.client, it.conclude(cause, out));
     }
 
     let mut consumers: Vec<_> = of_clients(state)
@@ -83,17 +82,18 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     consumers.sort_by_key(|it| it.fetches.with_backlog);
     let busiest: HashMap<_, _> = consumers.into_iter().map(|it| (it.key.client, it)).collect();
     for (client, backlog) in backlogs {
-        let mut episode = out.failure(backlog.component(), failure(&backlog, busiest.get(&client)));
+        let failure = failure(&backlog, busiest.get(&client), backlog.current_lag(state));
+        let mut episode = out.failure(backlog.component(), failure);
         episode.explained_by(slow.get(&client).copied().flatten());
         let is_application_slow = backlog.is_fetched || slow.contains_key(&client);
         if let (Some(&(share, partitions)), true) = (hot.get(&backlog.target), is_application_slow) {
-            episode.because(hot_partition(backlog.target, share, partitions));
+            episode.because(hot_partition(&backlog, share, partitions));
         }
     }
 }
 
 /// `busiest` is the breakdown in which the consumer is behind most often.
-fn failure(backlog: &Backlog, busiest: Option<&AssessedBreakdown>) -> Failure {
+fn failure(backlog: &Backlog, busiest: Option<&AssessedBreakdown>, current_lag: Option<i64>) -> Failure {
     let client = consumer(backlog.client);
     let who = backlog
         .group
@@ -111,14 +111,15 @@ fn failure(backlog: &Backlog, busiest: Option<&AssessedBreakdown>) -> Failure {
         None => (None, SEE_BREAKDOWN),
     };
     let text = say!(
-        "{who} is falling behind on {target}: its lag has grown from {from} to {to} records{place}",
+        "{who} is falling behind on {target}: its lag has grown {growth} records{place}",
         who,
         target = backlog.target,
-        from = measured(backlog.pace.best.lag),
-        to = measured(backlog.pace.last.lag),
+        growth = backlog.growth(current_lag),
         place
     );
     Failure::new(&BACKLOG_GROWING, backlog.seen.last)
+        .shown_by(backlog.pace.best.response, backlog.describe(backlog.pace.best))
+        .shown_by(backlog.pace.last.response, backlog.describe(backlog.pace.last))
         .saying(text, remedy)
         .since(backlog.seen.first)
         .of(Detail::Client(backlog.client))
@@ -162,6 +163,36 @@ impl Backlog {
         }
     }
 
+    /// The words for the response with a sample.
+    fn describe(&self, sample: LagSample) -> Sentence {
+        say!(
+            "{target} has a backlog of {lag} from offset {offset} on",
+            offset = sample.offset,
+            target = self.target,
+            lag = sample.lag
+        )
+    }
+
+    /// The growth of the lag: `from 12 to 101`. If the table of offsets has a later number, that one is used.
+    fn growth(&self, current_lag: Option<i64>) -> Sentence {
+        let last = self.pace.last.lag;
+        match current_lag {
+            Some(lag) if lag > last => say!("to {to}", to = measured(lag)),
+            _ => say!(
+                "from {from} to {to}",
+                from = measured(self.pace.best.lag),
+                to = measured(last)
+            ),
+        }
+    }
+
+    fn current_lag(&self, state: &State) -> Option<i64> {
+        let group = state.groups.all.get(&self.group?)?;
+        let progress = group.partitions.all().get(&self.target)?;
+        let is_commit_current = state.is_commit_current(group, progress, &group.members.by_client());
+        CurrentOffsets::new(self.target, progress, is_commit_current, state).lag()
+    }
+
     fn find(client: ClientKey, target: TopicPartition, state: &State) -> Option<Backlog> {
         let key = (client, target);
         Backlog::of(key, state.partitions.consumed.get(&key)?, state)
@@ -182,7 +213,7 @@ impl Backlog {
         // Another member may have taken the partition over.
         let of_group = progress
             .and_then(GroupProgress::fetch_trend)
-            .filter(|pace| pace.last.time == last.time && pace.is_falling_behind());
+            .filter(|pace| pace.last.response.time == last.time && pace.is_falling_behind());
         if let Some(pace) = of_group.or(own.map(|backlog| backlog.trend)) {
             return Some(Backlog {
                 client,
@@ -266,7 +297,8 @@ fn hot(state: &State) -> HashMap<TopicPartition, (i64, usize)> {
     added.into_iter().filter_map(share).collect()
 }
 
-fn hot_partition(target: TopicPartition, share: i64, partitions: usize) -> Finding {
+fn hot_partition(backlog: &Backlog, share: i64, partitions: usize) -> Finding {
+    let target = backlog.target;
     let cause = say!(
         "{target} gets {share} % of the records in the {partitions} captured partitions of its topic",
         target,
@@ -275,7 +307,20 @@ fn hot_partition(target: TopicPartition, share: i64, partitions: usize) -> Findi
     );
     let remedy =
         "Check the keys and the partitioner. More consumers will not help: only one in a group reads each partition";
-    HOT_PARTITION.says(cause, remedy).about(target)
+    let reason = say!("This partition gets {share} % of the new records", share);
+    HOT_PARTITION
+        .says(cause, remedy)
+        .about(target)
+        .shown_by(Some(Citation::new(backlog.pace.last.response, reason)))
+}
+
+fn longest_pause(it: AssessedBreakdown) -> Option<Citation> {
+    let (pause, response) = it.fetches.longest_pause?;
+    let reason = say!(
+        "The consumer paused for {pause} before this Fetch",
+        pause = Argument::Time(pause)
+    );
+    Some(Citation::new(response, reason))
 }
 
 /// The remedy for a consumer whose application is slow.

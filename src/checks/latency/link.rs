@@ -3,14 +3,14 @@
 use super::breakdowns::{AssessedBreakdown, Bottleneck, of_clients};
 use crate::checks::words::the_client;
 use crate::diagnosis::component::Component;
-use crate::diagnosis::finding::Finding;
+use crate::diagnosis::finding::{Citation, Finding};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::facts::client::ClientKey;
 use crate::facts::library::Library;
 use crate::net::tcp::WindowScale;
-use crate::net::tcp_timing::SegmentStats;
+use crate::net::tcp_timing::{SegmentStats, StallFrames};
 use crate::state::State;
 use crate::state::latency::breakdown::{ConnectionRole, EncryptedBreakdown, PacketLoss, Phase};
 use crate::thresholds::{COSTLY_LOSS, FAR, LATE_RESPONSE, SHORTEST_BREAKDOWN};
@@ -49,7 +49,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         if loss.is_some() && it.phases[Phase::Retransmission] >= COSTLY_LOSS {
             it.hold_up(&RETRANSMISSIONS, &[Phase::Retransmission], loss, out);
         }
-        let unread = it.conclude(unread(it), out);
+        let closings = || Citation::of_frames(it.stall_frames.zero_windows(), "The client advertises a zero window");
+        let unread = it.conclude(unread(it).map(|finding| finding.shown_by(closings())), out);
         if unread.is_some() && it.phases[Phase::ClientZeroWindow] >= LATE_RESPONSE {
             it.hold_up(&FULL_WINDOW, &[Phase::ClientZeroWindow], unread, out);
         }
@@ -64,7 +65,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// Adds the hosts that retransmissions hold up on connections that cannot be decrypted.
 fn encrypted_loss(state: &State, out: &mut Recorder) {
-    for ((host, server), EncryptedBreakdown { responses, loss }) in state.latency.encrypted.iter() {
+    for ((host, server), breakdown) in state.latency.encrypted.iter() {
+        let EncryptedBreakdown { responses, loss, .. } = breakdown;
         let is_like_kafka = state.clients.encrypted.servers.get(&server).is_some();
         let is_costly = loss.total >= SHORTEST_BREAKDOWN && loss.stalled >= COSTLY_LOSS;
         if !is_like_kafka || !is_costly || !loss.is_significant() {
@@ -77,9 +79,14 @@ fn encrypted_loss(state: &State, out: &mut Recorder) {
             client_host: host,
             server,
         };
+        let cause = PACKET_LOSS.says(describe_loss(client, server, loss), remedy);
         out.failure(endpoint, failure)
-            .because(PACKET_LOSS.says(describe_loss(client, server, loss), remedy));
+            .because(cause.shown_by(retransmissions(&breakdown.stall_frames)));
     }
+}
+
+fn retransmissions(frames: &StallFrames) -> Option<Citation> {
+    Citation::of_frames(frames.retransmissions(), "TCP retransmits a segment")
 }
 
 fn describe_loss(client: ClientKey, server: Endpoint, loss: &PacketLoss) -> Sentence {
@@ -114,7 +121,11 @@ fn loss(it: AssessedBreakdown) -> Option<Finding> {
     } else {
         "Look for drops along the path and on both hosts (ip -s link). No Kafka setting helps".into()
     };
-    Some(PACKET_LOSS.says(cause, remedy))
+    Some(
+        PACKET_LOSS
+            .says(cause, remedy)
+            .shown_by(retransmissions(&it.stall_frames)),
+    )
 }
 
 fn unread(it: AssessedBreakdown) -> Option<Finding> {

@@ -7,7 +7,7 @@ use crate::checks::endpoint::unanswered::SLOW_RESPONSES;
 use crate::checks::words::SEE_BROKER;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::Detail;
-use crate::diagnosis::finding::Finding;
+use crate::diagnosis::finding::{Citation, Finding};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, say};
@@ -40,7 +40,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) -> HashMap<BreakdownKey,
             SlowCause::Queue => queue(&it),
             SlowCause::Broker => broker(&it, state),
         };
-        let cause = out.conclude(it.of.component(), it.of.exchanges, finding);
+        let reason = say!(
+            "The slowest Produce request spends {time} at the broker",
+            time = Argument::Time(it.of.load.longest)
+        );
+        let slowest = it.of.load.slowest.map(|response| Citation::new(response, reason));
+        let cause = out.conclude(it.of.component(), it.of.exchanges, finding.shown_by(slowest));
         if it.holds_up() {
             it.of.hold_up(&BROKER, &Phase::SERVING, Some(cause), out);
         }

@@ -63,7 +63,11 @@ fn high_latency(it: AssessedBreakdown, slow: &SlowRequests, state: &State) -> Fa
         place
     );
     let remedy = remedy.unwrap_or_else(|| where_to_look(&it.phases, server, state));
+    let slowest = say!("The slowest request takes {time}", time = Argument::Time(slow.longest));
     Failure::repeated(&HIGH_LATENCY, slow.responses)
+        .shown_by(slow.slowest, slowest)
+        .shown_by(slow.responses.first, "First of the requests that take a second or more")
+        .shown_by(slow.responses.last, "Last of the requests that take a second or more")
         .saying(text, remedy)
         .of(Detail::Server(server))
         .lasting(Persistence::Final)

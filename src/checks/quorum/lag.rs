@@ -19,7 +19,7 @@ use crate::util::pdu::PduId;
 
 rules! {
     symptom DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
-    symptom DUPLICATE_NODE_ID = "duplicate_node_id", Error, Sequence, "Node id is used by two processes";
+    symptom DUPLICATE_NODE_ID = "duplicate_node_id", Error, Sequence, "Node id is used by two processes", restates("duplicate_registration");
     symptom REPLICA_STALLED = "replica_stalled", Warn, Sequence,
         "Node makes no progress in the metadata log", observation, can_end;
     symptom FETCH_GAP = "fetch_gap", Warn, Sequence,

@@ -14,7 +14,7 @@ use crate::state::State;
 
 rules! {
     symptom RAFT_AT_BROKER = "raft_at_broker", Warn, Sequence,
-        "Raft client is connected to a broker, not a controller", can_end;
+        "Raft client is connected to a broker, not a controller", can_end, restates("wrong_listener");
 }
 
 /// Ends the episodes of the nodes that have found a controller.

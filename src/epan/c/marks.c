@@ -84,9 +84,10 @@ on_first_pass_done(void)
 gboolean
 kraft_keeps_marks(void)
 {
-    const capture_file *file = kraft_gui_file();
+    /* Wireshark leaks a few bytes whenever it is asked for its file. */
+    const capture_file *file = marks.await_redissection ? kraft_gui_file() : NULL;
 
-    return marks.await_redissection && file && file->redissecting;
+    return file && file->redissecting;
 }
 
 static void

@@ -11,7 +11,8 @@ use crate::analysis::Analysis;
 use crate::epan::plugin::Plugin;
 use crate::epan::registry::{Registry, registry};
 use crate::epan::sys;
-use crate::report::marks::{Mark, MarkKind};
+use crate::report::marks::{Mark, MarkKind, MarkedFrame};
+use crate::report::text::lines::sanitize;
 use crate::util::text::truncate_utf8;
 
 /// The number of marks that the Info column names. Further ones are counted.
@@ -23,22 +24,31 @@ const MAX_MARKS_IN_INFO: usize = 2;
 /// As for [`paint`](super::paint).
 pub(in crate::epan) unsafe fn paint_marks(packet: &sys::kraft_pdu, plugin: &Plugin) {
     let Some(registry) = registry() else { return };
-    let marks: Vec<&Mark> = plugin.marks.in_frame(packet.frame).collect();
+    let marks: Vec<(&Mark, &MarkedFrame)> = plugin.marks.in_frame(packet.frame).collect();
     if marks.is_empty() {
         return;
     }
     // SAFETY: as the caller promises; epan copies the text.
     unsafe {
         sys::kraft_prepend_info(packet.columns, label(&info_prefix(&marks)).as_ptr());
-        for mark in marks {
-            paint_mark(packet, registry, &plugin.analysis, mark);
+        for (mark, frame) in marks {
+            paint_mark(packet, registry, &plugin.analysis, mark, &frame.reason());
         }
     }
 }
 
-/// Returns `[Problem 1] `, or `[Problem 1, Warning 2, +3] `.
-fn info_prefix(marks: &[&Mark]) -> String {
-    let names: Vec<String> = marks.iter().take(MAX_MARKS_IN_INFO).map(|mark| mark.name()).collect();
+/// Returns `[Problem 1] `, `[Problem 1: Last heartbeat of broker 2] `, or `[Problem 1, Warning 2, +3] `.
+fn info_prefix(marks: &[(&Mark, &MarkedFrame)]) -> String {
+    if let [(mark, frame)] = marks {
+        if frame.is_cited {
+            return format!("[{}: {}] ", mark.name(), sanitize(&frame.reason()));
+        }
+    }
+    let names: Vec<String> = marks
+        .iter()
+        .take(MAX_MARKS_IN_INFO)
+        .map(|(mark, _)| mark.name())
+        .collect();
     let mut list = names.join(", ");
     if marks.len() > names.len() {
         let _ = write!(list, ", +{}", marks.len() - names.len());
@@ -46,7 +56,7 @@ fn info_prefix(marks: &[&Mark]) -> String {
     format!("[{list}] ")
 }
 
-unsafe fn paint_mark(packet: &sys::kraft_pdu, registry: &Registry, analysis: &Analysis, mark: &Mark) {
+unsafe fn paint_mark(packet: &sys::kraft_pdu, registry: &Registry, analysis: &Analysis, mark: &Mark, reason: &str) {
     let hf = match mark.kind {
         MarkKind::Problem => registry.problem,
         MarkKind::Warning => registry.warning,
@@ -56,11 +66,12 @@ unsafe fn paint_mark(packet: &sys::kraft_pdu, registry: &Registry, analysis: &An
     };
     let sentences = mark.entry.sentences();
     let headline = label(&format!("{}: {}", mark.name(), sentences[0]));
+    let title = label(&format!("{}: {}", mark.name(), sanitize(reason)));
 
     // SAFETY: as the caller promises. The texts end with NUL, and epan copies them.
     unsafe {
         let item = sys::kraft_add_uint(packet.tree, hf.id(), packet.tvb, 0, 0, mark.number());
-        sys::kraft_set_label(item, headline.as_ptr(), headline.count_bytes() as u32, 0);
+        sys::kraft_set_label(item, title.as_ptr(), title.count_bytes() as u32, 0);
         set_generated(item);
         let subtree = sys::proto_item_add_subtree(item, registry.mark_subtree);
         for sentence in sentences {
@@ -69,6 +80,8 @@ unsafe fn paint_mark(packet: &sys::kraft_pdu, registry: &Registry, analysis: &An
             set_generated(sys::kraft_add_string(subtree, hf, packet.tvb, 0, 0, sentence.as_ptr()));
         }
         if severity_of_rule(&mark.entry.rule, packet.frame, analysis, registry) < Some(expert.severity()) {
+            let row = registry.mark_rows[mark.kind as usize].get(mark.number() as usize - 1);
+            let expert = row.map_or(expert, |row| row.relabel(&headline, expert.severity()));
             sys::kraft_add_expert(packet.pinfo, item, expert.field(), headline.as_ptr());
         }
     }

@@ -1,6 +1,6 @@
 //! Registers an expert item for each fault and each rule.
 
-use std::ffi::c_int;
+use std::ffi::{c_char, c_int};
 use std::ptr;
 
 use foldhash::HashMap;
@@ -10,7 +10,7 @@ use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
 use crate::checks::expert_rules;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
-use crate::epan::registry::{INTERNAL_ERROR, RegisteredExpert};
+use crate::epan::registry::{ExpertRow, INTERNAL_ERROR, RegisteredExpert};
 use crate::epan::sys;
 use crate::report::marks::MARK_EXPERT_INFOS;
 use crate::schema::generated;
@@ -31,7 +31,10 @@ pub(super) unsafe fn register_experts() -> HashMap<&'static str, RegisteredExper
         }
     }
 
-    let items: Vec<sys::ei_register_info> = infos.iter().map(|info| expert_register_info(info)).collect();
+    let items: Vec<sys::ei_register_info> = infos
+        .iter()
+        .map(|info| expert_register_info(info, leak_c_string(info.summary)))
+        .collect();
     let first = items.leak().as_mut_ptr();
     // SAFETY: as the caller promises. The array and everything in it are leaked, and the indexes are valid.
     unsafe {
@@ -44,8 +47,31 @@ pub(super) unsafe fn register_experts() -> HashMap<&'static str, RegisteredExper
     }
 }
 
-/// The registration data of an expert item. Its texts are leaked.
-fn expert_register_info(info: &ExpertInfo) -> sys::ei_register_info {
+/// Registers further items with the name of a mark, one for each of the first entries. Later entries share a row.
+///
+/// # Safety
+/// Call this only during epan's registration.
+pub(super) unsafe fn register_mark_rows(info: &ExpertInfo) -> Vec<ExpertRow> {
+    const ROWS: usize = 20;
+
+    let mut rows = Vec::new();
+    for _ in 0..ROWS {
+        let mut text = Box::new([0; ExpertRow::CAPACITY]);
+        text[..info.summary.len()].copy_from_slice(info.summary.as_bytes());
+        let summary = Box::into_raw(text);
+        let item = Box::into_raw(Box::new(expert_register_info(info, summary.cast())));
+        // SAFETY: as the caller promises. The item and everything in it are leaked.
+        let expert = unsafe {
+            sys::kraft_register_experts(item, 1);
+            RegisteredExpert::new(item)
+        };
+        rows.push(ExpertRow { expert, summary });
+    }
+    rows
+}
+
+/// The registration data of an expert item. Its name is leaked.
+fn expert_register_info(info: &ExpertInfo, summary: *const c_char) -> sys::ei_register_info {
     let group = match info.group {
         ExpertGroup::Malformed => sys::PI_MALFORMED,
         ExpertGroup::Protocol => sys::PI_PROTOCOL,
@@ -66,7 +92,7 @@ fn expert_register_info(info: &ExpertInfo) -> sys::ei_register_info {
             name: leak_c_string(&[generated::EXPERT, info.name].concat()),
             group: group as c_int,
             severity: severity as c_int,
-            summary: leak_c_string(info.summary),
+            summary,
             // The other values belong to epan (EXPFILL in expert.h).
             id: 0,
             protocol: ptr::null(),

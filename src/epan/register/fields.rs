@@ -9,7 +9,9 @@ use foldhash::HashMap;
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::decode::records::{CONTROL_VALUES, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
-use crate::epan::registry::{AvroItems, HeaderField, ReferenceFlag, RegisteredExpert, Registry, subtree_range};
+use crate::epan::registry::{
+    AvroItems, ExpertRow, HeaderField, ReferenceFlag, RegisteredExpert, Registry, subtree_range,
+};
 use crate::epan::sys;
 use crate::schema::messages::{GENERATED, TAGS};
 use crate::schema::subject::FieldSubject;
@@ -248,6 +250,7 @@ pub(super) fn build_registry(
     fields: &'static [sys::hf_register_info],
     subtrees: &'static [c_int],
     experts: HashMap<&'static str, RegisteredExpert>,
+    mark_rows: [Vec<ExpertRow>; 2],
 ) -> Registry {
     let extra = |filter| HeaderField::new(&fields[extra_field_index(filter)]);
     let from_schema = |filter: &str| {
@@ -272,6 +275,7 @@ pub(super) fn build_registry(
         ubiquitous_flags: ubiquitous_flags(fields, &field_flags),
         field_flags,
         experts,
+        mark_rows,
         ett: subtrees[FILTERS.len()],
         avro,
         mark_subtree: subtrees[FILTERS.len() + 3],

@@ -5,11 +5,12 @@ mod fields;
 
 use std::ffi::c_int;
 
-use self::experts::register_experts;
+use self::experts::{register_experts, register_mark_rows};
 use self::fields::{build_registry, register_fields, register_subtrees};
 use super::panics::catch_panic;
 use super::registry::set_registry;
 use super::sys;
+use crate::report::marks::MARK_EXPERT_INFOS;
 
 /// The version of the plugin in Wireshark's list of plugins.
 #[unsafe(no_mangle)]
@@ -50,7 +51,9 @@ extern "C" fn kraft_register_items() {
     catch_panic(|| unsafe {
         let fields = register_fields();
         let subtrees = register_subtrees();
+        // Of the items with one name, the preferences find the one that was registered last.
+        let mark_rows = MARK_EXPERT_INFOS.each_ref().map(|info| register_mark_rows(info));
         let experts = register_experts();
-        set_registry(build_registry(fields, subtrees, experts));
+        set_registry(build_registry(fields, subtrees, experts, mark_rows));
     });
 }

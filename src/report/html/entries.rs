@@ -7,7 +7,7 @@ use super::section::PageSection;
 use crate::diagnosis::sentence::Certainty;
 use crate::report::Report;
 use crate::report::entry::EvidenceItem;
-use crate::report::filter::for_people;
+
 use crate::report::text::lines::TimeFormat;
 use crate::report::text::report::{EntryList, with_full_stop};
 
@@ -106,8 +106,7 @@ fn entry(styled: StyledList, index: usize, time_format: TimeFormat, limits: Page
                 p.cause[index == 0] { (limits.truncate(statement)) }
             }
             @if !entry.remedy.is_empty() { p { (with_full_stop(&limits.truncate(&entry.remedy))) } }
-            @let (label, filter) = for_people(&entry.filter);
-            p.faint { (entry.occurrence_text(time_format)) " " (label) ": " code { (limits.truncate(&filter)) } }
+            p.faint { (entry.occurrence_text(time_format)) " Filter: " code { (limits.truncate(&entry.proof_filter)) } }
             @if !entry.related.is_empty() {
                 p { "Related:" }
                 ul {
@@ -156,7 +155,7 @@ fn arrow(item: &EvidenceItem, client: usize, server: usize, limits: PageLimits) 
         .map(|is_from_client| is_from_client == (client < server));
     html! {
         .lines.failed[item.is_error] style={ "--from:" (client.min(server)) ";--over:" (client.abs_diff(server)) } {
-            p { span { (limits.truncate(&item.text)) } }
+            p title=(limits.truncate(&item.reason)) { span { (limits.truncate(&item.text)) } }
             .arrow.right[is_rightward == Some(true)].left[is_rightward == Some(false)] {}
         }
     }

@@ -7,7 +7,6 @@ use crate::facts::client::ClientKey;
 use crate::facts::traffic::TopicTraffic;
 use crate::report::rows::CountedRows;
 use crate::report::selection::TappedPdu;
-use crate::thresholds::STALE;
 use crate::util::name::Name;
 use crate::util::pdu::ConnectionId;
 use crate::util::time::{TimeDelta, Timestamp};
@@ -178,13 +177,6 @@ impl TopicsByClient {
     pub(super) fn omitted(&self) -> u64 {
         self.0.omitted()
     }
-}
-
-/// Whether a log end that a reader last asked for at `fetched_at` still tells its lag. A reader that has stopped fetching
-/// does not see the records that were produced since. `connection` is that of its last response.
-pub(super) fn is_recent(fetched_at: Timestamp, connection: ConnectionId, analysis: &Analysis) -> bool {
-    let state = &analysis.state;
-    state.now - fetched_at <= STALE + state.connection(connection).fetch.config.max_wait
 }
 
 /// The sum of some counts. It is unknown if any of them is, or if there is none.

@@ -47,6 +47,9 @@ impl Row for BreakdownRow {
         }),
         text("Role", |row, _, out| out.text.push_str(role_name(row.key.role))),
         count("Requests", |row| row.stats.requests),
+        optional_seconds("RTT", |row| row.round_trip),
+        optional_seconds("Queue time", |row| row.stats.mean(row.stats.queue)),
+        optional_seconds("Service time", |row| row.stats.mean(row.stats.service)),
         seconds("Total time", |row| row.phases.total()),
         number("Client %", |row, _| {
             row.percent(&[Phase::Client, Phase::ClientZeroWindow])
@@ -63,9 +66,6 @@ impl Row for BreakdownRow {
         number("Throttle %", |row, _| row.percent(&[Phase::Throttle])),
         number("Idle %", |row, _| row.percent(&[Phase::Idle])),
         number("Not captured %", |row, _| row.percent(&[Phase::NotCaptured])),
-        optional_seconds("RTT", |row| row.round_trip),
-        optional_seconds("Queue time", |row| row.stats.mean(row.stats.queue)),
-        optional_seconds("Service time", |row| row.stats.mean(row.stats.service)),
         total("Records/request", |row, _| row.records_per_request()),
         text("Client address", |row, analysis, out| {
             analysis.state.names.write(row.key.client.host, out);
@@ -236,10 +236,10 @@ impl Table for LatencyTable {
             .expect("the histogram grows as needed");
         row.max = row.max.max(latency);
 
-        if !is_replication {
+        if !is_replication && !pdu.waits_for_group() {
             let queue_and_service = timing
                 .queue_and_service
-                .map(|(queue, service)| (queue, service - timing.long_poll));
+                .map(|(queue, service)| (queue - timing.behind_hold, service - timing.long_poll));
             self.add_if_slow(SlowRequestRow {
                 client,
                 server,

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::counters::is_recent;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::sentence::Argument;
@@ -17,10 +16,9 @@ use crate::report::rows::{
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::state::State;
-use crate::state::group::{ConsumerGroup, GroupProgress, consumer_lag};
-use crate::thresholds::{MONITORING_INTERVAL, STALE};
+use crate::state::group::offsets::CurrentOffsets;
+use crate::state::group::{ConsumerGroup, GroupProgress};
 use crate::util::name::Name;
-use crate::util::time::Timestamp;
 
 /// A group in a partition.
 pub(super) struct OffsetRow {
@@ -29,16 +27,7 @@ pub(super) struct OffsetRow {
     pub(super) target: TopicPartition,
     /// The member to which the partition is assigned, or else the consumer that has fetched it last.
     owner: Option<ClientKey>,
-    committed: Option<i64>,
-    /// The time of the last response with that offset, if the commits themselves are not captured.
-    sampled_at: Option<Timestamp>,
-    advanced_at: Option<Timestamp>,
-    position: Option<i64>,
-    /// The high watermark, as in `kafka-consumer-groups.sh`, whatever the isolation level is. `None` unless it is recent.
-    log_end: Option<i64>,
-    /// Whether `committed` holds for the time of `log_end`.
-    has_lag: bool,
-    fetched_at: Option<Timestamp>,
+    offsets: CurrentOffsets,
 }
 
 impl Row for OffsetRow {
@@ -58,12 +47,12 @@ impl Row for OffsetRow {
         text("Client address", |row, analysis, out| {
             write_name(row.owner.map(|owner| owner.host), analysis, out);
         }),
-        total("Committed", |row, _| row.committed),
-        optional_timestamp("Last advance", |row| row.advanced_at),
-        total("Position", |row, _| row.position),
-        total("Log end", |row, _| row.log_end),
+        total("Committed", |row, _| row.offsets.committed),
+        optional_timestamp("Last advance", |row| row.offsets.advanced_at),
+        total("Position", |row, _| row.offsets.position),
+        total("Log end", |row, _| row.offsets.log_end),
         total("Lag", |row, _| row.lag()),
-        optional_timestamp("Last fetch", |row| row.fetched_at),
+        optional_timestamp("Last fetch", |row| row.offsets.fetched_at),
         text("Filter", |row, analysis, out| {
             write_filter("kraft.group_id", row.group, analysis, out);
         }),
@@ -83,68 +72,9 @@ impl Row for OffsetRow {
 }
 
 impl OffsetRow {
-    const fn new(group: Name, target: TopicPartition) -> OffsetRow {
-        OffsetRow {
-            group,
-            target,
-            owner: None,
-            committed: None,
-            sampled_at: None,
-            advanced_at: None,
-            position: None,
-            log_end: None,
-            has_lag: false,
-            fetched_at: None,
-        }
-    }
-
-    /// Adds the committed offset.
-    fn add_commit(&mut self, progress: &GroupProgress) {
-        if let Some(committed) = progress.committed {
-            self.committed = Some(committed.offset);
-            self.sampled_at = committed.by.map_or(Some(committed.response.time), |_| None);
-            self.advanced_at = progress.advanced_at;
-        }
-    }
-
-    /// Adds the position and the log end of the last fetch.
-    fn add_fetch(&mut self, progress: &GroupProgress, analysis: &Analysis) {
-        let (Some(fetch), Some(trend)) = (progress.last_fetch, progress.fetch_trend()) else {
-            return;
-        };
-        let connection = analysis.state.connection(fetch.connection);
-        let fetched_at = connection.last_fetch_of(fetch.key, trend.last.time);
-        self.owner = Some(fetch.client);
-        let is_refetching = analysis.state.is_refetching(fetch.client, self.target);
-        self.position = if is_refetching { None } else { Some(trend.last.offset) };
-        if is_recent(fetched_at, fetch.connection, analysis) {
-            self.log_end = Some(fetch.high_watermark);
-            self.has_lag = true;
-        }
-        self.fetched_at = Some(fetched_at);
-    }
-
-    /// Takes the log end from a ListOffsets response to anybody, unless the consumer's own fetches are recent. It only
-    /// gives the lag if the committed offset is known for the same time.
-    fn add_listed_end(&mut self, state: &State) {
-        let Some(listed) = state.partitions.log_ends.get(self.target).listed else {
-            return;
-        };
-        let time = listed.response.time;
-        let is_overtaken = self.fetched_at > Some(time) || self.committed > Some(listed.offset);
-        if self.log_end.is_some() || is_overtaken || state.now - time > MONITORING_INTERVAL {
-            return;
-        }
-        self.log_end = Some(listed.offset);
-        self.has_lag = self.advanced_at <= Some(time) && self.sampled_at.is_none_or(|at| time - at <= STALE);
-    }
-
-    /// The consumer lag. `None` without a recent log end, or without a commit although the partition has had records.
+    /// The consumer lag, if it is known.
     pub(super) fn lag(&self) -> Option<i64> {
-        if !self.has_lag {
-            return None;
-        }
-        consumer_lag(self.log_end?, self.committed)
+        self.offsets.lag()
     }
 }
 
@@ -155,15 +85,20 @@ pub(super) fn partitions_of(
     analysis: &Analysis,
 ) -> impl Iterator<Item = Box<OffsetRow>> {
     // A tree of whole rows would take twice their memory.
-    let new_row = |target: &TopicPartition| Box::new(OffsetRow::new(name, *target));
+    let row_with = |target, progress: &GroupProgress, is_commit_current| {
+        Box::new(OffsetRow {
+            group: name,
+            target,
+            owner: progress.last_fetch.map(|fetch| fetch.client),
+            offsets: CurrentOffsets::new(target, progress, is_commit_current, &analysis.state),
+        })
+    };
+    let new_row = |target: &TopicPartition| row_with(*target, &GroupProgress::default(), false);
     let members = group.members.by_client();
     let mut rows = BTreeMap::new();
     for (target, progress) in group.partitions.all().iter() {
-        let row = rows.entry(target).or_insert_with_key(new_row);
-        row.add_fetch(progress, analysis);
-        if analysis.state.is_commit_current(group, progress, &members) {
-            row.add_commit(progress);
-        }
+        let is_commit_current = analysis.state.is_commit_current(group, progress, &members);
+        rows.insert(target, row_with(target, progress, is_commit_current));
     }
 
     let mut subscribed: BTreeSet<Name> = rows.keys().map(|target| target.topic).collect();
@@ -192,9 +127,6 @@ pub(super) fn partitions_of(
         }
     }
     rows.retain(|target, _| !analysis.state.names.namespaces().is_mixed(target.topic));
-    for row in rows.values_mut() {
-        row.add_listed_end(&analysis.state);
-    }
     rows.into_values()
 }
 

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::counters::is_recent;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::component::ReaderId;
@@ -48,7 +47,7 @@ impl ReaderPosition {
             ReaderId::Consumer(client) if analysis.state.is_refetching(client, target) => None,
             _ => cursor.next_offset,
         };
-        let end_offset = if is_recent(fetched_at, cursor.connection, analysis) {
+        let end_offset = if analysis.state.is_fetch_recent(fetched_at, cursor.connection) {
             cursor.end_offset
         } else {
             None

@@ -14,7 +14,6 @@ use crate::report::rows::{
     status, text, to_total, total, write_server_filter,
 };
 use crate::report::selection::TappedPdu;
-use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
 use crate::state::State;
 use crate::util::name::Endpoint;
 use crate::util::pdu::Direction;
@@ -148,11 +147,7 @@ impl Table for ServerTable {
         if pdu.traffic.error.is_some() {
             row.errors += 1;
         }
-        // JoinGroup and SyncGroup wait for the other members of the group.
-        let is_rebalance = [JOIN_GROUP_REQUEST.key, SYNC_GROUP_REQUEST.key]
-            .map(Some)
-            .contains(&pdu.api_key());
-        if let (false, Some(latency)) = (is_rebalance, pdu.latency()) {
+        if let (false, Some(latency)) = (pdu.waits_for_group(), pdu.latency()) {
             row.latency.add(latency);
         }
     }

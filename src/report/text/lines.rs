@@ -70,11 +70,11 @@ pub(crate) struct TextBlock {
 
 impl TextBlock {
     /// The lines in plain text. Those after the first are indented by the width of the margin.
-    fn wrapped(&self) -> Vec<Cow<'_, str>> {
+    fn wrapped(&self, width: Option<usize>) -> Vec<Cow<'_, str>> {
         let Some(margin) = &self.margin else {
             return vec![Cow::from(&self.text)];
         };
-        let Some(width) = self.width else {
+        let Some(width) = width else {
             return vec![Cow::from(format!("{margin}{}", self.text))];
         };
         let indent = " ".repeat(width_of(margin));
@@ -107,7 +107,12 @@ impl Lines {
 
     /// The number of lines.
     pub(crate) fn count(&self) -> usize {
-        self.blocks.iter().map(|block| block.wrapped().len()).sum()
+        self.blocks.iter().map(|block| block.wrapped(block.width).len()).sum()
+    }
+
+    /// The number of lines on a screen with so many columns.
+    pub(crate) fn count_at(&self, width: usize) -> usize {
+        self.blocks.iter().map(|block| block.wrapped(Some(width)).len()).sum()
     }
 
     /// Whether a text fits into one line.
@@ -159,7 +164,7 @@ impl Lines {
     pub(crate) fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
         for block in &self.blocks {
             let text_style = if self.style.color { block.text_style } else { NORMAL };
-            for line in block.wrapped() {
+            for line in block.wrapped(block.width) {
                 writeln!(out, "{text_style}{}{text_style:#}", line.trim_end())?;
             }
         }

@@ -11,7 +11,7 @@ use super::overview::{OVERVIEW_WIDTH, add_section};
 use crate::diagnosis::component::{ComponentKind, Status};
 use crate::diagnosis::sentence::{Certainty, without_hedge};
 use crate::report::entry::{Cause, Entry, MAX_ENTRIES_SHOWN, strip_prefixes};
-use crate::report::events::{Event, ShownEvent, split_by_importance};
+use crate::report::events::{Event, Importance, ShownEvent, split_by_importance};
 use crate::report::headline::Headline;
 use crate::report::overview::{MAX_OVERVIEW_ROWS, Overview};
 use crate::report::tables::layouts;
@@ -25,6 +25,15 @@ const SENTENCE_ENDS: [char; 2] = ['.', '?'];
 const MAX_ENTRIES_ON_SCREEN: usize = 10;
 /// The number of related entries that are shown under one entry.
 const MAX_RELATED_SHOWN: usize = 5;
+/// The number of lines that the overview of a brief report may bring it to, at [`OVERVIEW_WIDTH`]. With the empty line
+/// before it and the closing verdict, that makes 60.
+const MAX_BRIEF_LINES: usize = 57;
+/// The lines that say how to get the rest of a brief report.
+const POINTER_LINES: usize = 2;
+/// The number of events in a brief report.
+const MAX_BRIEF_EVENTS: usize = 5;
+/// The number of tables that a short overview keeps, however long the entries are.
+const MIN_BRIEF_SECTIONS: usize = 2;
 
 /// The lines of the screen that the next prompt needs.
 const RESERVED_LINES: usize = 2;
@@ -61,15 +70,49 @@ impl EntryList<'_> {
 }
 
 impl Report {
-    /// Writes the report as text: the verdict, its entries with their remedies, and the overview. The text says what it omits.
+    /// Writes the report as text that fits a screen or two. With a problem or warning, it has those, what was not read, and the
+    /// main events of the cluster. Otherwise, it has all entries and a short overview. A narrowed report is always
+    /// [verbose](Report::write_verbose_text).
     ///
     /// # Errors
     /// Fails if `out` fails.
     pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
+        if self.narrowed_to.is_some() {
+            return self.write_verbose_text(style, out);
+        }
+        let mut writer = ReportWriter::brief(self, style);
+        writer.add_verdict(None);
+        if self.has_alarms() {
+            writer.add_cluster_events();
+            writer.add_pointer_to_rest();
+        } else {
+            writer.add_short_overview();
+        }
+        writer.finish().write(out)
+    }
+
+    /// Writes the report as text: the verdict, all kinds of entries, and the overview. The text says what it omits.
+    ///
+    /// # Errors
+    /// Fails if `out` fails.
+    pub fn write_verbose_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
         let mut writer = ReportWriter::new(self, style);
         writer.add_verdict(None);
         writer.add_overview();
         writer.finish().write(out)
+    }
+
+    /// Returns `2 problems and 1 warning`.
+    fn count_alarms(&self) -> String {
+        join_counts(
+            &[(self.problems.len(), "problem"), (self.warnings.len(), "warning")],
+            " and ",
+        )
+    }
+
+    /// Whether there is a problem or a warning.
+    fn has_alarms(&self) -> bool {
+        !self.problems.is_empty() || !self.warnings.is_empty()
     }
 
     /// The lines of Wireshark's Diagnosis window. `selected` is an index into
@@ -82,7 +125,7 @@ impl Report {
         writer.finish()
     }
 
-    /// Like [`write_text`](Report::write_text), but without the overview.
+    /// Like [`write_verbose_text`](Report::write_verbose_text), but without the overview and the events.
     ///
     /// # Errors
     /// Fails if `out` fails.
@@ -184,24 +227,30 @@ impl Report {
         }
     }
 
-    /// Says what the verdict rests on: `Seen working: 2 brokers, 1 group, 3 partition writers.`
+    /// Says what the verdict rests on: `Seen working: 2 brokers, 1 group, 3 producers.`
     pub(crate) fn seen_working(&self) -> String {
         let kinds = [
-            (ComponentKind::Quorum, "quorum"),
-            (ComponentKind::Broker, "broker"),
-            (ComponentKind::Group, "group"),
-            (ComponentKind::Producer, "partition writer"),
-            (ComponentKind::Reader, "partition reader"),
+            (ComponentKind::Quorum, "quorum", None),
+            (ComponentKind::Broker, "broker", None),
+            (ComponentKind::Group, "group", None),
+            (ComponentKind::Producer, "producer", Some("producers")),
+            (ComponentKind::Reader, "consumer", Some("consumers")),
         ];
         let mut parts = Vec::new();
-        for (kind, singular) in kinds {
+        for (kind, singular, table) in kinds {
             let statuses = self.components.get(&kind).into_iter().flatten();
-            let count = statuses
+            let mut count: u64 = statuses
                 .filter(|(status, _)| **status >= Status::Recovered)
                 .map(|(_, count)| count)
                 .sum();
+            // Such a component is a client in one partition.
+            if let Some(table) = table {
+                count = count.min(self.count_working_clients(table));
+            }
             if count > 0 {
-                parts.push(pluralize(count, singular));
+                let is_partial = table.is_some_and(|table| self.omitted_rows_of(table) > 0);
+                let at_least = if is_partial { "at least " } else { "" };
+                parts.push(format!("{at_least}{}", pluralize(count, singular)));
             }
         }
         if parts.is_empty() {
@@ -273,15 +322,28 @@ impl ProblemUpdate {
 }
 
 impl Entry {
-    /// Says when and how often the entry occurred: `12:04:21 to 12:05:10, 11 times, first in frame 62.`
+    /// Says when the entry occurred, and names its rule: `12:04:21 to 12:05:10. Rule: group_stuck.` It has the count, too,
+    /// unless the text has one.
     pub(crate) fn occurrence_text(&self, time_format: TimeFormat) -> String {
         let times = time_format.range(self.first_time, self.last_time);
-        let frame = self.first_frame;
+        let rule = self.rule.as_str();
         match self.count {
-            Some(1) => format!("{times}, frame {frame}."),
-            Some(count) => format!("{times}, {count} times, first in frame {frame}."),
-            None => format!("{times}, from frame {frame}."),
+            Some(count @ 2..) if !self.text.contains(&format!("{count} times")) => {
+                format!("{times}, {count} times. Rule: {rule}.")
+            }
+            _ => format!("{times}. Rule: {rule}."),
         }
+    }
+
+    /// The words of the related entries that say something new.
+    fn related_lines(&self) -> Vec<String> {
+        let gist = |entry: &Entry| normalize(sentences(entry.headline())[0]).to_owned();
+        let own = gist(self);
+        let telling = self
+            .related
+            .iter()
+            .filter(|related| !related.redundant && gist(related) != own);
+        telling.map(Entry::to_string).collect()
     }
 
     /// The observation and its cause, as sentences. A proven cause stands first.
@@ -329,6 +391,8 @@ struct ReportWriter<'a> {
     frontend: Frontend,
     /// The entry that is shown before all others.
     selected: Option<&'a Entry>,
+    /// Whether resolved problems and notes are left out.
+    has_only_alarms: bool,
 }
 
 impl<'a> ReportWriter<'a> {
@@ -339,6 +403,14 @@ impl<'a> ReportWriter<'a> {
             lines: Lines::new(style),
             frontend: Frontend::CommandLine,
             selected: None,
+            has_only_alarms: false,
+        }
+    }
+
+    fn brief(report: &'a Report, style: Style) -> ReportWriter<'a> {
+        ReportWriter {
+            has_only_alarms: report.has_alarms(),
+            ..ReportWriter::new(report, style)
         }
     }
 
@@ -353,11 +425,13 @@ impl<'a> ReportWriter<'a> {
         self.add_entries(problems);
         self.add_entries(warnings);
         add_not_read(report, &mut self.lines);
-        self.add_entries(resolved);
-        self.add_entries(notes);
-        if let Some(text) = report.describe_omitted_notes() {
-            self.lines.blank_line();
-            self.lines.paragraph(NORMAL, "", &text);
+        if !self.has_only_alarms {
+            self.add_entries(resolved);
+            self.add_entries(notes);
+            if let Some(text) = report.describe_omitted_notes() {
+                self.lines.blank_line();
+                self.lines.paragraph(NORMAL, "", &text);
+            }
         }
         if let Some(footnote) = Headline::of(report, self.frontend).and_then(|headline| headline.footnote) {
             self.lines.blank_line();
@@ -365,7 +439,7 @@ impl<'a> ReportWriter<'a> {
         }
     }
 
-    /// Adds the verdict, unless the list of problems takes its place, and a description of the capture.
+    /// Adds the verdict, and a description of the capture.
     fn add_header(&mut self) {
         let Report { verdict, masked, .. } = *self.report;
         self.add_verdict_line();
@@ -403,23 +477,25 @@ impl<'a> ReportWriter<'a> {
         add_remedy(&entry.remedy, &indent, lines);
 
         let when = entry.occurrence_text(self.report.time_format());
-        let one_line = format!("{when} {}", entry.labeled_filter());
+        let filter = format!("Filter: {}", entry.proof_filter);
+        let one_line = format!("{when} {filter}");
         if lines.fits(&format!("{indent}{one_line}")) {
             lines.paragraph(FAINT, &indent, &one_line);
         } else {
             lines.paragraph(FAINT, &indent, &when);
             // A filter with line breaks could not be pasted.
-            lines.line(FAINT, &format!("{indent}{}", entry.labeled_filter()));
+            lines.line(FAINT, &format!("{indent}{filter}"));
         }
 
         // In the window, an entry has to be selected to see all of them.
         let is_selected = self.selected.is_some_and(|selected| std::ptr::eq(selected, entry));
         let limit = if is_selected { usize::MAX } else { MAX_RELATED_SHOWN };
         let margin = format!("{indent}Related: ");
-        for related in entry.related.iter().take(limit) {
-            lines.paragraph(NORMAL, &margin, &related.to_string());
+        let related = entry.related_lines();
+        for text in related.iter().take(limit) {
+            lines.paragraph(NORMAL, &margin, text);
         }
-        if let Some(more @ 1..) = entry.related.len().checked_sub(limit) {
+        if let Some(more @ 1..) = related.len().checked_sub(limit) {
             let place = match self.frontend {
                 Frontend::CommandLine => "See --json, or tshark -z kraft,json",
                 Frontend::Gui => "Select this entry with Next problem",
@@ -478,32 +554,99 @@ impl<'a> ReportWriter<'a> {
 
     /// Adds the most telling parts of the tables and of the timeline.
     fn add_overview(&mut self) {
-        let width = self
-            .style
-            .width
-            .map_or(OVERVIEW_WIDTH, |width| width.min(OVERVIEW_WIDTH));
-        let style = Style {
-            width: Some(width),
-            ..self.style
-        };
-        let mut lines = Lines::new(style);
+        let overview = self.report.overview(&layouts(), MAX_OVERVIEW_ROWS);
+        self.add_part(self.overview_lines(&overview, MAX_OVERVIEW_ROWS));
+    }
 
-        let overview = self.report.overview(&layouts());
-        self.add_overview_heading(&overview, &mut lines);
+    /// Adds the overview if it fits into a brief report, and otherwise its main tables with fewer rows.
+    fn add_short_overview(&mut self) {
+        let room = MAX_BRIEF_LINES.saturating_sub(self.lines.count_at(OVERVIEW_WIDTH));
+        let whole = self.overview_lines(&self.report.overview(&layouts(), MAX_OVERVIEW_ROWS), MAX_OVERVIEW_ROWS);
+        if whole.count() <= room {
+            self.add_part(whole);
+            return;
+        }
+
+        let mut overview = self.report.short_overview(&layouts());
+        let mut short = self.overview_lines(&overview, MAX_BRIEF_EVENTS);
+        while short.count() + POINTER_LINES > room && overview.sections.len() > MIN_BRIEF_SECTIONS {
+            overview.sections.pop();
+            short = self.overview_lines(&overview, MAX_BRIEF_EVENTS);
+        }
+        self.add_part(short);
+        self.add_pointer_to_rest();
+    }
+
+    /// Adds the main events of brokers, of the quorum, and of their administrators.
+    fn add_cluster_events(&mut self) {
+        let mut lines = Lines::new(self.overview_style());
+        let mut events = self.report.events_without_repeats();
+        events.retain(|(event, _)| event.importance >= Importance::Cluster);
+        let [shown, others] = split_by_importance(&events, MAX_BRIEF_EVENTS);
+        if !others.is_empty() {
+            lines.line(BOLD, &format!("Cluster events ({} of {})", shown.len(), events.len()));
+        } else if !shown.is_empty() {
+            lines.line(BOLD, "Cluster events");
+        }
+        self.add_event_lines(&shown, &mut lines);
+        self.add_part(lines);
+    }
+
+    /// Says what a brief report lacks, and how to get it.
+    fn add_pointer_to_rest(&mut self) {
+        let [_, _, resolved, notes] = self.report.lists().map(|list| (list.entries.len(), list.singular));
+        let entries = join_counts(&[resolved, notes], ", ");
+        let rest = if !self.has_only_alarms {
+            "more tables and events".to_owned()
+        } else if entries.is_empty() {
+            "the overview".to_owned()
+        } else {
+            format!("{entries} and the overview")
+        };
+        self.lines.blank_line();
+        self.lines.paragraph(
+            FAINT,
+            "",
+            &format!("For {rest}, add -v (tshark: -z kraft,report,verbose)."),
+        );
+    }
+
+    /// Adds some lines after an empty one, if there are any.
+    fn add_part(&mut self, lines: Lines) {
+        if lines.count() > 0 {
+            self.lines.blank_line();
+            self.lines.append(lines);
+        }
+    }
+
+    /// The width of tables and events, which are also wrapped in a pipe.
+    fn overview_width(&self) -> usize {
+        self.style
+            .width
+            .map_or(OVERVIEW_WIDTH, |width| width.min(OVERVIEW_WIDTH))
+    }
+
+    fn overview_style(&self) -> Style {
+        Style {
+            width: Some(self.overview_width()),
+            ..self.style
+        }
+    }
+
+    /// The tables of an overview, and the timeline.
+    fn overview_lines(&self, overview: &Overview, max_events: usize) -> Lines {
+        let mut lines = Lines::new(self.overview_style());
+        self.add_overview_heading(overview, &mut lines);
         for section in &overview.sections {
-            add_section(section, width, &mut lines);
+            add_section(section, self.overview_width(), &mut lines);
             if section.omitted > 0 {
                 let rows = pluralize(section.omitted, "more row");
                 let place = self.place_of_table(section.table, section.title);
                 lines.paragraph(FAINT, INDENT, &format!("{rows}: {place}"));
             }
         }
-        self.add_events(style, &mut lines);
-
-        if lines.count() > 0 {
-            self.lines.blank_line();
-            self.lines.append(lines);
-        }
+        self.add_events(max_events, &mut lines);
+        lines
     }
 
     /// Says what the overview has, and where the rest is.
@@ -531,14 +674,14 @@ impl<'a> ReportWriter<'a> {
         }
     }
 
-    /// Adds the first sentence of each of the most important events.
-    fn add_events(&self, style: Style, lines: &mut Lines) {
+    /// Adds the most important events.
+    fn add_events(&self, limit: usize, lines: &mut Lines) {
         let mut events = self.report.events_without_repeats();
         let count = events.len();
         if self.report.shows_only_involved() {
             events.retain(|(event, _)| event.involved);
         }
-        let [shown, _] = split_by_importance(&events, MAX_OVERVIEW_ROWS);
+        let [shown, _] = split_by_importance(&events, limit);
         if shown.is_empty() {
             return;
         }
@@ -550,9 +693,14 @@ impl<'a> ReportWriter<'a> {
             let place = self.place_of_table(EVENTS_TABLE, "Timeline");
             lines.paragraph(FAINT, INDENT, &format!("{events}: {place}"));
         }
-        for (event, text) in shown {
+        self.add_event_lines(&shown, lines);
+    }
+
+    /// Adds the first sentence of each event.
+    fn add_event_lines(&self, events: &[ShownEvent], lines: &mut Lines) {
+        for (event, text) in events {
             let first_sentence = sentences(text)[0].trim_end_matches([' ', '.']);
-            lines.append(event.lines(first_sentence, self.report.time_format(), style));
+            lines.append(event.lines(first_sentence, self.report.time_format(), self.overview_style()));
         }
     }
 
@@ -581,16 +729,11 @@ impl<'a> ReportWriter<'a> {
             self.add_verdict_line();
             return;
         };
-        let counts = [problems, warnings].map(|list| (list.entries.len(), list.singular));
-        let text = format!(
-            "{}, see above: {}",
-            join_counts(&counts, " and "),
-            first.statements()[0]
-        );
+        let text = format!("{}, see above: {}", self.report.count_alarms(), first.statements()[0]);
         self.lines.paragraph(worst.color.bold(), "", &text);
     }
 
-    /// Adds the verdict, unless the list of problems takes its place, and says if it only covers a part of the capture.
+    /// Adds the verdict, and says if it only covers a part of the capture.
     fn add_verdict_line(&mut self) {
         let verdict = self.report.verdict;
         if let Some(headline) = Headline::of(self.report, self.frontend) {
@@ -600,6 +743,12 @@ impl<'a> ReportWriter<'a> {
             if let Some(detail) = &headline.detail {
                 self.lines.paragraph(NORMAL, "", detail);
             }
+        } else {
+            self.lines.paragraph(
+                Red.on_default().bold(),
+                "",
+                &with_full_stop(&self.report.count_alarms()),
+            );
         }
         if let Some(line) = self.report.narrowing_line() {
             self.lines.paragraph(BOLD, "", &line);

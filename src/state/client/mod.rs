@@ -198,7 +198,7 @@ pub(crate) struct Membership {
     /// The client's last request to any group.
     pub(crate) last_request: PduId,
     /// The connection on which the client left without giving a reason, after a long time as a member.
-    leave_connection: Option<ConnectionId>,
+    pub(crate) leave_connection: Option<ConnectionId>,
     /// The member id with which the client has last left.
     pub(crate) left_as: Option<MemberId>,
     /// The time at which the client has last asked to join or to leave.

@@ -78,7 +78,7 @@ pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
 /// Records the address of a broker in a response.
 fn record_advertised(broker: &BrokerAddress, facts: &Facts, state: &mut State) {
     let advertised = &mut state.endpoints.advertised;
-    if let Some(host) = advertised.record(broker.id, broker.host, broker.port, &state.names) {
+    if let Some(host) = advertised.record(broker.id, broker.host, broker.port, facts.pdu_ref(), &state.names) {
         state.relate_hosts([Endpoint::host_only(host), facts.server]);
         state.host_facts_mut(host).has_advertised = true;
     }

@@ -3,7 +3,7 @@
 use crate::net::framing::MAX_API_KEY;
 use crate::schema::messages::*;
 use crate::util::name::Name;
-use crate::util::pdu::{FrameRef, PduId};
+use crate::util::pdu::{FrameRef, PduId, PduRef};
 use crate::util::time::Timestamp;
 
 /// The API keys that a client uses before it produces or consumes.
@@ -38,9 +38,27 @@ pub(crate) struct ConnectionUsage {
     pub(crate) is_one_way: bool,
     /// The group that a member has left on this connection, until the next request to join.
     pub(crate) left_group: Option<Name>,
+    /// The latest requests in a row with which a member has left without a reason, and may have outlasted
+    /// `max.poll.interval.ms`.
+    pub(crate) unexplained_leaves: Vec<PduRef>,
 }
 
 impl ConnectionUsage {
+    /// Records a request to leave a group.
+    pub(crate) fn record_leave(&mut self, request: PduRef, is_unexplained: bool) {
+        /// A loop is recognized after two leaves. One more may be that of a member which is older than the capture.
+        const MAX_LEAVES: usize = 3;
+
+        if !is_unexplained {
+            self.unexplained_leaves.clear();
+            return;
+        }
+        if self.unexplained_leaves.len() == MAX_LEAVES {
+            self.unexplained_leaves.remove(0);
+        }
+        self.unexplained_leaves.push(request);
+    }
+
     /// Counts a request with this API key and version.
     pub(crate) fn count_request(&mut self, api: (i16, i16), sent_at: Timestamp) {
         self.first_request_at.get_or_insert(sent_at);

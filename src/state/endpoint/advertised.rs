@@ -7,6 +7,7 @@ use foldhash::quality::FixedState;
 use crate::net::dns::without_search_domains;
 use crate::util::bounded::{BoundedMap, Cache};
 use crate::util::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
+use crate::util::pdu::PduRef;
 
 /// The maximum number of advertised addresses that are stored.
 const MAX_ADDRESSES: usize = 10_000;
@@ -14,8 +15,8 @@ const MAX_ADDRESSES: usize = 10_000;
 /// The advertised addresses of all brokers.
 #[derive(Debug, Default)]
 pub struct AdvertisedListeners {
-    /// The id of the broker that advertises each address.
-    brokers: BoundedMap<Endpoint, i32, MAX_ADDRESSES>,
+    /// The id of the broker that advertises each address, and the first response with it.
+    brokers: BoundedMap<Endpoint, (i32, PduRef), MAX_ADDRESSES>,
     /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are
     /// several.
     host_name_by_port: Cache<u16, Option<Name>, { 1 << 16 }>,
@@ -39,7 +40,12 @@ pub(crate) struct AdvertisedBroker {
 impl AdvertisedListeners {
     /// Each address, with the id of the broker that advertises it.
     pub(crate) fn all(&self) -> impl Iterator<Item = (Endpoint, i32)> {
-        self.brokers.iter().map(|(address, broker)| (address, *broker))
+        self.brokers.iter().map(|(address, (broker, _))| (address, *broker))
+    }
+
+    /// The first response that advertises an address.
+    pub(crate) fn first_response(&self, address: Endpoint) -> Option<PduRef> {
+        self.brokers.get(&address).map(|(_, response)| *response)
     }
 
     /// Whether any broker advertises `port`.
@@ -55,12 +61,19 @@ impl AdvertisedListeners {
     /// The advertised address and the id of its broker for a name in DNS, which may end in a search domain.
     pub(crate) fn find_name(&self, name: &[u8]) -> Option<(Endpoint, i32)> {
         let address = without_search_domains(name).find_map(|name| self.by_host_name.get(&hash_host_name(name)))?;
-        Some((*address, *self.brokers.get(address)?))
+        Some((*address, self.brokers.get(address)?.0))
     }
 
     /// Records the address of a broker. If several brokers advertise the same address, the first one is kept.
     /// Returns its host, or `None` if the name table is full.
-    pub(crate) fn record(&mut self, broker: i32, host_text: &[u8], port: u16, names: &NameTable) -> Option<Name> {
+    pub(crate) fn record(
+        &mut self,
+        broker: i32,
+        host_text: &[u8],
+        port: u16,
+        response: PduRef,
+        names: &NameTable,
+    ) -> Option<Name> {
         let ip_address = std::str::from_utf8(host_text).ok().and_then(|text| text.parse().ok());
         let host = match ip_address {
             Some(address) => names.host(address),
@@ -75,7 +88,7 @@ impl AdvertisedListeners {
         if self.brokers.get_mut(&endpoint).is_some() {
             return Some(host);
         }
-        self.brokers.insert(endpoint, broker);
+        self.brokers.insert(endpoint, (broker, response));
         self.ports.insert(port, ());
 
         if ip_address.is_none() {
@@ -91,7 +104,7 @@ impl AdvertisedListeners {
 
     /// Finds the broker that advertises, or may advertise, the address of `server`. Returns `None` if no broker can.
     pub(crate) fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
-        if let Some(broker) = self.brokers.get(&server) {
+        if let Some((broker, _)) = self.brokers.get(&server) {
             return Some(AdvertisedBroker {
                 address: server,
                 broker: Some(*broker),
@@ -116,7 +129,7 @@ impl AdvertisedListeners {
         let address = Endpoint { host, ..server };
         Some(AdvertisedBroker {
             address,
-            broker: self.brokers.get(&address).copied(),
+            broker: self.brokers.get(&address).map(|(broker, _)| *broker),
             is_certain: is_localhost,
         })
     }
@@ -131,6 +144,8 @@ pub(super) fn hash_host_name(name: &[u8]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::util::pdu::PduId;
+    use crate::util::time::Timestamp;
 
     /// Lets brokers 1, 2 and so on advertise `hosts` with port 9092. Returns the broker that is found for `server`,
     /// and whether the match is certain.
@@ -138,7 +153,12 @@ mod tests {
         let names = NameTable::default();
         let mut advertised = AdvertisedListeners::default();
         for (id, host) in (1..).zip(hosts) {
-            advertised.record(id, host.as_bytes(), 9092, &names);
+            let response = PduRef {
+                pdu: PduId(0),
+                frame: 1,
+                time: Timestamp::from_secs(0),
+            };
+            advertised.record(id, host.as_bytes(), 9092, response, &names);
         }
         advertised
             .find(names.endpoint(server.parse().unwrap()), &names)

@@ -2,6 +2,7 @@
 
 mod coordinator;
 mod coordinator_commits;
+pub(crate) mod offsets;
 pub(crate) mod rebalance;
 pub(super) mod update_group;
 pub(super) mod update_rebalance;
@@ -309,7 +310,8 @@ impl GroupMembers {
 /// The position and lag of a consumer in a partition at one time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LagSample {
-    pub(crate) time: Timestamp,
+    /// The Fetch or OffsetCommit response that shows it.
+    pub(crate) response: PduRef,
     /// The next offset to consume.
     pub(crate) offset: i64,
     /// The number of records from `offset` to the end of the partition.
@@ -318,9 +320,9 @@ pub(crate) struct LagSample {
 
 impl LagSample {
     /// The position of a consumer after it has received `fetched`.
-    pub(crate) fn of(fetched: &FetchedPartition, time: Timestamp) -> LagSample {
+    pub(crate) fn of(fetched: &FetchedPartition, response: PduRef) -> LagSample {
         LagSample {
-            time,
+            response,
             offset: fetched.next_offset,
             lag: fetched.lag(),
         }
@@ -365,7 +367,7 @@ impl LagTrend {
             return LagTrend::new(sample);
         };
         if sample.offset >= trend.timed.end_offset() {
-            trend.previous_wait = trend.last.time - trend.timed.time;
+            trend.previous_wait = trend.last.response.time - trend.timed.response.time;
             trend.timed = sample;
         }
         trend.last = sample;
@@ -376,7 +378,8 @@ impl LagTrend {
     /// The least time for which recent records have waited, by the capture's clock: from a sample in which they existed
     /// to a later one in which the consumer had not reached them. Missing samples can only shorten it.
     fn wait(&self) -> TimeDelta {
-        self.previous_wait.max(self.last.time - self.timed.time)
+        self.previous_wait
+            .max(self.last.response.time - self.timed.response.time)
     }
 
     /// Whether the lag grows, and records are seen waiting for long.
@@ -397,7 +400,7 @@ impl LagTrend {
     /// The time that the last lag takes to consume, at the rate since the lowest one.
     fn time_to_catch_up(&self) -> TimeDelta {
         let consumed = self.last.offset.saturating_sub(self.best.offset).max(1);
-        let elapsed = self.last.time - self.best.time;
+        let elapsed = self.last.response.time - self.best.response.time;
         TimeDelta((elapsed.0 as f64 * self.last.lag as f64 / consumed as f64) as i64)
     }
 }
@@ -417,6 +420,8 @@ pub(crate) struct CommittedOffset {
 pub(crate) struct Standstill {
     /// The first response from which on records are known to have waited.
     pub(crate) since: PduRef,
+    /// An earlier response with the same committed offset.
+    pub(crate) offset_seen_in: PduRef,
     /// The end of the log at that time.
     pub(crate) first_end: i64,
     /// Whether the group has committed the same offset again in this period.
@@ -460,6 +465,16 @@ pub(crate) struct CommitTrend {
     pub(crate) trend: LagTrend,
     /// The commits since the lag was at its lowest.
     pub(crate) commits: Occurrences<PduRef>,
+}
+
+/// A run of commits that have moved an offset backward.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BackwardCommits {
+    pub(crate) commits: Occurrences<PduRef>,
+    /// The higher offset before the latest of them.
+    pub(crate) from: CommittedOffset,
+    /// The offset in the latest of them.
+    pub(crate) to: i64,
 }
 
 /// Consumers that have started at the same offset and received records, without committing beyond it.
@@ -511,7 +526,7 @@ pub(crate) struct GroupProgress {
     /// The lag behind the committed offset.
     pub(crate) commit_trend: Option<Box<CommitTrend>>,
     /// The latest run of commits that moved the offset backward, without long pauses.
-    pub(crate) backward_commits: Option<Box<Occurrences<PduRef>>>,
+    pub(crate) backward_commits: Option<Box<BackwardCommits>>,
     /// The consumers that have started at an offset beyond which nothing was committed yet.
     pub(crate) restarts: Option<Box<Restarts>>,
     /// Whether the committed offset was that of the last delivered record, instead of the next one.
@@ -589,7 +604,7 @@ impl GroupProgress {
     /// Adds the progress under another name of the partition. Fetches, commits and monitoring may each use either name.
     fn merge(&mut self, mut other: GroupProgress) {
         let offset_seen_in = |progress: &GroupProgress| progress.committed.map(|committed| committed.response.pdu);
-        let fetched_at = |progress: &GroupProgress| progress.fetch_trend().map(|trend| trend.last.time);
+        let fetched_at = |progress: &GroupProgress| progress.fetch_trend().map(|trend| trend.last.response.time);
         // The group's own commits tell more than the offsets that monitoring shows. Of those, the later one is added.
         let is_other_later = offset_seen_in(&other) > offset_seen_in(self);
         let takes_other = match (self.advance_count, other.advance_count) {
@@ -640,8 +655,10 @@ impl GroupProgress {
             self.stalled_commits = None;
         }
 
-        if previous.is_some_and(|previous| previous.has_same_coordinator(&commit) && previous.offset > commit.offset) {
-            self.record_backward_commit(response);
+        let is_higher =
+            |previous: &CommittedOffset| previous.has_same_coordinator(&commit) && previous.offset > commit.offset;
+        if let Some(higher) = previous.filter(is_higher) {
+            self.record_backward_commit(higher, commit.offset, response);
         }
 
         let has_advanced = previous.is_none_or(|previous| previous.offset < commit.offset);
@@ -688,6 +705,7 @@ impl GroupProgress {
         if let (None, Some(end)) = (&self.standstill, log_end.first_beyond(committed.offset)) {
             self.standstill = Some(Box::new(Standstill {
                 since: std::cmp::max_by_key(same.response, end.response, |response| response.pdu),
+                offset_seen_in: same.response,
                 first_end: end.offset,
                 is_committed_again: false,
             }));
@@ -700,12 +718,12 @@ impl GroupProgress {
         self.last_fetch.is_some() || self.advanced_at.is_some() || self.stalled_commits.is_some()
     }
 
-    fn record_backward_commit(&mut self, response: PduRef) {
+    fn record_backward_commit(&mut self, from: CommittedOffset, to: i64, response: PduRef) {
         const MAX_GAP: TimeDelta = TimeDelta::from_secs(60);
-        match self.backward_commits.as_deref_mut() {
-            Some(commits) if response.time - commits.last.time <= MAX_GAP => commits.record(response),
-            _ => self.backward_commits = Some(Box::new(Occurrences::once(response))),
-        }
+        let earlier = self.backward_commits.as_deref().map(|run| run.commits);
+        let recent = earlier.filter(|commits| response.time - commits.last.time <= MAX_GAP);
+        let commits = Occurrences::after(recent, response);
+        self.backward_commits = Some(Box::new(BackwardCommits { commits, from, to }));
     }
 
     /// Counts a commit that advances the offset, and restarts the wait of the records that are still uncommitted.
@@ -735,15 +753,11 @@ impl GroupProgress {
     fn update_commit_trend(&mut self, offset: i64, response: PduRef) {
         let Some(lag) = self.lag() else { return };
         let previous = self.commit_trend.as_deref();
-        let sample = LagSample {
-            time: response.time,
-            offset,
-            lag,
-        };
+        let sample = LagSample { response, offset, lag };
         let trend = LagTrend::after(previous.map(|previous| previous.trend), sample);
 
         let commits_since_best = match previous {
-            Some(previous) if trend.best.time < response.time => Some(previous.commits),
+            Some(previous) if trend.best.response.time < response.time => Some(previous.commits),
             _ => None,
         };
         let commits = Occurrences::after(commits_since_best, response);

@@ -172,6 +172,12 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &m
         };
         let client = member.as_ref().map_or(facts.client, |member| member.client);
 
+        let is_young = member
+            .as_ref()
+            .is_some_and(|member| member.is_join_captured && !member.has_outlasted_poll_interval(facts.now));
+        let usage = &mut state.connection_mut(facts.connection).usage;
+        usage.record_leave(facts.pdu_ref(), leaving.reason.is_none() && !is_young);
+
         // The connection only matters for a long-standing member that does not say why it leaves.
         let is_long_standing = member.is_some_and(|member| member.has_outlasted_poll_interval(facts.now));
         let unexplained_leave = if is_long_standing && leaving.reason.is_none() {

@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 
 use crate::facts::client::ClientKey;
 use crate::facts::fetch::FetchLimits;
-use crate::net::tcp_timing::SegmentStats;
+use crate::net::tcp_timing::{SegmentStats, StallFrames};
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::LONG;
 use crate::util::name::Endpoint;
@@ -154,6 +154,8 @@ pub(crate) struct EncryptedBreakdown {
     pub(crate) responses: Occurrences,
     /// The retransmissions. Their time is measured up to the last response of each connection.
     pub(crate) loss: PacketLoss,
+    /// The first of those retransmissions.
+    pub(crate) stall_frames: StallFrames,
 }
 
 /// The purpose of a connection. Roles are counted separately, so that an idle connection to the coordinator does not
@@ -196,6 +198,8 @@ pub(crate) struct LatencyBreakdown {
     pub(crate) sent: SegmentStats,
     /// The TCP segments from the broker.
     pub(crate) received: SegmentStats,
+    /// The first retransmissions and zero windows.
+    pub(crate) stall_frames: StallFrames,
     /// The Produce and Fetch requests of a producer or consumer. For the other roles, all requests.
     pub(crate) load: RequestStats,
     /// The counters that only apply to Fetch responses.
@@ -225,6 +229,7 @@ impl LatencyBreakdown {
             has_worked: false,
             sent: SegmentStats::default(),
             received: SegmentStats::default(),
+            stall_frames: StallFrames::default(),
             load: RequestStats::default(),
             fetches: FetchCounters::default(),
             followers: SmallVec::new(),
@@ -257,6 +262,7 @@ impl LatencyBreakdown {
                 if (latency, api) > (slow.longest, slow.longest_api) {
                     slow.longest = latency;
                     slow.longest_api = api;
+                    slow.slowest = response;
                 }
             }
             _ => {
@@ -275,6 +281,7 @@ impl LatencyBreakdown {
                     exchanges_until_last: exchange_count,
                     longest: latency,
                     longest_api: api,
+                    slowest: response,
                     phases: *phases,
                 }));
             }
@@ -323,6 +330,8 @@ pub(crate) struct RequestStats {
     pub(crate) service: TimeDelta,
     /// The longest service time.
     pub(crate) longest: TimeDelta,
+    /// The response with that service time.
+    pub(crate) slowest: Option<PduRef>,
     /// The number of requests that shared a TCP segment with the previous request.
     pub(crate) coalesced: u32,
 }
@@ -350,6 +359,8 @@ pub(crate) struct FetchCounters {
     pub(crate) empty: u32,
     /// The number of long pauses of the client while records were waiting.
     pub(crate) pauses: u32,
+    /// The longest of those pauses, and the response to the request that has ended it.
+    pub(crate) longest_pause: Option<(TimeDelta, PduRef)>,
     /// The number of pauses that took about one second, which is librdkafka's backoff.
     pub(crate) backoffs: u32,
     /// The number of responses with records that the broker held for seconds because of `fetch.min.bytes`.
@@ -374,6 +385,8 @@ pub(crate) struct SlowRequests {
     pub(crate) longest: TimeDelta,
     /// The API key of the slowest request.
     pub(crate) longest_api: i16,
+    /// The response to the slowest request.
+    pub(crate) slowest: PduRef,
     /// The time of the slow requests, each from its first byte to the end of its response.
     pub(crate) phases: PhaseTimes,
 }

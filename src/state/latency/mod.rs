@@ -74,6 +74,7 @@ struct StoredTiming {
     response: PduId,
     sending: CompactDuration,
     long_poll: CompactDuration,
+    behind_hold: CompactDuration,
     queue: CompactDuration,
     service: CompactDuration,
 }
@@ -95,6 +96,7 @@ impl Timings {
             response,
             sending: CompactDuration::new(timing.sending),
             long_poll: CompactDuration::new(timing.long_poll),
+            behind_hold: CompactDuration::new(timing.behind_hold),
             queue: CompactDuration::new(queue),
             service: CompactDuration::new(service),
         });
@@ -115,6 +117,7 @@ impl Timings {
         Some(Timing {
             sending: entry.sending.get()?,
             long_poll: entry.long_poll.get()?,
+            behind_hold: entry.behind_hold.get()?,
             queue_and_service,
         })
     }

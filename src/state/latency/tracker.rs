@@ -3,6 +3,8 @@
 //! All timestamps are taken at the capture point. They are corrected by the round-trip time to each side, so the result
 //! is the same wherever the capture was made.
 
+use std::ops::Range;
+
 use super::breakdown::{ConnectionRole, Phase, PhaseTimes};
 use super::followers::SlowestFollower;
 use super::patterns::CommitProgress;
@@ -63,6 +65,8 @@ pub(crate) struct LatencyTracker {
     pub(crate) role: ConnectionRole,
     /// The end of the last response. All time up to here has been attributed.
     pub(crate) accounted_until: Option<Timestamp>,
+    /// The last period in which the broker has held a request on purpose, or may have.
+    last_hold: Range<Timestamp>,
     /// The API key of the last response.
     pub(crate) last_api: Option<i16>,
     /// The throttle time in the last response.
@@ -108,6 +112,8 @@ pub struct Timing {
     pub sending: TimeDelta,
     /// The part of the service time in which the broker waited for new records, as the request allowed.
     pub long_poll: TimeDelta,
+    /// The part of the queue time in which an earlier request was held in a long poll, or for a rebalance.
+    pub behind_hold: TimeDelta,
     /// The queue time and the service time; `None` if the capture lacks messages before the response.
     ///
     /// The queue time is the wait behind earlier requests. The service time runs from there to the first byte of the
@@ -231,10 +237,15 @@ impl LatencyTracker {
         let during = cursor.times;
         self.finish_exchange(end);
 
-        let sending = request.last_byte - request.first_byte;
+        let held = if exchange.service_phase == Phase::Rebalance {
+            response_start - service_start
+        } else {
+            long_poll
+        };
         let mut timing = Timing {
-            sending,
+            sending: request.last_byte - request.first_byte,
             long_poll,
+            behind_hold: self.pass_queue(reached_broker..service_start, held),
             queue_and_service: None,
         };
         if is_captured && exchange.response.is_some() {
@@ -245,6 +256,15 @@ impl LatencyTracker {
         ExchangeLatency { before, during, timing }
     }
 
+    /// Records that a request is `held` after its time in the `queue`. Returns for how much of that time an earlier one was held.
+    fn pass_queue(&mut self, queue: Range<Timestamp>, held: TimeDelta) -> TimeDelta {
+        let overlap = queue.end.min(self.last_hold.end) - queue.start.max(self.last_hold.start);
+        if held > TimeDelta::ZERO {
+            self.last_hold = queue.end..queue.end + held;
+        }
+        overlap.max(TimeDelta::ZERO)
+    }
+
     /// Attributes the time up to a response whose request was not captured. `end` is the time of its last byte.
     pub(crate) fn account_unmatched_response(&mut self, client: Side, end: Timestamp) -> PhaseTimes {
         let mut cursor = PhaseCursor::new(self.accounted_until.unwrap_or(end), &self.wire.stalls, client);
@@ -252,6 +272,7 @@ impl LatencyTracker {
         let times = cursor.times;
 
         self.wire.has_missing_bytes = false;
+        self.last_hold = self.accounted_until.unwrap_or_default()..end;
         self.last_fetch = FetchStats::default();
         self.finish_exchange(end);
         times

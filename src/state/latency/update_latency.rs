@@ -16,7 +16,7 @@ use crate::facts::partitions::PartitionEntry;
 use crate::net::correlation::Exchange;
 use crate::net::recognize::Side;
 use crate::net::tcp::WindowScale;
-use crate::net::tcp_timing::TimedSegment;
+use crate::net::tcp_timing::{StallFrames, TimedSegment};
 use crate::schema::messages::*;
 use crate::state::State;
 use crate::state::connection::fetch::is_fetch_api;
@@ -264,6 +264,7 @@ pub(crate) fn on_encrypted_response(id: ConnectionId, client_side: Side, at: Fra
         .get_or_insert_with((host, server), || EncryptedBreakdown {
             responses: Occurrences::empty_at(at),
             loss: PacketLoss::default(),
+            stall_frames: StallFrames::default(),
         });
     breakdown.responses.record(at);
 
@@ -284,6 +285,10 @@ fn count_encrypted_segments(connection: &mut Connection, latency: &mut LatencySt
     let Some(breakdown) = latency.encrypted.peek_mut(&(host, server)) else {
         return;
     };
+    let client = session.client;
+    breakdown
+        .stall_frames
+        .take_from(&mut connection.latency.wire.stall_frames, client);
     for sender in [Side::A, Side::B] {
         breakdown.loss.traffic += connection.latency.wire.take_stats(sender);
     }
@@ -375,6 +380,7 @@ impl FinishedExchange<'_> {
         breakdown.has_worked |= is_workload_api(self.api);
         breakdown.sent += tracker.wire.take_stats(client);
         breakdown.received += tracker.wire.take_stats(broker);
+        breakdown.stall_frames.take_from(&mut tracker.wire.stall_frames, client);
 
         if let Some(slowest) = self.outcome.slowest_follower {
             breakdown.record_follower_wait(slowest.follower, self.latency.during[Phase::SlowFollower]);
@@ -413,7 +419,10 @@ impl FinishedExchange<'_> {
         }
         stats.queue = stats.queue + queue;
         stats.service = stats.service + own_service;
-        stats.longest = stats.longest.max(own_service);
+        if own_service > stats.longest {
+            stats.longest = own_service;
+            stats.slowest = Some(self.last_pdu);
+        }
     }
 
     fn count_fetch(&self, fetch: FetchStats, counters: &mut FetchCounters) {
@@ -434,6 +443,9 @@ impl FinishedExchange<'_> {
         let pause = self.latency.before[Phase::Client];
         if pause >= NOTICEABLE_DELAY {
             counters.pauses = counters.pauses.saturating_add(1);
+            if counters.longest_pause.is_none_or(|(longest, _)| pause > longest) {
+                counters.longest_pause = Some((pause, self.last_pdu));
+            }
         }
         if BACKOFF.contains(&pause) {
             counters.backoffs = counters.backoffs.saturating_add(1);

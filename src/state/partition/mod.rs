@@ -391,11 +391,11 @@ impl ConsumedPartition {
     ///
     /// With the default fetch limits, a slow consumer leaves nothing behind for a long time: it just gets more with
     /// each fetch, and pauses for longer.
-    pub(crate) fn update_backlog_trend(&mut self, fetched: &FetchedPartition, time: Timestamp, pause: TimeDelta) {
+    pub(crate) fn update_backlog_trend(&mut self, fetched: &FetchedPartition, response: PduRef, pause: TimeDelta) {
         let has_paused = pause >= NOTICEABLE_DELAY;
         let waiting = fetched.end_offset.saturating_sub(fetched.fetch_offset).max(0);
         let sample = LagSample {
-            time,
+            response,
             offset: fetched.fetch_offset,
             lag: waiting,
         };

@@ -89,7 +89,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         let previous = consumed.last;
         let resuming = consumed.resuming;
         consumed.record_fetch(fetched, facts.connection, response);
-        consumed.update_backlog_trend(fetched, facts.now, pause);
+        consumed.update_backlog_trend(fetched, response, pause);
         if consumed
             .backlog_trend
             .as_ref()
@@ -198,7 +198,7 @@ fn record_group_fetch(
     let known = state.groups.entry(group);
     known.partitions.update(fetched.target, |progress| {
         progress.forget_backlog_before(known.reconnected_at);
-        progress.record_fetch_position(LagSample::of(fetched, facts.now));
+        progress.record_fetch_position(LagSample::of(fetched, facts.pdu_ref()));
         if let Some(resuming) = resuming {
             record_start(facts, fetched, resuming, earlier_starts, progress);
         }

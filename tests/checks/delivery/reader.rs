@@ -3,7 +3,7 @@
 use crate::support::batches::control_batch;
 use crate::support::consumer::Consumer;
 use crate::support::recordings::report_of_recording;
-use crate::support::reports::first_cell;
+use crate::support::reports::{first_cell, verbose};
 use crate::support::scenario::Scenario;
 use crate::support::scenes::progress::{NOTHING, of_producer, records, reported_rules, rules_after};
 
@@ -58,7 +58,7 @@ fn only_aborted_records_that_are_read_uncommitted_are_reported() {
 
 #[test]
 fn a_reader_that_gets_no_whole_batch_is_not_seen_working() {
-    let text = report_of_recording("fetch-no-whole-batch").to_string();
+    let text = verbose(&report_of_recording("fetch-no-whole-batch"));
     assert!(
         text.contains("No producer, consumer, broker or quorum was seen working"),
         "{text}"

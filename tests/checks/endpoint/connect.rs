@@ -13,6 +13,7 @@ use crate::support::findings::MAX_TEXT_LEN;
 use crate::support::frames::{frames, frames_in, pcap};
 use crate::support::produce_v3::{request, response};
 use crate::support::recordings::report_of_written;
+use crate::support::reports::verbose;
 use crate::support::scenario::{CONTROLLER_2, HOST_1};
 use crate::support::scenes::connections::{CLIENT, ConnectionFinding, SERVER, connect_to_kafka_4, findings};
 use crate::support::scenes::controller_connections::{
@@ -265,7 +266,7 @@ fn clients_that_are_refused_are_not_called_a_node() {
         writer.refuse(port, 9999);
         writer.pause(Duration::from_millis(500));
     }
-    let text = report_of_written(writer).to_string();
+    let text = verbose(&report_of_written(writer));
     assert!(
         text.contains("advertised.listeners") && !text.contains("Kafka node"),
         "{text}"

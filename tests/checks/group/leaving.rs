@@ -31,8 +31,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| rejoin_repeatedly(scenario, 2, 2500),
         field: "",
         evidence_frame: None,
-        text: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
-               max.poll.interval.ms (2.5 s). Process fewer records per poll (Java: max.poll.records), or raise the limit",
+        text: "Consumer worker-2 likely exceeds max.poll.interval.ms (2.5 s) between calls of poll(), so its library leaves group billing. Process fewer records per poll (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "rejoin_loop",
@@ -40,8 +39,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| rejoin_repeatedly(scenario, 3, 2499),
         field: "",
         evidence_frame: None,
-        text: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
-               max.poll.interval.ms (2.5 s). Process fewer records per poll (Java: max.poll.records), or raise the limit",
+        text: "Consumer worker-2 likely exceeds max.poll.interval.ms (2.5 s) between calls of poll(), so its library leaves group billing. Process fewer records per poll (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "member_session_expired",
@@ -49,7 +47,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_as_removed_member(scenario, 9_999),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
+        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms",
     },
     Pair {
         rule: "member_session_expired",
@@ -57,7 +55,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| rejoin_with_members(scenario, &["a", "b"]),
         field: "",
         evidence_frame: None,
-        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
+        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms",
     },
     Pair {
         rule: "commit_after_leave",
@@ -65,7 +63,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| commit_after_leave(scenario, 2499),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Consumer worker-2 has left group billing before its commit: it likely calls poll() too late for max.poll.interval.ms. Process fewer records per poll (Java: max.poll.records), or raise the limit",
+        text: "Consumer worker-2 has left group billing before its commit: it likely exceeds max.poll.interval.ms between calls of poll(). Process fewer records per poll (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "member_exited",
@@ -81,7 +79,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| replace_member(scenario, Some(Side::A)),
         field: "",
         evidence_frame: None,
-        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
+        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms",
     },
     Pair {
         rule: "member_session_expired",
@@ -90,7 +88,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| replace_member(scenario, Some(Side::B)),
         field: "",
         evidence_frame: None,
-        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
+        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Check its log and its host for a pause (GC, CPU throttling) longer than session.timeout.ms",
     },
 ];
 

@@ -6,6 +6,7 @@ use kraft::{NotReadReason, Severity, Verdict};
 
 use crate::support::batches::{record, varint};
 use crate::support::capture_writer::{CaptureWriter, Connection};
+use crate::support::reports::verbose;
 use crate::support::scenes::protocol::{
     Conversation, PASSWORD, USERS, assert_no_violation, assert_only_problem, bare_token_capture, batch_of,
     batch_with_wrong_crc, diagnostics, hex, not_read, produce_request, produce_response, report_of, request, response,
@@ -25,7 +26,7 @@ fn only_the_error_code_of_a_rejected_api_versions_request_counts() {
 
         let report = conversation.report();
         assert_eq!(report.verdict, Verdict::Ok, "{report}");
-        assert!(!report.to_string().contains("quota"), "{report}");
+        assert!(!verbose(&report).contains("quota"), "{report}");
         assert_eq!(report.tables["clients"][0]["throttled"].to_string(), "");
     }
 }
@@ -45,7 +46,7 @@ fn a_throttle_time_before_trailing_bytes_only_counts_if_the_client_pauses() {
         let report = conversation.report();
         assert_no_violation(&report, "throttled");
 
-        let is_in_entry = report.to_string().contains("quota");
+        let is_in_entry = verbose(&report).contains("quota");
         let is_in_table = !report.tables["clients"][0]["throttled"].to_string().is_empty();
         assert_eq!(is_in_entry, is_in_table, "{report}");
         is_in_table

@@ -6,7 +6,7 @@ use kraft::Entry;
 
 use crate::checks::pair::Pair;
 use crate::support::recordings::report_of_case;
-use crate::support::reports::report;
+use crate::support::reports::{report, verbose};
 use crate::support::scenario::{HOST_1, Scenario};
 use crate::support::scenes::messages::CLUSTER;
 use crate::support::scenes::progress::reported_rules;
@@ -188,7 +188,7 @@ fn an_offset_or_position_that_stays_out_of_range_is_a_problem() {
 #[test]
 fn the_errors_of_a_controller_are_not_blamed_on_others() {
     let report = report_of_case("broker-authorizer-not-ready");
-    assert!(!report.to_string().contains("Broker 3001"), "{report}");
+    assert!(!verbose(&report).contains("Broker 3001"), "{report}");
     let entries = report.problems.iter().flat_map(Entry::with_related);
     let of_controllers: Vec<&Entry> = entries.filter(|entry| entry.rule == "authorizer_not_ready").collect();
     assert_eq!(of_controllers.len(), 3, "{report}");

@@ -8,7 +8,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use crate::checks::pair::Pair;
-use crate::support::reports::{problem_rules, report};
+use crate::support::reports::{problem_rules, report, verbose};
 use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 use crate::support::scenes::administration::{connect_admin, create_topics_response};
 use crate::support::scenes::broker::{discover_broker, orders};
@@ -113,7 +113,7 @@ fn a_consumer_whose_joins_are_rejected_does_not_wait_for_a_rebalance() {
             &JoinGroupResponse::default().with_error_code(NOT_COORDINATOR),
         );
     }
-    let text = report(&scenario).to_string();
+    let text = verbose(&report(&scenario));
     assert!(
         text.contains("NOT_COORDINATOR") && !text.contains("assigns the partitions"),
         "{text}"

@@ -4,7 +4,7 @@ use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 
 use crate::checks::pair::Pair;
 use crate::support::recordings::{only_alarm, report_of_case, report_of_recording};
-use crate::support::reports::problem_rules;
+use crate::support::reports::{problem_rules, verbose};
 use crate::support::scenario::Scenario;
 use crate::support::scenes::clients::{connect_client, exchange_metadata};
 
@@ -56,7 +56,7 @@ fn a_topic_name_with_a_trailing_space_is_quoted() {
 
 #[test]
 fn an_offset_fetch_without_an_error_does_not_show_that_a_topic_exists() {
-    let report = report_of_case("symptom-empty-assignment").to_string();
+    let report = verbose(&report_of_case("symptom-empty-assignment"));
     assert!(report.contains("cannot use topic jobs"), "{report}");
     assert!(!report.contains("can use topic jobs"), "{report}");
 }

@@ -1,6 +1,6 @@
 # Print an optspec for argparse to handle cmd's options that are independent of any subcommand.
 function __fish_kraftshark_global_optspecs
-    string join \n json html mask table= q/quiet check= allow= client= group= t/topic= verify port= controller-port= session-timeout= follow keys= h/help V/version
+    string join \n json html mask table= q/quiet v/verbose check= allow= client= group= t/topic= verify port= controller-port= session-timeout= follow keys= h/help V/version
 end
 
 function __fish_kraftshark_needs_command
@@ -53,7 +53,8 @@ complete -c kraftshark -n "not __fish_seen_subcommand_from report records messag
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s q -l quiet -d 'Print only the verdict and all its entries, without tables and events'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l verify -d 'Decompress and check the records of every batch'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l follow -d 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -95,7 +96,8 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l keys -d
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s q -l quiet -d 'Print only the verdict and all its entries, without tables and events'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l verify -d 'Decompress and check the records of every batch'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l follow -d 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -159,7 +161,8 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l sessio
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s q -l quiet -d 'Print only the verdict and all its entries, without tables and events'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l verify -d 'Decompress and check the records of every batch'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api -d 'The API of a response without its request: a name such as Metadata, or an API key' -r

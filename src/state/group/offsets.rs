@@ -1,0 +1,100 @@
+//! The offsets and the lag of a group in one partition, as far as they still hold at the latest frame.
+
+use super::{GroupProgress, consumer_lag};
+use crate::facts::errors::TopicPartition;
+use crate::state::State;
+use crate::thresholds::{MONITORING_INTERVAL, STALE};
+use crate::util::pdu::ConnectionId;
+use crate::util::time::Timestamp;
+
+/// The numbers of `kafka-consumer-groups.sh --describe` for one partition. Each is `None` if it is unknown or outdated.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CurrentOffsets {
+    pub(crate) committed: Option<i64>,
+    /// The time of the last response with that offset, if the commits themselves are not captured.
+    sampled_at: Option<Timestamp>,
+    /// The time at which the committed offset has last advanced.
+    pub(crate) advanced_at: Option<Timestamp>,
+    /// The next offset to fetch.
+    pub(crate) position: Option<i64>,
+    /// The high watermark, whatever the isolation level is.
+    pub(crate) log_end: Option<i64>,
+    /// Whether `committed` holds for the time of `log_end`.
+    has_lag: bool,
+    /// The time of the last fetch.
+    pub(crate) fetched_at: Option<Timestamp>,
+}
+
+impl CurrentOffsets {
+    /// The offsets in `target`. The committed one only counts if it [is current](State::is_commit_current).
+    pub(crate) fn new(
+        target: TopicPartition,
+        progress: &GroupProgress,
+        is_commit_current: bool,
+        state: &State,
+    ) -> CurrentOffsets {
+        let mut offsets = CurrentOffsets::default();
+        offsets.add_fetch(target, progress, state);
+        if is_commit_current {
+            offsets.add_commit(progress);
+        }
+        offsets.add_listed_end(target, state);
+        offsets
+    }
+
+    /// Adds the committed offset.
+    fn add_commit(&mut self, progress: &GroupProgress) {
+        if let Some(committed) = progress.committed {
+            self.committed = Some(committed.offset);
+            self.sampled_at = committed.by.map_or(Some(committed.response.time), |_| None);
+            self.advanced_at = progress.advanced_at;
+        }
+    }
+
+    /// Adds the position and the log end of the last fetch.
+    fn add_fetch(&mut self, target: TopicPartition, progress: &GroupProgress, state: &State) {
+        let (Some(fetch), Some(trend)) = (progress.last_fetch, progress.fetch_trend()) else {
+            return;
+        };
+        let connection = state.connection(fetch.connection);
+        let fetched_at = connection.last_fetch_of(fetch.key, trend.last.response.time);
+        let is_refetching = state.is_refetching(fetch.client, target);
+        self.position = if is_refetching { None } else { Some(trend.last.offset) };
+        if state.is_fetch_recent(fetched_at, fetch.connection) {
+            self.log_end = Some(fetch.high_watermark);
+            self.has_lag = true;
+        }
+        self.fetched_at = Some(fetched_at);
+    }
+
+    /// Takes the log end from a ListOffsets response to anybody, unless the consumer's own fetches are recent. It only
+    /// gives the lag if the committed offset is known for the same time.
+    fn add_listed_end(&mut self, target: TopicPartition, state: &State) {
+        let Some(listed) = state.partitions.log_ends.get(target).listed else {
+            return;
+        };
+        let time = listed.response.time;
+        let is_overtaken = self.fetched_at > Some(time) || self.committed > Some(listed.offset);
+        if self.log_end.is_some() || is_overtaken || state.now - time > MONITORING_INTERVAL {
+            return;
+        }
+        self.log_end = Some(listed.offset);
+        self.has_lag = self.advanced_at <= Some(time) && self.sampled_at.is_none_or(|at| time - at <= STALE);
+    }
+
+    /// The consumer lag. `None` without a recent log end, or without a commit although the partition has had records.
+    pub(crate) fn lag(&self) -> Option<i64> {
+        if !self.has_lag {
+            return None;
+        }
+        consumer_lag(self.log_end?, self.committed)
+    }
+}
+
+impl State {
+    /// Whether a log end that a reader last asked for at `fetched_at` still tells its lag. A reader that has stopped fetching
+    /// does not see the records that were produced since. `connection` is that of its last response.
+    pub(crate) fn is_fetch_recent(&self, fetched_at: Timestamp, connection: ConnectionId) -> bool {
+        self.now - fetched_at <= STALE + self.connection(connection).fetch.config.max_wait
+    }
+}
