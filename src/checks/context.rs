@@ -7,6 +7,7 @@ use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
 use crate::diagnosis::finding::Occasion;
 use crate::diagnosis::rule::Rule;
 use crate::diagnosis::sentence::Argument;
+use crate::diagnosis::sentence::say;
 use crate::facts::client::{ClientKey, raft_node_id};
 use crate::facts::message::{Facts, RequestInfo};
 use crate::net::correlation::Exchange;
@@ -240,6 +241,25 @@ impl<'a> EventContext<'a> {
         let mut failure = Failure::new(symptom, self.at);
         failure.involved.server = Some(self.server);
         failure.involved.client = self.kafka_client();
+        failure
+    }
+
+    /// Cites the event for a failure, and the data that has led to it, unless Kafka messages show that.
+    pub(crate) fn with_last_data(&self, failure: Failure) -> Failure {
+        let Some(connection) = self.connection.filter(|connection| connection.client.is_none()) else {
+            return failure;
+        };
+        let summary = failure.symptom.summary;
+        let mut failure = failure.shown_by(self.at, summary);
+        for (side, sender) in [(self.side, "client"), (self.side.other(), "server")] {
+            if let Some(at) = connection.latency.wire.last_data_of(side) {
+                let frame = self.at.frame;
+                failure = failure.shown_by(
+                    at,
+                    say!("The last data from the {sender} before frame {frame}", sender, frame),
+                );
+            }
+        }
         failure
     }
 

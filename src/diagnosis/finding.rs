@@ -60,9 +60,12 @@ impl Citation {
         }
     }
 
-    /// Cites several frames for the same reason. Returns `None` if there are none.
-    pub(crate) fn of_frames(frames: impl Iterator<Item = FrameRef>, reason: &'static str) -> Option<Citation> {
-        let mut places: SmallVec<[Location; 1]> = frames.map(Location::from).collect();
+    /// Cites several messages or frames for the same reason. Returns `None` if there are none.
+    pub(crate) fn of_all(
+        places: impl IntoIterator<Item: Into<Location>>,
+        reason: impl Into<Sentence>,
+    ) -> Option<Citation> {
+        let mut places: SmallVec<[Location; 1]> = places.into_iter().map(Into::into).collect();
         if places.is_empty() {
             return None;
         }

@@ -100,6 +100,8 @@ pub struct Rule {
     pub(crate) needs_reaction: bool,
     /// The name of a rule that describes the same fault better.
     pub restated: Option<&'static str>,
+    /// See [`Rule::pattern`].
+    pub(crate) is_pattern: bool,
     pub(super) is_state: bool,
     pub(super) can_end: bool,
     pub(super) blames_endpoint: bool,
@@ -137,6 +139,7 @@ impl Rule {
             is_about_log: false,
             needs_reaction: false,
             restated: None,
+            is_pattern: false,
             is_state: false,
             can_end: false,
             blames_endpoint: false,
@@ -261,6 +264,12 @@ impl Rule {
     /// Says that a node is down or cannot be reached. The waits and timeouts at that node are folded under it.
     pub(crate) const fn outage(mut self) -> Rule {
         self.is_outage = true;
+        self
+    }
+
+    /// Says that no single message shows the symptom, so its proof has several exchanges of the client in a row.
+    pub(crate) const fn pattern(mut self) -> Rule {
+        self.is_pattern = true;
         self
     }
 

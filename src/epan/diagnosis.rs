@@ -94,11 +94,18 @@ impl DiagnosisWindow {
         let mut text = Vec::new();
         lines.write(&mut text).ok()?;
         let entries = entries_of(&report).count() as u32;
-        let evidence = self.marks.frames_of(self.selected);
+        let mut evidence = self.marks.frames_of(self.selected);
         // The first occurrence says most, unless the check has chosen other evidence.
         let first = entries_of(&report).nth(self.selected).map(|entry| entry.first_frame);
         let marked = first.filter(|frame| evidence.contains(frame));
         let frame = marked.or(evidence.first().copied()).unwrap_or(0);
+        // If not all frames fit, the proof does.
+        if let (Some(entry), true) = (
+            entries_of(&report).nth(self.selected),
+            evidence.len() > MAX_SELECTED_FRAMES,
+        ) {
+            evidence.sort_by_key(|frame| entry.proof.iter().all(|item| item.frame != *frame));
+        }
         let (listed, omitted) = evidence.split_at(evidence.len().min(MAX_SELECTED_FRAMES));
 
         // Control characters were replaced, so there is no zero byte.

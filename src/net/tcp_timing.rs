@@ -179,6 +179,7 @@ impl TcpTiming {
             let round_trips = self.round_trips.map(Option::unwrap_or_default);
             let end_to_end = round_trips[0] + round_trips[1];
             half.count_new_segment(range.length(), segment.at.time, continues_message, end_to_end);
+            half.last_data_frame = segment.at.frame;
             half.count_small_segment(range, segment.at.time, round_trips[sender], end_to_end);
         } else if let Some(lost_since) = payload.lost_since {
             half.stats.retransmits = half.stats.retransmits.saturating_add(1);
@@ -279,6 +280,18 @@ impl TcpTiming {
         self.stalls.shrink_to_fit();
     }
 
+    /// The last segment with new data from `sender`, if there is one.
+    pub(crate) fn last_data_of(&self, sender: Side) -> Option<FrameRef> {
+        let half = &self.halves[sender as usize];
+        if half.last_data_frame == 0 {
+            return None;
+        }
+        Some(FrameRef {
+            frame: half.last_data_frame,
+            time: half.last_data_at,
+        })
+    }
+
     /// The time since the last data of `sender`. Returns `None` if the receiver's window is closed.
     pub(crate) fn pause_of(&self, sender: Side, now: Timestamp) -> Option<TimeDelta> {
         let half = &self.halves[sender as usize];
@@ -304,6 +317,8 @@ struct SenderTiming {
     message_started_at: Option<Timestamp>,
     has_messages: bool,
     last_data_at: Timestamp,
+    /// The frame of the last data, or 0 if there was none.
+    last_data_frame: u32,
     last_ack_at: Timestamp,
     last_small: Option<SmallSegment>,
     /// Since when the receiver's window has been closed.

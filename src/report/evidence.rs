@@ -149,6 +149,10 @@ impl EvidenceLog {
     fn citations_for(&self, problem: &Diagnosed, state: &State) -> Vec<Citation> {
         let headline = &problem.headline;
         let mut citations = chosen_citations(problem);
+        let is_shown_by_tcp = citations.iter().any(|citation| citation.places[0].pdu.is_none());
+        if problem.episode.symptom.is_pattern && !is_shown_by_tcp {
+            citations.extend(self.last_exchanges(problem));
+        }
         if citations.is_empty() {
             citations.push(self.first_and_last(problem));
         }
@@ -191,6 +195,20 @@ impl EvidenceLog {
         let recovery = problem.recovery().and_then(|recovery| self.get(recovery.pdu?));
         cite(recovery, say!("It works again"));
         citations
+    }
+
+    /// The last few responses to the client of a problem.
+    fn last_exchanges(&self, problem: &Diagnosed) -> Option<Citation> {
+        let last = self.message_at(problem.episode.last)?;
+        let is_alike = |digest: &&MessageDigest| {
+            digest.class.client == last.class.client && digest.class.is_request == last.class.is_request
+        };
+        let series = self.backwards_from(last.frame).filter(is_alike).take(MAX_LISTED_PLACES);
+        let reason = say!(
+            "{summary} (compare with the adjacent exchanges)",
+            summary = reason_of_occurrence(problem)
+        );
+        Citation::of_all(series.map(MessageDigest::location), reason)
     }
 
     /// The first and the last occurrence of what the text of a problem describes.

@@ -75,6 +75,19 @@ fn a_rewind_shows_the_higher_commit_and_the_lower_one() {
 }
 
 #[test]
+fn synchronous_sends_show_as_exchanges_in_a_row() {
+    expect![[r#"
+        Client shop spent 100 % of its time waiting for round trips that carry few records (over 10 s)
+        40 | Produce v10 response | Earlier message, to compare with frame 332
+        324 | Produce v10 response | Producer sends synchronously, one record at a time (compare with the adjacent exchanges)
+        326 | Produce v10 response | Producer sends synchronously, one record at a time (compare with the adjacent exchanges)
+        328 | Produce v10 response | Producer sends synchronously, one record at a time (compare with the adjacent exchanges)
+        330 | Produce v10 response | Producer sends synchronously, one record at a time (compare with the adjacent exchanges)
+        332 | Produce v10 response | Producer sends synchronously, one record at a time (compare with the adjacent exchanges)
+        frame.number in {324, 326, 328, 330, 332}"#]].assert_eq(&proof("slow-sync-send.pcap"));
+}
+
+#[test]
 fn a_growing_lag_has_the_number_of_the_table() {
     let report = report("slow-lag.pcap");
     assert_eq!(report.problems[0].values["to"], report.tables["offsets"][0]["lag"]);

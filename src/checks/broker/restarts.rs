@@ -4,6 +4,7 @@ use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
 use crate::bytes::expert::Severity;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::finding::Citation;
 use crate::diagnosis::recorder::{Recorder, any_of};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
@@ -83,7 +84,13 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         // The last start may still be under way.
         let last_finished = starts.stages[starts.stages.len() - 2];
         let broker = Component::Broker(state.node_in(cluster, id));
-        let finding = BROKER_RESTART_LOOP.says(cause, remedy(last_finished));
+        let registrations = Citation::of_all(
+            starts.last_registrations.iter().copied(),
+            "A new process of the broker registers",
+        );
+        let finding = BROKER_RESTART_LOOP
+            .says(cause, remedy(last_finished))
+            .shown_by(registrations);
         let cause = out.conclude(broker, starts.registrations, finding);
         let symptoms = [
             &BROKER_RESTARTS,

@@ -118,7 +118,7 @@ pub(super) fn on_failure(
         return;
     };
 
-    let mut episode = out.failure(endpoint, failure);
+    let mut episode = out.failure(endpoint, context.with_last_data(failure));
     episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
     if known_cause.is_none() {
         let cause = cause(context, failed, &episode);

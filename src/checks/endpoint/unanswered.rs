@@ -150,7 +150,7 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
     if waited >= CONNECT_TIMEOUT {
         failure = failure.lasting(Persistence::Final);
     }
-    let mut episode = out.failure(context.endpoint(), failure);
+    let mut episode = out.failure(context.endpoint(), context.with_last_data(failure));
     if is_hang(waited, episode.seen()) {
         let cause = say!("{server} receives encrypted requests but does not respond", server);
         let remedy = "See its log. A thread dump shows where the request hangs";

@@ -21,7 +21,7 @@ use crate::util::pdu::FindingId;
 use crate::util::time::TimeDelta;
 
 rules! {
-    symptom HELD_UP = "held_up", "Client spends much of its time on one bottleneck", state, consequence;
+    symptom HELD_UP = "held_up", "Client spends much of its time on one bottleneck", state, consequence, pattern;
 }
 
 /// The thing that a slow client waits for most of the time.

@@ -49,7 +49,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         if loss.is_some() && it.phases[Phase::Retransmission] >= COSTLY_LOSS {
             it.hold_up(&RETRANSMISSIONS, &[Phase::Retransmission], loss, out);
         }
-        let closings = || Citation::of_frames(it.stall_frames.zero_windows(), "The client advertises a zero window");
+        let closings = || Citation::of_all(it.stall_frames.zero_windows(), "The client advertises a zero window");
         let unread = it.conclude(unread(it).map(|finding| finding.shown_by(closings())), out);
         if unread.is_some() && it.phases[Phase::ClientZeroWindow] >= LATE_RESPONSE {
             it.hold_up(&FULL_WINDOW, &[Phase::ClientZeroWindow], unread, out);
@@ -86,7 +86,7 @@ fn encrypted_loss(state: &State, out: &mut Recorder) {
 }
 
 fn retransmissions(frames: &StallFrames) -> Option<Citation> {
-    Citation::of_frames(frames.retransmissions(), "TCP retransmits a segment")
+    Citation::of_all(frames.retransmissions(), "TCP retransmits a segment")
 }
 
 fn describe_loss(client: ClientKey, server: Endpoint, loss: &PacketLoss) -> Sentence {

@@ -41,7 +41,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) -> HashMap<BreakdownKey,
             SlowCause::Broker => broker(&it, state),
         };
         let reason = say!(
-            "The slowest Produce request spends {time} at the broker",
+            "Longest service time: {time}, not counting its queue time",
             time = Argument::Time(it.of.load.longest)
         );
         let slowest = it.of.load.slowest.map(|response| Citation::new(response, reason));

@@ -2,7 +2,7 @@
 
 use crate::checks::context::{Context, has_lasted};
 use crate::checks::words::{consumer, the_client};
-use crate::diagnosis::finding::Finding;
+use crate::diagnosis::finding::{Citation, Finding};
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, say};
 use crate::facts::errors::ResponseError;
@@ -73,7 +73,10 @@ pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurre
         settings,
         count
     );
-    Some(TOO_FEW_BROKERS.at(error.range, cause.likely(), remedy).once())
+    let reason = say!("The cluster lists only {count} {brokers}", count, brokers);
+    let metadata = Citation::of_all(context.known_client()?.brokers_seen_in, reason);
+    let finding = TOO_FEW_BROKERS.at(error.range, cause.likely(), remedy);
+    Some(finding.shown_by(metadata).once())
 }
 
 /// The cause for a broker that asks the controller for a coordinator's topic in vain.

@@ -203,7 +203,7 @@ show_packets(const kraft_view *view)
     g_free(window.filter);
     window.filter = g_strdup(filter);
     if (view->omitted_frames > 0)
-        status = g_strdup_printf("The last %u packets do not fit into the filter. For all of them, filter on "
+        status = g_strdup_printf("%u more packets do not fit into the filter. For all of them, filter on "
             "kraft.problem or kraft.warning.", view->omitted_frames);
     show_report(status);
     g_free(status);

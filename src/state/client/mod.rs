@@ -49,6 +49,8 @@ pub(crate) struct Client {
     pub(crate) library: Library,
     /// The brokers in the last Metadata response.
     pub(crate) brokers: Option<BrokerList>,
+    /// The response with those brokers.
+    pub(crate) brokers_seen_in: Option<PduRef>,
     /// The time at which the number of those brokers has last changed.
     pub(crate) brokers_changed_at: Option<Timestamp>,
     /// The cluster id in the first Metadata response.

@@ -119,6 +119,7 @@ fn record_cluster(facts: &Facts, state: &mut State) {
         client.brokers_changed_at = Some(facts.now);
     }
     client.brokers = Some(brokers);
+    client.brokers_seen_in = Some(facts.pdu_ref());
 
     let Some(cluster) = metadata::cluster_id(&facts.message, &state.names) else {
         return;

@@ -38,6 +38,8 @@ pub(crate) struct StartSeries {
     pub(crate) registrations: Occurrences<PduRef>,
     /// The stages of the last starts, oldest first. Never empty.
     pub(crate) stages: SmallVec<[StartStage; MAX_STAGES]>,
+    /// The registrations of those starts.
+    pub(crate) last_registrations: Vec<PduRef>,
     /// The time at which the last process was first unfenced.
     unfenced_at: Option<Timestamp>,
 }
@@ -49,13 +51,16 @@ impl StartSeries {
             return StartSeries {
                 registrations: Occurrences::once(registration),
                 stages: smallvec![StartStage::Registered],
+                last_registrations: vec![registration],
                 unfenced_at: None,
             };
         };
         if series.stages.len() == MAX_STAGES {
             series.stages.remove(0);
+            series.last_registrations.remove(0);
         }
         series.stages.push(StartStage::Registered);
+        series.last_registrations.push(registration);
         series.registrations.record(registration);
         series.unfenced_at = None;
         series
