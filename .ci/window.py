@@ -104,7 +104,7 @@ class Window(unittest.TestCase):
         return [line.split("\t") for line in self.clipboard().splitlines() if line[:1].isdigit()]
 
     def marked(self, title):
-        return [int(row[0]) for row in self.rows(title) if row[-1].startswith("[Problem 1] ")]
+        return [int(row[0]) for row in self.rows(title) if row[-1].startswith(("[Problem 1] ", "[Problem 1: "))]
 
     def display_filter(self, title):
         self.press(title, "ctrl+slash", "ctrl+a", "ctrl+c")

@@ -18,7 +18,7 @@ rules! {
     symptom HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake", outage;
     symptom HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
     symptom FOREIGN_RESPONSE = "foreign_response", "Server responds in another protocol";
-    symptom CLOSED_EARLY = "closed_early", "Server closes new connections before it serves a request";
+    symptom CLOSED_EARLY = "closed_early", "Server closes new connections during setup or at their first request";
     symptom NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response", outage;
 }
 
