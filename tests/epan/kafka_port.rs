@@ -24,6 +24,25 @@ const CLIENTS: &str = "healthy-clients.pcap";
 /// Matches the frames that Wireshark's built-in Kafka dissector decoded.
 const BUILTIN_DISSECTOR_FILTER: &str = "frame.protocols contains \"tcp:kafka\"";
 
+/// Compares the report and the Kafka frames of a TLS client at a plaintext listener on both ports.
+fn assert_only_guessed_port_differs(on_9092: &(String, String), on_other: &(String, String)) {
+    // It has no Kafka message, and giving up does not count on a port that is only guessed.
+    // There, the connections are not dissected either, so the proof lacks the ClientHello in frame 32.
+    assert!(on_other.0.contains("{6, 20, 34}"), "{}", on_other.0);
+    let with_hello = on_other.0.replace("{6, 20, 34}", "{6, 20, 32, 34}");
+    assert_eq!(
+        first_entry(&on_9092.0, "Problems"),
+        first_entry(&with_hello, "Warnings")
+    );
+    // The first close only gets an expert item on 9092. The third has the cause on both ports.
+    let mut events = on_9092.0.lines().rev();
+    assert_eq!(events.next(), on_other.0.lines().last());
+    let first_close = "closed the connection before any response to the TLS ClientHello";
+    assert!(events.next().is_some_and(|event| event.contains(first_close)));
+    assert!(!on_other.0.contains(first_close));
+    assert_eq!([&*on_9092.1, &*on_other.1], ["6\n20\n", "20\n"]);
+}
+
 #[test]
 fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
     let mut captures: Vec<_> = all_captures()
@@ -60,18 +79,7 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
             (without_ports(&report, [recorded, port]), packets)
         });
         if name(path) == "clients-tls-to-plaintext.pcap" {
-            // It has no Kafka message, and giving up does not count on a port that is only guessed.
-            assert_eq!(
-                first_entry(&on_9092.0, "Problems"),
-                first_entry(&on_other.0, "Warnings")
-            );
-            // The first close only gets an expert item on 9092. The third has the cause on both ports.
-            let mut events = on_9092.0.lines().rev();
-            assert_eq!(events.next(), on_other.0.lines().last());
-            let first_close = "closed the connection before any response to the TLS ClientHello";
-            assert!(events.next().is_some_and(|event| event.contains(first_close)));
-            assert!(!on_other.0.contains(first_close));
-            assert_eq!([&*on_9092.1, &*on_other.1], ["6\n20\n", "20\n"]);
+            assert_only_guessed_port_differs(&on_9092, &on_other);
         } else {
             assert_eq!(
                 on_9092,
