@@ -18,7 +18,7 @@ pub(super) struct Headline {
 }
 
 impl Headline {
-    /// The headline of a report. Returns `None` if there are problems, which speak for themselves.
+    /// The headline of a report. Returns `None` if there are problems: the text then begins with their number.
     pub(super) fn of(report: &Report, frontend: Frontend) -> Option<Headline> {
         let (title, detail) = match (report.verdict, failure_without_messages(report)) {
             (Verdict::Problems, _) => return None,

@@ -422,7 +422,7 @@ pub(crate) struct Standstill {
     pub(crate) since: PduRef,
     /// An earlier response with the same committed offset.
     pub(crate) offset_seen_in: PduRef,
-    /// The end of the log at that time.
+    /// The end of the log as it was known at `since`.
     pub(crate) first_end: i64,
     /// Whether the group has committed the same offset again in this period.
     pub(crate) is_committed_again: bool,
