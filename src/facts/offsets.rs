@@ -13,6 +13,9 @@ use crate::util::name::{Name, NameKind, NameTable};
 /// The timestamp with which a ListOffsets request asks for the end of a partition.
 pub(crate) const LATEST_TIMESTAMP: i64 = -1;
 
+/// The timestamp with which a ListOffsets request asks for the start of a partition.
+pub(crate) const EARLIEST_TIMESTAMP: i64 = -2;
+
 /// The ordinals of an array of topics that has one offset or timestamp for each partition.
 struct OffsetFields {
     topics: u16,

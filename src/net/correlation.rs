@@ -53,8 +53,13 @@ impl<F> Exchange<F> {
     /// Whether the group coordinator delays the response until all members have joined (JoinGroup, SyncGroup).
     pub(crate) fn waits_for_group(&self) -> bool {
         let (key, _) = self.api;
-        key == JOIN_GROUP_REQUEST.key || key == SYNC_GROUP_REQUEST.key
+        api_waits_for_group(key)
     }
+}
+
+/// Whether a request with this API key waits for the other members of its group.
+pub(crate) fn api_waits_for_group(key: i16) -> bool {
+    key == JOIN_GROUP_REQUEST.key || key == SYNC_GROUP_REQUEST.key
 }
 
 /// The last response on a connection that matched a request.

@@ -13,9 +13,10 @@ use crate::facts::client::ClientKey;
 use crate::facts::group::is_member_api;
 use crate::facts::partitions::PartitionEntry;
 use crate::facts::traffic::{MessageTraffic, TopicUse};
+use crate::net::correlation::api_waits_for_group;
 use crate::net::pdus::{ForwardedHeader, PduKind};
 use crate::schema::Direction;
-use crate::schema::messages::{FETCH_REQUEST, JOIN_GROUP_REQUEST, OFFSET_FETCH_REQUEST, SYNC_GROUP_REQUEST};
+use crate::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST};
 use crate::state::State;
 use crate::state::cluster::process::ProcessId;
 use crate::state::cluster::quorum_node::QuorumNodeId;
@@ -128,9 +129,7 @@ impl TappedPdu {
 
     /// Whether the PDU belongs to a JoinGroup or SyncGroup request, which waits for the other members of its group.
     pub(crate) fn waits_for_group(&self) -> bool {
-        [JOIN_GROUP_REQUEST.key, SYNC_GROUP_REQUEST.key]
-            .map(Some)
-            .contains(&self.api_key())
+        self.api_key().is_some_and(api_waits_for_group)
     }
 
     /// Whether the PDU is a Fetch request of a broker or controller, or the response to one.

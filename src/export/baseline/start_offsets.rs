@@ -6,13 +6,10 @@
 use crate::bytes::tape::StructView;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::facts::offsets::{LATEST_TIMESTAMP, list_offsets_partitions, listed_offsets};
+use crate::facts::offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, list_offsets_partitions, listed_offsets};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Name, NameTable};
 use crate::util::pdu::PduId;
-
-/// The timestamp with which ListOffsets asks for the start of a partition.
-const EARLIEST_TIMESTAMP: i64 = -2;
 
 /// The maximum number of partitions of all clients together.
 const MAX_PARTITIONS: usize = 500_000;
