@@ -78,8 +78,15 @@ fn check_output(report: &Report) {
         !text.iter().any(|byte| byte.is_ascii_control() && *byte != b'\n'),
         "the text contains control characters"
     );
-    assert_eq!(
-        Report::from_json(&json).expect("the JSON should parse").to_string(),
-        report.to_string()
-    );
+    let parsed = Report::from_json(&json).expect("the JSON should parse");
+    assert_eq!(parsed.to_string(), report.to_string());
+    assert_eq!(verbose_text(&parsed), verbose_text(report));
+}
+
+fn verbose_text(report: &Report) -> String {
+    let mut text = Vec::new();
+    report
+        .write_verbose_text(Style::PLAIN, &mut text)
+        .expect("writing to a Vec should not fail");
+    String::from_utf8(text).expect("the text should be UTF-8")
 }

@@ -154,11 +154,13 @@ fn a_pause_that_may_be_intended_is_resolved_and_counted_in_the_headline() {
     assert_eq!(reported_rules(consumer.scenario), ["[member_idle]"]);
     expect!["resolved, 185 s: Consumer worker sent heartbeats to group billing, but the capture has no Fetch from it for 185 s. It was over by 22:16:40"].assert_eq(&entries_after_recovery(&mut consumer, 3));
 
-    let text = verbose(&report(&scenario));
-    assert_eq!(
-        text.lines().next(),
-        Some("No problems detected. 1 pause is listed under Resolved.")
-    );
+    let report = report(&scenario);
+    for text in [report.to_string(), verbose(&report)] {
+        assert_eq!(
+            text.lines().next(),
+            Some("No problems detected. 1 pause is listed under Resolved.")
+        );
+    }
 }
 
 #[test]

@@ -55,6 +55,10 @@ fn only_a_healthy_report_begins_with_no_problems_detected() {
             Verdict::Problems => &format!("{} problem", report.problems.len()),
         };
         assert!(report.to_string().starts_with(beginning), "{report}");
+        if report.verdict == Verdict::Problems {
+            let text = report.to_string();
+            assert!(text.lines().nth(1).unwrap().starts_with("Kafka, "), "{text}");
+        }
         assert_eq!(
             report.to_string().contains("\nProblems\n"),
             report.verdict == Verdict::Problems,

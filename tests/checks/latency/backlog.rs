@@ -51,6 +51,7 @@ fn a_slow_consumer_is_found_although_its_neighbor_lacks_packets() {
 #[test]
 fn lag_goes_on_growing_when_the_name_of_its_topic_is_inferred() {
     let report = report_of_frames(&frames("captures/faults/slow-lag.pcap")[16..]);
+    assert!(report.problems[0].text.contains("has grown to 333 records"), "{report}");
     let proof = &report.problems[0].proof;
     for lag in ["backlog of 147 ", "backlog of 326 "] {
         assert!(proof.iter().any(|item| item.reason.contains(lag)), "{proof:?}");
