@@ -74,7 +74,9 @@ pub(super) fn on_request(context: &Context, request: &GroupRequest, out: &mut Re
 /// Whether a member that leaves is in a rejoin loop. Such a leave is counted when the member rejoins.
 fn continues_rejoin_loop(context: &Context, member: &GroupMember) -> bool {
     let is_in_loop = membership(member.client, context.state).is_some_and(|membership| membership.is_in_rejoin_loop());
-    is_in_loop && member.has_outlasted_poll_interval(context.now)
+    // A process that has replaced the looping one is the same client, but has its own connection.
+    let earlier_leaves = &context.state.connection(context.connection).usage.unexplained_leaves;
+    is_in_loop && !earlier_leaves.is_empty() && member.has_outlasted_poll_interval(context.now)
 }
 
 fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Recorder) {

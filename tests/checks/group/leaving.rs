@@ -9,7 +9,7 @@ use kafka_protocol::messages::{
 use kraft::internals::net::recognize::Side;
 
 use crate::checks::pair::Pair;
-use crate::support::reports::{first_cell, timeline};
+use crate::support::reports::{first_cell, report, timeline};
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 use crate::support::scenes::group::{
     billing_id, commit_as_unknown_member, heartbeat_request, join_group, join_request, join_response, text,
@@ -134,6 +134,32 @@ fn an_admin_client_removes_a_static_member_by_its_instance_id() {
     };
     assert_eq!(leaves("pod-0"), ["worker left group billing"]);
     assert_eq!(leaves("pod-1"), [""; 0]);
+}
+
+#[test]
+fn an_earlier_rejoin_loop_does_not_hide_the_restarts_of_a_client() {
+    let mut scenario = Scenario::new();
+    rejoin_repeatedly(&mut scenario, 4, 3000);
+    scenario.pause(600_000);
+    for member in ["b", "c", "d", "e", "f", "g"] {
+        let heartbeat = ConsumerGroupHeartbeatRequest::default()
+            .with_group_id(billing_id())
+            .with_member_id(text(member));
+        let response = ConsumerGroupHeartbeatResponse::default().with_member_id(Some(text(member)));
+        scenario.pause(7000);
+        let connection = scenario.connect(HOST_1);
+        scenario.request(connection, 1, &heartbeat.clone().with_rebalance_timeout_ms(2500));
+        scenario.respond(connection, &response.clone().with_member_epoch(5));
+        scenario.pause(8000);
+        scenario.request(connection, 1, &heartbeat.with_member_epoch(-1));
+        scenario.respond(connection, &response.with_member_epoch(-1));
+        scenario.close(connection, Side::A);
+    }
+    let report = report(&scenario).to_string();
+    assert!(
+        report.contains("keep joining and leaving group billing, 6 times in 75 s"),
+        "{report}"
+    );
 }
 
 fn join_and_leave(scenario: &mut Scenario, reason: &'static str) {
