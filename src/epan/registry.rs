@@ -291,7 +291,7 @@ impl Registry {
 }
 
 /// The indexes in [`schema::FIELDS`] of a field and of all fields that can occur inside it.
-pub(super) fn subtree_range(id: FieldId, field: &FieldSpec) -> Range<usize> {
+fn subtree_range(id: FieldId, field: &FieldSpec) -> Range<usize> {
     let first = field_index(id);
     first..first + usize::from(field.span)
 }

@@ -9,9 +9,7 @@ use foldhash::HashMap;
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::decode::records::{CONTROL_VALUES, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
-use crate::epan::registry::{
-    AvroItems, ExpertRow, HeaderField, ReferenceFlag, RegisteredExpert, Registry, subtree_range,
-};
+use crate::epan::registry::{AvroItems, ExpertRow, HeaderField, ReferenceFlag, RegisteredExpert, Registry};
 use crate::epan::sys;
 use crate::schema::messages::{GENERATED, TAGS};
 use crate::schema::subject::FieldSubject;
@@ -263,7 +261,6 @@ pub(super) fn build_registry(
         let index = FILTER_NAMES.iter().position(|name| *name == filter);
         HeaderField::new(&fields[index.expect("a filter of the schema")])
     };
-    let field_flags = field_flags(fields);
     let by_index = |index: usize| HeaderField::new(&fields[index]);
     let mut record_fields: Vec<HeaderField> = record_filters().into_iter().map(by_index).collect();
     record_fields.extend(FAULT_EXPERT_INFOS.iter().map(|fault| experts[fault.name].hf()));
@@ -280,8 +277,8 @@ pub(super) fn build_registry(
         subtrees: &subtrees[..FILTERS.len()],
         record_fields,
         metadata_fields: metadata_filters().into_iter().map(by_index).collect(),
-        ubiquitous_flags: ubiquitous_flags(fields, &field_flags),
-        field_flags,
+        ubiquitous_flags: ubiquitous_flags(fields),
+        field_flags: field_flags(fields),
         experts,
         mark_rows,
         ett: subtrees[FILTERS.len()],
@@ -343,24 +340,35 @@ fn field_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
 }
 
 /// The reference flags of the fields that can occur anywhere in a message, without duplicates.
-fn ubiquitous_flags(fields: &'static [sys::hf_register_info], field_flags: &[ReferenceFlag]) -> Vec<ReferenceFlag> {
-    let extra_filters = [
-        generated::NULL,
-        generated::SECRET,
-        generated::UUID,
+fn ubiquitous_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
+    let of_analysis = [
         generated::EVIDENCE,
         generated::OCCURRENCES,
         generated::LAST_OCCURRENCE,
         generated::LAG,
     ];
-    let mut flags = BTreeSet::new();
-    for filter in extra_filters {
-        flags.insert(&raw const fields[extra_field_index(filter)].hfinfo.ref_type);
-    }
-    for id in [GENERATED.field_id(0), TAGS.field_id(0), header::UNDECODED] {
-        flags.extend(&field_flags[subtree_range(id, FIELDS[field_index(id)])]);
-    }
-    flags.into_iter().collect()
+    let mut filters = filters_of_any_structure();
+    filters.extend(of_analysis.map(extra_field_index));
+    filters.extend(
+        GENERATED
+            .fields()
+            .iter()
+            .filter_map(|field| field.filter.map(usize::from)),
+    );
+    filters
+        .into_iter()
+        .map(|index| &raw const fields[index].hfinfo.ref_type)
+        .collect()
+}
+
+/// The indexes of the filters that decoding can add to any structure, also to a record.
+fn filters_of_any_structure() -> BTreeSet<usize> {
+    TAGS.fields()
+        .iter()
+        .chain([&FIELDS[field_index(header::UNDECODED)]])
+        .filter_map(|field| field.filter.map(usize::from))
+        .chain([generated::NULL, generated::SECRET, generated::UUID].map(extra_field_index))
+        .collect()
 }
 
 /// Whether the bytes of a field can contain another message.
@@ -383,7 +391,6 @@ fn record_filters() -> BTreeSet<usize> {
         .filter(|message| header::is_record_structure(message.id))
         .copied()
         .chain(CONTROL_VALUES)
-        .chain([&TAGS])
         .flat_map(|message| message.fields());
     let of_payloads = GENERATED
         .fields()
@@ -393,9 +400,8 @@ fn record_filters() -> BTreeSet<usize> {
     inside_records
         .chain(of_payloads)
         .chain(whole_fields)
-        .chain([&FIELDS[field_index(header::UNDECODED)]])
         .filter_map(|field| field.filter.map(usize::from))
-        .chain([generated::NULL, generated::SECRET, generated::UUID].map(extra_field_index))
+        .chain(filters_of_any_structure())
         .collect()
 }
 
