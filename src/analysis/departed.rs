@@ -55,7 +55,7 @@ impl Analysis {
 
     /// The connections that may show, even after their close, how a client has failed.
     pub(crate) fn connections_with_evidence(&self) -> HashSet<ConnectionId> {
-        if self.engine.skips_report {
+        if !self.engine.depth.prepares_report() {
             return HashSet::default();
         }
         let needed = self.needed_for_diagnosis().clients;

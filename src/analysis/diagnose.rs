@@ -112,7 +112,8 @@ pub(crate) fn diagnose(
     }
 
     decoded.check(&mut pending, state, engine);
-    let has_unchecked_records = !engine.skips_report && decoded.check_batches(batches, &mut pending, state, engine);
+    let has_unchecked_records =
+        engine.depth.prepares_report() && decoded.check_batches(batches, &mut pending, state, engine);
     if has_unchecked_records || decoded.exceeds_limits() {
         count_with_example(&mut state.capture.coverage.oversized_messages, pdu.frame.frame);
     }
@@ -287,7 +288,7 @@ impl<'a> MessageContext<'a> {
         state: &mut State,
         engine: &mut Engine,
     ) {
-        if !engine.skips_state {
+        if engine.depth.tracks_state() {
             self.record_offsets(pending, state);
         } else if !self.affects_other_messages(state) {
             return;
@@ -299,7 +300,7 @@ impl<'a> MessageContext<'a> {
         }
 
         let is_request = self.summary.direction == Direction::Request;
-        if !engine.skips_report && (!is_request || !expects_response) {
+        if engine.depth.prepares_report() && (!is_request || !expects_response) {
             self.record_outdated_request(state);
         }
         if is_request {
@@ -634,11 +635,11 @@ fn check_and_apply(
         state.record_claimed_cluster(cluster, facts.server);
     }
     checks::on_message(&Context::new(facts, exchange, state), engine);
-    if !engine.skips_report {
+    if engine.depth.prepares_report() {
         update_accounts::apply(facts, state);
     }
     let info = apply_message(facts, state);
-    if !state.transitions.is_empty() && !engine.skips_messages {
+    if !state.transitions.is_empty() && engine.depth.checks_messages() {
         checks::on_transitions(&Context::new(facts, exchange, state), engine);
     }
     state.transitions.clear();

@@ -23,13 +23,14 @@ mod violations;
 
 use std::net::IpAddr;
 
-use self::tcp::CurrentSegment;
 use foldhash::HashSet;
 
+use self::tcp::CurrentSegment;
 use crate::bytes::tape::Tape;
 use crate::checks;
 use crate::checks::endpoint::unanswered::outstanding_request;
 use crate::checks::protocol::batches::BatchChecker;
+use crate::diagnosis::depth::AnalysisDepth;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::log::{ExpertItem, Site};
 use crate::diagnosis::problems::JudgedCapture;
@@ -85,7 +86,7 @@ impl Analysis {
 
     /// Skips the report and the latency breakdown, which no export shows. The rules stay on: *Not read* depends on them.
     pub(crate) fn limit_to_export(&mut self) {
-        self.engine.skips_report = true;
+        self.engine.depth = AnalysisDepth::MessageRules;
         self.state.latency.is_skipped = true;
     }
 

@@ -41,7 +41,7 @@ impl DecodedPdu<'_> {
             return self.check_stray_bytes(state, engine);
         }
         self.track_framing(pending, state);
-        if engine.skips_messages {
+        if !engine.depth.checks_messages() {
             return;
         }
         if self.summary.is_malformed && !self.may_blame_sender(pending, state) {
@@ -73,10 +73,10 @@ impl DecodedPdu<'_> {
     /// Checks bytes that start no message. Unless they are a message without its size prefix, the framing is lost.
     fn check_stray_bytes(&self, state: &mut State, engine: &mut Engine) {
         let checked = self.context(state);
-        let violation = if engine.is_off {
-            None
-        } else {
+        let violation = if engine.depth.diagnoses() {
             encoding::check_missing_size(&checked, self.pdu.captured)
+        } else {
+            None
         };
         let reported = violation.map(|violation| self.report(violation, &checked, engine));
 

@@ -72,14 +72,14 @@ pub fn expert_rules() -> impl Iterator<Item = &'static Rule> {
 
 /// Checks a message, before it changes the state.
 pub(crate) fn on_message(context: &Context, engine: &mut Engine) {
-    if engine.is_off {
+    if !engine.depth.diagnoses() {
         return;
     }
     let out = &mut Recorder::new(engine, context.state, context.occasion());
     out.ignores_successes = context.is_too_late;
     // Responses end the episodes of connections, whose expert items are never skipped.
     endpoint::on_message(context, out);
-    if out.skips_messages {
+    if !out.depth.checks_messages() {
         return;
     }
     protocol::on_message(context, out);
@@ -110,7 +110,7 @@ pub(crate) fn on_transitions(context: &Context, engine: &mut Engine) {
 
 /// Checks an event of TCP, TLS or DNS, before it changes the state. `pdu` is that of a response in another protocol.
 pub fn on_event(context: &EventContext, connection: Option<ConnectionId>, pdu: Option<PduId>, engine: &mut Engine) {
-    if engine.is_off {
+    if !engine.depth.diagnoses() {
         return;
     }
     let (text, is_from_client) = context.event.description();
@@ -136,7 +136,7 @@ pub fn on_event(context: &EventContext, connection: Option<ConnectionId>, pdu: O
 
 /// Returns a copy of the episodes as if the capture ended now, with those that only silence or totals show.
 pub(crate) fn at_end(engine: &Engine, state: &State) -> Engine {
-    if engine.is_off {
+    if !engine.depth.diagnoses() {
         return Engine::default();
     }
     Recorder::at_end(engine, state, check_end)

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use foldhash::HashSet;
 
 use super::component::{Component, ComponentKind};
+use super::depth::AnalysisDepth;
 use super::episode::{Detail, Episode, EpisodeWindow, Failure, Persistence};
 use super::finding::{Location, LoggedFinding, hash_of};
 use super::log::ExpertLog;
@@ -38,14 +39,8 @@ pub(crate) struct EvictionCounts {
 pub struct Engine {
     /// The findings and their expert items.
     pub log: ExpertLog,
-    /// Whether nobody reads the expert items of messages, so that their checks need not run.
-    pub(crate) skips_messages: bool,
-    /// Whether nobody will ask for a report. No expert item may depend on what is skipped then.
-    pub(crate) skips_report: bool,
-    /// Whether the preference `kraft.analyze` is off, so that no rule is applied. Implies `skips_messages` and `skips_report`.
-    pub(crate) is_off: bool,
-    /// Whether a message only changes the state if the decoding of others depends on it.
-    pub(crate) skips_state: bool,
+    /// How much of the analysis runs.
+    pub(crate) depth: AnalysisDepth,
     /// Whether this is the copy for the end of the capture, which has no limits and no expert items.
     pub(super) is_at_end: bool,
     pub(super) open: EpisodeStore,
@@ -187,7 +182,7 @@ impl Engine {
 
     /// Records that a frame without a PDU may be the evidence of a failure, so that display filters can select it.
     pub(crate) fn mark_evidence(&mut self, frame: u32) {
-        if !self.skips_report {
+        if self.depth.prepares_report() {
             self.failed_frames.push(frame);
         }
     }

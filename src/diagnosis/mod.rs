@@ -9,6 +9,7 @@
 //! Only an [`episode`] opens and ends. The [`log`] has the words of each [`finding`], and only grows.
 
 pub mod component;
+pub(crate) mod depth;
 pub mod engine;
 pub(crate) mod episode;
 pub(crate) mod eviction;

@@ -75,7 +75,7 @@ impl<'a> Recorder<'a> {
 
     /// Records that a component works.
     pub(crate) fn success(&mut self, component: Component) {
-        if !self.skips_report && !self.ignores_successes {
+        if self.depth.prepares_report() && !self.ignores_successes {
             Rc::make_mut(&mut self.engine.working).entry(component);
         }
     }
@@ -203,7 +203,7 @@ impl<'a> Recorder<'a> {
         let key = self.key_of(&finding).and(occasion.involved.cluster);
         let is_lint = finding.rule.role == RuleRole::Lint;
         // Only a report needs an episode that cannot end.
-        if is_lint || (self.skips_report && !finding.rule.can_end) {
+        if is_lint || (!self.depth.prepares_report() && !finding.rule.can_end) {
             let owner = if is_lint {
                 occasion.affected()
             } else {

@@ -4,6 +4,10 @@
 //! An option that is not known here counts as one that needs everything. The options are
 //! those of tshark(1).
 
+use std::ffi::CStr;
+
+use super::sys;
+
 /// The short options that take a value.
 const WITH_VALUE: &str = "aAbBcCdeEfFHijJkKMNoOrRsStTuUwWXyYz";
 /// The short options that read at most the columns and the fields that they name, and need no other handling.
@@ -16,8 +20,12 @@ const PLAIN_LONG_OPTIONS: [&str; 4] = [
     "enable-protocol",
 ];
 
-/// The arguments of `-z` that read neither the tree nor the latency breakdown.
-const EXPORTS: [&str; 3] = ["kraft,records", "kraft,messages", "kraft,baseline"];
+/// The name after `-z` and the listener of each export. These read neither the tree nor the latency breakdown.
+pub(super) const EXPORTS: [(&CStr, u32); 3] = [
+    (c"kraft,records", sys::KRAFT_RECORDS),
+    (c"kraft,messages", sys::KRAFT_MESSAGES),
+    (c"kraft,baseline", sys::KRAFT_BASELINE),
+];
 
 /// The options of tshark that determine how much of a dissection is used.
 #[derive(Debug, Default)]
@@ -30,8 +38,6 @@ pub(super) struct TsharkOptions {
     pub(super) detailed_protocols: Vec<String>,
     /// Whether `-2` is given, or the arguments are unknown.
     pub(super) has_two_passes: bool,
-    /// Whether one of the [`EXPORTS`] is given, or the arguments are unknown.
-    pub(super) has_export: bool,
     /// Whether an option may read more than columns and the values of named fields, as `-V`, `-X` and most of `-z` do.
     pub(super) may_read_everything: bool,
 }
@@ -44,7 +50,6 @@ impl TsharkOptions {
         let mut options = TsharkOptions {
             may_read_everything: are_unknown,
             has_two_passes: are_unknown,
-            has_export: are_unknown,
             ..TsharkOptions::default()
         };
         while let Some(argument) = arguments.next() {
@@ -77,7 +82,7 @@ impl TsharkOptions {
             'R' => self.read_filter = value,
             '2' => self.has_two_passes = true,
             'T' => self.may_read_everything |= value != "fields",
-            'z' if EXPORTS.iter().any(|name| value.starts_with(name)) => self.has_export = true,
+            'z' => self.may_read_everything |= !is_export(&value),
             'O' | 'j' | 'J' => {
                 self.may_read_everything = true;
                 self.detailed_protocols
@@ -90,6 +95,13 @@ impl TsharkOptions {
             _ => self.may_read_everything |= !PLAIN_SHORT_OPTIONS.contains(letter),
         }
     }
+}
+
+/// Whether an argument of `-z` starts one of the [`EXPORTS`].
+fn is_export(argument: &str) -> bool {
+    EXPORTS
+        .iter()
+        .any(|(name, _)| argument.as_bytes().starts_with(name.to_bytes()))
 }
 
 /// Whether `-e` prints a column or the values of one field. For a protocol and for `text`, it prints labels, and

@@ -12,6 +12,7 @@ use super::panics::catch_panic;
 use super::plugin::{closed_sessions, with_plugin};
 use super::registry::{HeaderField, registry};
 use super::sys;
+use crate::diagnosis::depth::AnalysisDepth;
 use crate::schema::generated::MARK_FIELDS;
 use crate::state::capture::coverage::Frontend;
 
@@ -153,26 +154,18 @@ extern "C" fn kraft_reference_printed_fields() -> c_int {
     prints_only_fields.unwrap_or(false).into()
 }
 
-/// Skips all that decoding does not need, until the next file is opened.
+/// Sets the depth of the analysis for the open file, before its first frame. `analyzes` is the preference `kraft.analyze`.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_turn_off_analysis() {
+extern "C" fn kraft_set_depth(analyzes: c_int, may_ask_for_report: c_int) {
     with_plugin(|plugin| {
-        let analysis = &mut plugin.analysis;
-        analysis.engine.is_off = true;
-        analysis.engine.skips_messages = true;
-        analysis.engine.skips_report = true;
-        analysis.state.latency.is_skipped = true;
-        // An export needs the state: the fetch offset decides which records a consumer has received.
-        analysis.engine.skips_state = !TSHARK.as_ref().is_some_and(|options| options.has_export);
-    });
-}
-
-/// Says whether anybody may ask for a report of the open file. If not, records are neither counted nor checked.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_record_health(is_needed: c_int) {
-    with_plugin(|plugin| {
-        let engine = &mut plugin.analysis.engine;
-        engine.skips_report = is_needed == 0 || engine.is_off;
+        plugin.analysis.engine.depth = match (analyzes != 0, may_ask_for_report != 0) {
+            (true, true) => AnalysisDepth::Report,
+            (true, false) => AnalysisDepth::MessageRules,
+            // An export needs the state: the fetch offset decides which records a consumer has received.
+            (false, _) if plugin.exports.is_running() => AnalysisDepth::State,
+            (false, _) => AnalysisDepth::Decoding,
+        };
+        plugin.analysis.state.latency.is_skipped = analyzes == 0;
     });
 }
 
@@ -191,6 +184,8 @@ extern "C" fn kraft_skip_unused_analysis(shows_findings: c_int) {
         }
         let analysis = &mut plugin.analysis;
         analysis.state.latency.is_skipped |= !registry.is_latency_referenced();
-        analysis.engine.skips_messages |= shows_findings == 0 && !registry.is_finding_referenced();
+        if shows_findings == 0 && !registry.is_finding_referenced() {
+            analysis.engine.depth = analysis.engine.depth.min(AnalysisDepth::ConnectionRules);
+        }
     });
 }

@@ -68,6 +68,11 @@ impl Exports {
         Ok(())
     }
 
+    /// Whether any export has started, and is not finished.
+    pub(super) const fn is_running(&self) -> bool {
+        self.records.is_some() || self.messages.is_some() || self.baseline.is_some()
+    }
+
     /// Processes the PDU that was dissected last.
     pub(super) fn on_pdu(
         &mut self,
@@ -108,8 +113,7 @@ impl Exports {
         if let Some(builder) = &mut self.baseline {
             *builder = BaselineBuilder::new(std::mem::take(&mut builder.options));
         }
-        let is_running = self.records.is_some() || self.messages.is_some() || self.baseline.is_some();
-        if is_running { Some(self) } else { None }
+        if self.is_running() { Some(self) } else { None }
     }
 
     /// Prints the rest of the export with this listener, and returns the messages for standard error.

@@ -12,6 +12,7 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use std::ptr;
 use std::sync::{Mutex, OnceLock};
 
+use super::command_line::EXPORTS;
 use super::grid::{Grid, add_message};
 use super::option_arguments::{OptionArguments, ReportRequest};
 use super::panics::catch_panic;
@@ -55,18 +56,15 @@ fn register() {
     // SAFETY: everything in the tables is leaked.
     unsafe { sys::kraft_register_tables(tables.as_ptr(), tables.len() as u32) };
 
-    let options = [
-        (c"kraft,report", REPORT_TAP),
-        (c"kraft,json", JSON_TAP),
-        (c"kraft,html", HTML_TAP),
-        (c"kraft,events", EVENTS_TAP),
-        (c"kraft,records", sys::KRAFT_RECORDS as usize),
-        (c"kraft,messages", sys::KRAFT_MESSAGES as usize),
-        (c"kraft,baseline", sys::KRAFT_BASELINE as usize),
+    let reports = [
+        (c"kraft,report", REPORT_TAP as u32),
+        (c"kraft,json", JSON_TAP as u32),
+        (c"kraft,html", HTML_TAP as u32),
+        (c"kraft,events", EVENTS_TAP as u32),
     ];
-    for (name, tap) in options {
+    for (name, listener) in reports.into_iter().chain(EXPORTS) {
         // SAFETY: the name is static.
-        unsafe { sys::kraft_register_option(name.as_ptr(), tap as u32) };
+        unsafe { sys::kraft_register_option(name.as_ptr(), listener) };
     }
 }
 
@@ -149,11 +147,11 @@ extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
         plugin
             .exports
             .on_pdu(summary, &pdu, is_first_pass, &plugin.tape, &plugin.analysis);
-        if plugin.analysis.engine.is_off {
+        if !plugin.analysis.engine.depth.diagnoses() {
             return;
         }
         if let Some(tapped) = TappedPdu::new(summary, &pdu, &plugin.tape, &plugin.analysis.state) {
-            if is_first_pass && !plugin.analysis.engine.skips_report {
+            if is_first_pass && plugin.analysis.engine.depth.prepares_report() {
                 plugin.evidence.add_pdu(&tapped, &plugin.analysis);
             }
             plugin.taps.add_pdu(tapped, &plugin.analysis);
@@ -180,7 +178,7 @@ extern "C" fn kraft_table_show(table: u32) {
     let result = with_plugin(|plugin| {
         // The diagnosis can use the memory of the last message.
         plugin.tape = Tape::new();
-        if plugin.analysis.engine.is_off {
+        if !plugin.analysis.engine.depth.diagnoses() {
             show_message(table, describe_analysis_off("nothing was counted").to_string());
         } else if let Some(tap) = plugin.taps.get_mut(tap_of(table)) {
             show_sections(table, tap.sections(&plugin.analysis));
@@ -242,11 +240,11 @@ extern "C" fn kraft_print_report(name: *const c_char, tap: u32, is_masked: c_int
 fn take_report(plugin: &mut Plugin, tap: u32, narrowing: &Narrowing) -> io::Result<Report> {
     // The report can use the memory of the last message.
     plugin.tape = Tape::new();
-    // Without the analysis, no name would match.
-    let scope = if plugin.analysis.engine.is_off {
-        Scope::default()
-    } else {
+    let scope = if plugin.analysis.engine.depth.diagnoses() {
         Scope::new(narrowing, &plugin.analysis.state)?
+    } else {
+        // Without the analysis, no name would match.
+        Scope::default()
     };
     let index = tap as usize;
     let mut tap = plugin

@@ -98,7 +98,7 @@ extern "C" fn kraft_tree_packet(
         let analysis = &plugin.analysis;
         let text = &mut plugin.text;
         let OpenStatsTree { tree, unanswered } = plugin.trees.get_or_insert(raw);
-        if analysis.engine.is_off {
+        if !analysis.engine.depth.diagnoses() {
             // SAFETY: epan passes a tree that exists.
             unsafe { tree.increment(text, &[NOT_DIAGNOSED], 1) };
         }
@@ -122,7 +122,7 @@ extern "C" fn kraft_tree_packet(
 #[unsafe(no_mangle)]
 extern "C" fn kraft_srt_init(_: *mut sys::register_srt, tables: *mut sys::GArray) {
     with_plugin(|plugin| {
-        if plugin.analysis.engine.is_off {
+        if !plugin.analysis.engine.depth.diagnoses() {
             warn_in_tshark(&describe_analysis_off("the response times include long polls").to_string());
         }
         // SAFETY: epan has created the array.

@@ -8,6 +8,7 @@ use crate::bytes::expert::Severity;
 use crate::bytes::tape::{ByteRange, FieldValue, Tape, TapeEvent, payload};
 use crate::decode::message::RecordsWanted;
 use crate::decode::sasl;
+use crate::diagnosis::depth::AnalysisDepth;
 use crate::diagnosis::engine::Engine;
 use crate::export::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic};
 use crate::export::message_json::find_api;
@@ -298,7 +299,7 @@ impl PastedConversation {
         self.analysis.state.connection_mut(self.connection).session.sasl_tokens = next == NextMessage::SaslToken;
         // Each message gets its own findings, even if an earlier one has had the same.
         self.analysis.engine = Engine::default();
-        self.analysis.engine.skips_report = true;
+        self.analysis.engine.depth = AnalysisDepth::MessageRules;
         let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         hide_foreign_bytes(&mut self.tape, bytes);
 

@@ -198,7 +198,7 @@ impl Report {
         evidence: Option<&mut EvidenceLog>,
     ) -> Report {
         let state = &analysis.state;
-        if analysis.engine.is_off {
+        if !analysis.engine.depth.diagnoses() {
             tap.tables = &mut [];
             tap.timeline = None;
         }

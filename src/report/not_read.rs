@@ -20,7 +20,7 @@ const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reas
 /// The entries of [`Report::not_read`](super::Report::not_read). `omitted_entries` is the number of problems
 /// and warnings for which the report has no room.
 pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead> {
-    if analysis.engine.is_off {
+    if !analysis.engine.depth.diagnoses() {
         return vec![describe_analysis_off("nothing was diagnosed or counted")];
     }
     let mut list = NotReadList::of_traffic(&analysis.state);
@@ -47,7 +47,7 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
 pub(crate) fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead> {
     let mut entries = NotReadList::of_traffic(&analysis.state).entries;
     entries.extend(of_host);
-    if analysis.engine.is_off {
+    if !analysis.engine.depth.diagnoses() {
         entries.push(describe_analysis_off("the messages were not checked"));
     }
     if entries.is_empty() && !analysis.state.capture.coverage.has_requests {

@@ -33,9 +33,9 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
             transactions::on_fetch_response(context, out);
         }
         truncation::on_fetch_response(context, out);
-    } else if context.kind.id == FETCH_REQUEST.id && !out.skips_report {
+    } else if context.kind.id == FETCH_REQUEST.id && out.depth.prepares_report() {
         stuck::on_fetch_request(context, out);
-    } else if context.kind.id == PRODUCE_RESPONSE.id && !out.skips_report {
+    } else if context.kind.id == PRODUCE_RESPONSE.id && out.depth.prepares_report() {
         producer::on_response(context, out);
     }
 }
@@ -45,7 +45,7 @@ pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mu
     match transition {
         Transition::Reader(key, change) => reader::on_change(context, *key, *change, out),
         Transition::Duplicates(duplicates) => producer::on_duplicates(context, duplicates, out),
-        Transition::GroupWaits(group, target) if !out.skips_report => {
+        Transition::GroupWaits(group, target) if out.depth.prepares_report() => {
             stuck::on_wait(*group, *target, context.state, out);
         }
         Transition::GroupResumed(group, target) => stuck::on_resumed(*group, *target, out),

@@ -36,7 +36,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     };
     behind(context, partitions, out);
     starts_at_end(context, partitions, out);
-    if !out.skips_report {
+    if out.depth.prepares_report() {
         for fetched in partitions {
             read_again(context, fetched, out);
             last_record_read_again(context, fetched, out);

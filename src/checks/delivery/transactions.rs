@@ -53,7 +53,7 @@ pub(super) fn on_fetch_response(context: &Context, out: &mut Recorder) {
     let MessageContent::Fetched(partitions) = context.content else {
         return;
     };
-    if out.skips_report || !state.connection(context.connection).fetch.config.is_read_committed {
+    if !out.depth.prepares_report() || !state.connection(context.connection).fetch.config.is_read_committed {
         return;
     }
     let owners = LazyCell::new(|| transaction_owners(state));

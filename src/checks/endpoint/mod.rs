@@ -117,7 +117,7 @@ pub(super) fn on_event(context: &EventContext, violation: Option<FindingId>, out
     }
 
     churn::on_client_close(context, out);
-    if context.after(TcpEvent::Closed).is_some() && !out.skips_report {
+    if context.after(TcpEvent::Closed).is_some() && out.depth.prepares_report() {
         churn::on_close(context, out);
         silent::on_close(context, out);
     }

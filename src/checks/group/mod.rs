@@ -31,7 +31,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) -> Option<Findin
     idle::no_common_version(context, out);
     if let MessageContent::GroupRequest(request) = context.content {
         leaving::on_request(context, request, out);
-        if !out.skips_report {
+        if out.depth.prepares_report() {
             stalls_before_request(context, request, out);
         }
     }
@@ -47,7 +47,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) -> Option<Findin
             out.success(Component::Group(request.group));
         }
         idle::on_success(context, request, response, out);
-        if !out.skips_report {
+        if out.depth.prepares_report() {
             stalls_at_success(context, request, out);
         }
     }

@@ -32,7 +32,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
 
 /// Checks a lag that a response has shown to grow.
 pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mut Recorder) {
-    if let (Transition::LagGrew(target), false) = (transition, out.skips_report) {
+    if let (Transition::LagGrew(target), true) = (transition, out.depth.prepares_report()) {
         backlog::on_growth(context.client, *target, context.state, out);
     }
 }

@@ -50,7 +50,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
         .of(Component::Client(context.client, None))
         .once();
 
-    if out.skips_report {
+    if !out.depth.prepares_report() {
         out.report(cause);
         return;
     }

@@ -178,8 +178,7 @@ guint32 kraft_number_in_file(guint32 shown, gint64 offset, gboolean is_first_pas
 void kraft_on_frame(guint32 frame, gint64 time_ns, gint64 since_start_ns);
 gboolean kraft_has_findings(guint32 frame);
 gboolean kraft_has_failure(guint32 frame);
-void kraft_turn_off_analysis(void);
-void kraft_record_health(gboolean is_needed);
+void kraft_set_depth(gboolean analyzes, gboolean may_ask_for_report);
 gboolean kraft_reference_printed_fields(void);
 void kraft_skip_unused_analysis(gboolean shows_findings);
 void kraft_paint_connection(kraft_pdu *frame);

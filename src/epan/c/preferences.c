@@ -66,8 +66,6 @@ kraft_start_analysis(void)
         kraft_file_opened(controller_ports->ranges, controller_ports->nranges);
     else
         kraft_file_opened(NULL, 0);
-    if (!kraft_prefs.analyzes)
-        kraft_turn_off_analysis();
     kraft_prefs.tcp_desegments = does_tcp_desegment();
     kraft_prefs.has_schema_folder = kraft_prefs.schema_folder && kraft_prefs.schema_folder[0] != '\0';
     kraft_set_schema_folder(kraft_prefs.has_schema_folder ? kraft_prefs.schema_folder : NULL);

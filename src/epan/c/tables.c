@@ -75,12 +75,12 @@ widen_column(table_state *state, guint column, guint width)
 /* Whether the command line has asked for a report or a table. */
 static gboolean has_printed_option;
 
-/* Turns on what reports and tables need. tshark opens the file before it starts its options, but reads no frame until then. */
+/* Turns on what an option needs. tshark opens the file before it starts its options, but reads no frame until then. */
 static void
-expect_printed_option(void)
+prepare_option(gboolean needs_report)
 {
-    has_printed_option = TRUE;
-    kraft_record_health(TRUE);
+    has_printed_option |= needs_report;
+    kraft_set_depth(kraft_prefs.analyzes, kraft_may_ask_for_report());
 }
 
 /* tshark calls this before it creates a table. The GUI does not. */
@@ -100,7 +100,7 @@ mark_table_printed(const char *argument, const char **filter, char **error)
         if (state->is_printed)
             continue;
         state->is_printed = TRUE;
-        expect_printed_option();
+        prepare_option(TRUE);
         /* Frames that a read filter drops before the first Kafka message count for the frame numbers, too. */
         kraft_enable_postdissector();
         for (guint column = 0; column + 1 < state->table->column_count; column++)
@@ -465,8 +465,7 @@ start_option(printed_option *option, const char *argument)
         g_string_free(error, TRUE);
         return FALSE;
     }
-    if (!is_export)
-        expect_printed_option();
+    prepare_option(!is_export);
     /* The report says how long the capture is, also if there is no Kafka in it. */
     kraft_enable_postdissector();
     return TRUE;
