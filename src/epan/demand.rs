@@ -13,6 +13,7 @@ use super::plugin::{closed_sessions, with_plugin};
 use super::registry::{HeaderField, registry};
 use super::sys;
 use crate::diagnosis::depth::AnalysisDepth;
+use crate::report::not_read::describe_analysis_off;
 use crate::schema::generated::MARK_FIELDS;
 use crate::state::capture::coverage::Frontend;
 
@@ -93,9 +94,10 @@ extern "C" fn kraft_filter_reads_marks(filter: *const c_char) -> c_int {
     reads_marks.unwrap_or(false).into()
 }
 
-/// Warns if tshark is asked for the marks in its first pass, in which they would silently match nothing.
+/// Warns if tshark is asked for the marks in its first pass, in which they would silently match nothing. `analyzes` is the
+/// preference `kraft.analyze`, without which a second pass would not help.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_warn_of_early_marks() {
+extern "C" fn kraft_warn_of_early_marks(analyzes: c_int) {
     catch_panic(|| {
         let Some(options) = &*TSHARK else { return };
         let is_used_early = |name: &&str| {
@@ -106,6 +108,10 @@ extern "C" fn kraft_warn_of_early_marks() {
             }
         };
         if let Some(name) = MARK_FIELDS.into_iter().find(is_used_early) {
+            if analyzes == 0 {
+                warn(&describe_analysis_off(&format!("{name} is empty")).to_string());
+                return;
+            }
             let remedy = if options.has_two_passes {
                 "Use -Y instead of -R"
             } else {

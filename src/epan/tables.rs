@@ -25,7 +25,7 @@ use crate::decode::avro::AvroDecoder;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
 use crate::report::menu::submenu_of;
-use crate::report::not_read::describe_analysis_off;
+use crate::report::not_read::{ResetLoss, describe_analysis_off, describe_session_resets};
 use crate::report::rows::TableSection;
 use crate::report::scope::{Narrowing, Scope};
 use crate::report::selection::TappedPdu;
@@ -182,6 +182,9 @@ extern "C" fn kraft_table_show(table: u32) {
             show_message(table, describe_analysis_off("nothing was counted").to_string());
         } else if let Some(tap) = plugin.taps.get_mut(tap_of(table)) {
             show_sections(table, tap.sections(&plugin.analysis));
+        }
+        if let Some(resets) = describe_session_resets(ResetLoss::EarlierFrames, &plugin.analysis.state) {
+            demand::warn_in_tshark(&resets.to_string());
         }
     });
     // After a panic, the table says so, instead of showing outdated rows.

@@ -1,7 +1,7 @@
 //! The words for the verdict, which the text report, the Diagnosis window and the HTML page share.
 
 use super::entry::Entry;
-use super::{NotReadReason, Report, Verdict};
+use super::{Report, Verdict};
 use crate::checks::endpoint::unidentified::{PORT_ASSUMED, UNKNOWN_TLS};
 use crate::diagnosis::component::ComponentKind;
 use crate::state::capture::coverage::Frontend;
@@ -20,13 +20,9 @@ pub(super) struct Headline {
 impl Headline {
     /// The headline of a report. Returns `None` if there are problems: the text then begins with their number.
     pub(super) fn of(report: &Report, frontend: Frontend) -> Option<Headline> {
-        let is_analysis_off = report
-            .not_read
-            .iter()
-            .any(|entry| entry.reason == NotReadReason::AnalysisOff);
         let (title, detail) = match (report.verdict, failure_without_messages(report)) {
             (Verdict::Problems, _) => return None,
-            _ if is_analysis_off => ("No diagnosis: the analysis is turned off", None),
+            _ if report.is_analysis_off() => ("No diagnosis: the analysis is turned off", None),
             (_, Some(failure)) => return Some(Headline::of_failure(failure, report, frontend)),
             (Verdict::Ok, None) => ("No problems detected", None),
             (Verdict::Warnings, None) => ("No problems, but there are warnings", None),

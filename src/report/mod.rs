@@ -256,6 +256,13 @@ impl Report {
         report
     }
 
+    /// Whether the report was made while the preference `kraft.analyze` was off.
+    fn is_analysis_off(&self) -> bool {
+        self.not_read
+            .iter()
+            .any(|entry| entry.reason == NotReadReason::AnalysisOff)
+    }
+
     /// Counts the events, notes and findings that the report lacks. None of them can change the verdict.
     fn add_omissions(&mut self, events: u64, notes: u64, analysis: &Analysis) {
         let findings = analysis.engine.evicted_findings.harmless + analysis.state.clients.outdated.evictions();

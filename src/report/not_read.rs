@@ -20,12 +20,14 @@ const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reas
 /// The entries of [`Report::not_read`](super::Report::not_read). `omitted_entries` is the number of problems
 /// and warnings for which the report has no room.
 pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead> {
+    let resets = describe_session_resets(ResetLoss::EarlierFrames, &analysis.state);
     if !analysis.engine.depth.diagnoses() {
-        return vec![describe_analysis_off("nothing was diagnosed or counted")];
+        let mut entries = vec![describe_analysis_off("nothing was diagnosed or counted")];
+        entries.extend(resets);
+        return entries;
     }
     let mut list = NotReadList::of_traffic(&analysis.state);
-    list.entries
-        .extend(describe_session_resets(ResetLoss::EarlierFrames, &analysis.state));
+    list.entries.extend(resets);
     list.entries.extend(describe_oversized_messages(
         analysis.state.capture.coverage.oversized_messages,
     ));
@@ -90,7 +92,9 @@ pub(crate) fn describe_session_resets(loss: ResetLoss, state: &State) -> Option<
         _ => format!("{count} times"),
     };
     let effect = match loss {
-        ResetLoss::EarlierFrames => "the earlier files or frames are not covered",
+        ResetLoss::EarlierFrames => {
+            "the earlier files or frames are not covered, and frame numbers count from the last reset"
+        }
         ResetLoss::Context => {
             "messages, acknowledgments and topic names may be missing, and other gaps before the last reset are not listed"
         }

@@ -226,6 +226,23 @@ fn a_session_reset_is_reported() {
 }
 
 #[test]
+fn a_session_reset_is_also_reported_for_a_table_and_without_the_analysis() {
+    let file = before_healthy_client("reset-table", 9092, |_| {});
+    for (option, preference) in [
+        ("kraft,errors", "kraft.analyze:TRUE"),
+        ("kraft,json", "kraft.analyze:FALSE"),
+    ] {
+        let (stdout, stderr) = tshark().output(&["-q", "-M", "3", "-r", &file, "-z", option, "-o", preference]);
+        let text = stdout + &stderr;
+        assert_eq!(
+            text.matches("frame numbers count from the last reset").count(),
+            1,
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn unusual_openings_of_healthy_clients_are_read() {
     // Sarama sends its Kerberos tokens without SaslHandshake, and kafka-python probes with ListGroups v0.
     let token = b"\0\0\0\x13\x60\x11\x06\x09\x2a\x86\x48\x86\xf7\x12\x01\x02\x02SECRET";

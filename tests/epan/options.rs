@@ -271,6 +271,7 @@ fn each_report_table_and_export_says_that_the_analysis_is_off() {
         let text = stdout + &stderr;
         assert!(text.contains("preference kraft.analyze is off"), "{name}: {text}");
         assert!(!text.contains("No problems"), "{name}: {text}");
+        assert!(!text.contains("none in this capture"), "{name}: {text}");
     }
 
     let (json, _) = output(&["-q", "-z", "kraft,json"]);
@@ -283,6 +284,11 @@ fn each_report_table_and_export_says_that_the_analysis_is_off() {
     assert_eq!(report.timeline, Default::default());
     let (marked, _) = output(&["-2", "-Y", "kraft.problem or kraft.warning"]);
     assert_eq!(marked, "");
+    let (_, advice) = output(&["-Y", "kraft.problem"]);
+    assert!(
+        advice.contains("kraft.analyze is off, so kraft.problem is empty"),
+        "{advice}"
+    );
 }
 
 #[test]

@@ -53,6 +53,7 @@ impl Report {
     fn add_title(&self, title: &str, is_empty: bool, lines: &mut Lines) {
         let line = match (is_empty, &self.narrowed_to) {
             (false, _) => title.to_owned(),
+            (true, _) if self.is_analysis_off() => format!("{title}: unknown"),
             (true, None) => format!("{title}: none in this capture"),
             (true, Some(names)) => format!("{title}: none for {names}"),
         };
