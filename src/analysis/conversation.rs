@@ -1,7 +1,6 @@
 //! Places a PDU in its conversation: finds its direction and its API, and matches a response with its request.
 
 use super::pdu::{Pass, Pdu, Summary};
-use crate::facts::client::intern_client_id;
 use crate::net::correlation::{CorrelationIdPrefix, Exchange};
 use crate::net::pdus::{PduHeader, PduKind};
 use crate::net::recognize::{
@@ -10,10 +9,10 @@ use crate::net::recognize::{
 use crate::schema::messages::SASL_AUTHENTICATE_REQUEST;
 use crate::schema::{self, Direction, header};
 use crate::state::State;
+use crate::state::connection::parties::SentClientId;
 use crate::state::connection::session::SaslTurn;
 use crate::state::connection::usage::{ReceivedResponse, is_regular_api, is_workload_api};
 use crate::state::connection::{Connection, PendingRequest};
-use crate::util::name::NameKind;
 use crate::util::pdu::PduId;
 
 /// The byte offset of the API key and version in a request, after the size prefix.
@@ -179,21 +178,20 @@ fn record_client_id(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
         let is_null = pdu.captured.get(REQUEST_CLIENT_ID_AT..REQUEST_CLIENT_ID_AT + 2) == Some(&[0xff, 0xff]);
         let client_ids = &mut state.connection_mut(pdu.connection).parties.client_ids;
         if is_null && is_regular_api(key) && client_ids.last().is_none() {
-            client_ids.set(id, None);
+            client_ids.set(id, SentClientId::Unknown);
         }
         return;
     };
-    let previous = state.connection(pdu.connection).parties.client_ids.last().flatten();
-    if previous.is_some_and(|previous| state.names.equals(previous, bytes)) {
+    let previous = state.connection(pdu.connection).parties.client_ids.last();
+    if previous
+        .and_then(SentClientId::text)
+        .is_some_and(|previous| state.names.equals(previous, bytes))
+    {
         return;
     }
-    if bytes.is_empty() && state.connection(pdu.connection).parties.empty_client_id.is_none() {
-        let empty = state.names.intern(NameKind::Client, bytes);
-        state.connection_mut(pdu.connection).parties.empty_client_id = Some(empty).filter(|name| name.is_known());
-    }
-    let name = intern_client_id(bytes, &state.names);
+    let sent = SentClientId::intern(bytes, &state.names);
     let parties = &mut state.connection_mut(pdu.connection).parties;
-    if parties.client_ids.set(id, name) {
+    if parties.client_ids.set(id, sent) {
         parties.role_proven_by = None;
     }
 }

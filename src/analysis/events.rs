@@ -301,7 +301,7 @@ fn event_context<'a>(
     let connection = id.map(|id| state.connection(id));
     let client = ClientKey {
         host: endpoints[client_side as usize].host,
-        id: connection.and_then(|connection| connection.parties.client_ids.last().flatten()),
+        id: connection.and_then(|connection| connection.parties.client_name()),
     };
     let server = endpoints[client_side.other() as usize];
     EventContext {

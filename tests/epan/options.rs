@@ -140,21 +140,19 @@ fn bytes_that_the_first_pass_has_not_seen_are_not_decoded() {
 
 #[test]
 fn a_second_pass_only_adds_what_comes_from_later_frames() {
-    // The name of a topic id comes from a later frame here, and changes labels all over the tree.
-    const LATE_TOPIC_NAMES: [&str; 4] = [
-        "docker-dnat-far.pcap",
-        "docker-hairpin.pcap",
-        "haproxy-both-legs.pcap",
-        "lookalike-offsets-partition-offline.pcap",
-    ];
     // In a second pass, Wireshark's TCP dissector keeps a segment that came before the retransmitted start of its message.
     const REORDERED: &str = "slow-packet-loss.pcap";
 
     let mut captures = sample(sample(every_capture(), 2), 0);
-    captures.retain(|capture| name(capture) != REORDERED && !LATE_TOPIC_NAMES.contains(&name(capture)));
+    captures.retain(|capture| name(capture) != REORDERED);
+    captures.extend(["header-client-id.pcap", "docker-published-port.pcap"].map(bundled));
     in_parallel(&captures, |capture| {
         let file = tshark().readable_copy(capture);
         for (one, mut two) in std::iter::zip(trees(&file, &[]), trees(&file, &["-2"])) {
+            // Such a name changes labels all over the tree.
+            if two.has_topic_name_from_later_frame() {
+                continue;
+            }
             let mut items = one.items;
             items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
             two.items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
@@ -519,6 +517,14 @@ struct TreeItem {
 }
 
 impl Tree {
+    /// Whether the evidence for the name of a topic id is a later frame.
+    fn has_topic_name_from_later_frame(&self) -> bool {
+        self.items.windows(2).any(|pair| {
+            let is_evidence = pair[0].name == "kraft.topic.name" && pair[1].name == "kraft.evidence";
+            is_evidence && pair[1].value.parse::<u32>().expect("a link is a frame number") > self.number
+        })
+    }
+
     fn parse(packet: Node) -> Tree {
         let mut items = Vec::new();
         for protocol in packet.children().filter(|node| node.attribute("name") == Some("kraft")) {

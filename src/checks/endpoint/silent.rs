@@ -54,7 +54,7 @@ fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Reco
     };
     let client = ClientKey {
         host: connection.endpoints[connection.likely_client() as usize].host,
-        id: connection.parties.client_ids.last().flatten(),
+        id: connection.parties.client_name(),
     };
     if until.time - last_response.frame.time < PATIENCE || !has_done_nothing(client, state) {
         return;

@@ -368,7 +368,7 @@ impl State {
         };
         let key = ClientKey {
             host: connection.endpoints[side as usize].host,
-            id: client_id,
+            id: client_id.name(),
         };
         if connection.parties.recorded_client.replace(key) == Some(key) {
             return;

@@ -31,7 +31,7 @@ use crate::schema::messages::*;
 use crate::state::State;
 use crate::state::connection::copies::{Copies, CopyRelation};
 use crate::state::connection::fetch::{FetchOffsetChange, FetchState};
-use crate::state::connection::parties::{ClientRole, Parties};
+use crate::state::connection::parties::{ClientRole, Parties, SentClientId};
 use crate::state::connection::request_ids::RequestIds;
 use crate::state::connection::session::Session;
 use crate::state::connection::tls::Encryption;
@@ -142,14 +142,14 @@ impl Connection {
 
     /// The client id of a request, which may be empty. A request with a null id inherits that of the previous request.
     pub(crate) fn client_id(&self, request: PduId) -> Option<Name> {
-        self.parties.client_ids.at(request)?.or(self.parties.empty_client_id)
+        self.parties.client_ids.at(request)?.text()
     }
 
     /// The client that has sent `request` from `side`.
     pub(crate) fn client_key(&self, side: Side, request: PduId) -> ClientKey {
         ClientKey {
             host: self.endpoints[side as usize].host,
-            id: self.parties.client_ids.at(request).flatten(),
+            id: self.parties.client_ids.at(request).and_then(SentClientId::name),
         }
     }
 

@@ -5,19 +5,17 @@
 
 use smallvec::SmallVec;
 
-use crate::facts::client::{ClientKey, is_node_client_id, is_replica_fetcher};
+use crate::facts::client::{ClientKey, intern_client_id, is_node_client_id, is_replica_fetcher};
 use crate::state::cluster::process::ProcessId;
 use crate::state::cluster::quorum_node::QuorumNodeId;
-use crate::util::name::{Name, NameTable};
+use crate::util::name::{Name, NameKind, NameTable};
 use crate::util::pdu::PduId;
 
 /// The senders of the messages on a connection.
 #[derive(Debug, Default)]
 pub(crate) struct Parties {
-    /// The client id over time. A null, empty or corrupt client id is stored as `None`.
-    pub(crate) client_ids: ValueHistory<Option<Name>>,
-    /// The empty string, if a request has had that as its client id. It names no client, but exports tell it from null.
-    pub(crate) empty_client_id: Option<Name>,
+    /// The client id over time.
+    pub(crate) client_ids: ValueHistory<SentClientId>,
     /// The client to which the connection was last added.
     pub(crate) recorded_client: Option<ClientKey>,
     /// The role of the client over time.
@@ -30,6 +28,48 @@ pub(crate) struct Parties {
     pub(crate) nodes: ValueHistory<QuorumNodeId>,
     /// The cluster of the server, over time.
     pub(crate) clusters: ValueHistory<ClusterEvidence>,
+}
+
+/// The client id in the header of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SentClientId {
+    /// The id is null or corrupt, or the name table is full.
+    Unknown,
+    /// The empty string. It names no client, but exports tell it from null.
+    Empty(Name),
+    /// The name of a client.
+    Named(Name),
+}
+
+impl SentClientId {
+    /// Interns an id that is not null.
+    pub(crate) fn intern(bytes: &[u8], names: &NameTable) -> SentClientId {
+        if !bytes.is_empty() {
+            return intern_client_id(bytes, names).map_or(SentClientId::Unknown, SentClientId::Named);
+        }
+        let empty = names.intern(NameKind::Client, bytes);
+        if empty.is_known() {
+            SentClientId::Empty(empty)
+        } else {
+            SentClientId::Unknown
+        }
+    }
+
+    /// The id as it was sent, which may be empty.
+    pub(crate) const fn text(self) -> Option<Name> {
+        match self {
+            SentClientId::Empty(text) | SentClientId::Named(text) => Some(text),
+            SentClientId::Unknown => None,
+        }
+    }
+
+    /// The id, if it names a client.
+    pub(crate) const fn name(self) -> Option<Name> {
+        match self {
+            SentClientId::Named(name) => Some(name),
+            SentClientId::Empty(_) | SentClientId::Unknown => None,
+        }
+    }
 }
 
 /// The id of a server's cluster, and how certain it is.
@@ -51,6 +91,11 @@ impl ClusterEvidence {
 }
 
 impl Parties {
+    /// The latest client id, if it names a client.
+    pub(crate) fn client_name(&self) -> Option<Name> {
+        self.client_ids.last()?.name()
+    }
+
     /// The id of the server's cluster, if it is known or assumed by now.
     pub(crate) fn cluster(&self) -> Option<Name> {
         self.clusters.last().map(ClusterEvidence::id)
