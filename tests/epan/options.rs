@@ -140,6 +140,14 @@ fn bytes_that_the_first_pass_has_not_seen_are_not_decoded() {
 
 #[test]
 fn a_second_pass_only_adds_what_comes_from_later_frames() {
+    // In some frames of these captures, the name of a topic id comes from a later frame, and changes labels all over the tree.
+    const LATE_TOPIC_NAMES: [&str; 5] = [
+        "docker-dnat-far.pcap",
+        "docker-hairpin.pcap",
+        "docker-published-port.pcap",
+        "haproxy-both-legs.pcap",
+        "lookalike-offsets-partition-offline.pcap",
+    ];
     // In a second pass, Wireshark's TCP dissector keeps a segment that came before the retransmitted start of its message.
     const REORDERED: &str = "slow-packet-loss.pcap";
 
@@ -149,8 +157,7 @@ fn a_second_pass_only_adds_what_comes_from_later_frames() {
     in_parallel(&captures, |capture| {
         let file = tshark().readable_copy(capture);
         for (one, mut two) in std::iter::zip(trees(&file, &[]), trees(&file, &["-2"])) {
-            // Such a name changes labels all over the tree.
-            if two.has_topic_name_from_later_frame() {
+            if LATE_TOPIC_NAMES.contains(&name(capture)) && two.has_topic_name_from_later_frame() {
                 continue;
             }
             let mut items = one.items;
