@@ -173,7 +173,7 @@ impl BaselineBuilder {
         let request = SentRequest {
             id,
             sender: connection.client_key(summary.client_side(pdu.sender), id),
-            client: client_of(id, key, connection, state),
+            client: client_of(id, key, connection),
             key,
             version,
             connection,
@@ -496,13 +496,12 @@ fn incomplete(text: &str, remedy: &str) -> NotRead {
 
 /// The client that has sent a request. Returns `None` for a node, whose requests follow from elections and from the leaders
 /// of partitions.
-fn client_of(request: PduId, key: i16, connection: &Connection, state: &State) -> Option<Program> {
-    let id = connection.client_id(request).filter(|id| !state.names.equals(*id, b""));
+fn client_of(request: PduId, key: i16, connection: &Connection) -> Option<Program> {
     // Only a later request shows who has sent ApiVersions, so `node_client_ids` decides that at the end.
     if is_regular_api(key) && connection.is_from_node_at(request) {
         return None;
     }
-    Some(Program::Client(id))
+    Some(Program::Client(connection.client_name(request)))
 }
 
 /// The client ids that nodes use, and no application.

@@ -31,7 +31,7 @@ use crate::schema::messages::*;
 use crate::state::State;
 use crate::state::connection::copies::{Copies, CopyRelation};
 use crate::state::connection::fetch::{FetchOffsetChange, FetchState};
-use crate::state::connection::parties::{ClientRole, Parties, SentClientId};
+use crate::state::connection::parties::{ClientRole, Parties};
 use crate::state::connection::request_ids::RequestIds;
 use crate::state::connection::session::Session;
 use crate::state::connection::tls::Encryption;
@@ -145,11 +145,16 @@ impl Connection {
         self.parties.client_ids.at(request)?.text()
     }
 
+    /// The [client id](Self::client_id) of a request, unless it is empty.
+    pub(crate) fn client_name(&self, request: PduId) -> Option<Name> {
+        self.parties.client_ids.at(request)?.name()
+    }
+
     /// The client that has sent `request` from `side`.
     pub(crate) fn client_key(&self, side: Side, request: PduId) -> ClientKey {
         ClientKey {
             host: self.endpoints[side as usize].host,
-            id: self.parties.client_ids.at(request).and_then(SentClientId::name),
+            id: self.client_name(request),
         }
     }
 
