@@ -94,11 +94,10 @@ extern "C" fn kraft_filter_reads_marks(filter: *const c_char) -> c_int {
     reads_marks.unwrap_or(false).into()
 }
 
-/// Warns if tshark is asked for the marks in its first pass, in which they would silently match nothing. `analyzes` is the
-/// preference `kraft.analyze`, without which a second pass would not help.
+/// Warns if tshark is asked for the marks in its first pass, in which they would silently match nothing.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_warn_of_early_marks(analyzes: c_int) {
-    catch_panic(|| {
+extern "C" fn kraft_warn_of_early_marks() {
+    with_plugin(|plugin| {
         let Some(options) = &*TSHARK else { return };
         let is_used_early = |name: &&str| {
             if options.has_two_passes {
@@ -108,7 +107,8 @@ extern "C" fn kraft_warn_of_early_marks(analyzes: c_int) {
             }
         };
         if let Some(name) = MARK_FIELDS.into_iter().find(is_used_early) {
-            if analyzes == 0 {
+            // Without the analysis, a second pass would not help.
+            if !plugin.analysis.engine.depth.diagnoses() {
                 warn(&describe_analysis_off(&format!("{name} is empty")).to_string());
                 return;
             }

@@ -186,7 +186,7 @@ gboolean kraft_has_later_passes(void);
 gboolean kraft_compute_marks(void);
 void kraft_paint_marks(kraft_pdu *frame);
 gboolean kraft_filter_reads_marks(const char *filter);
-void kraft_warn_of_early_marks(gboolean analyzes);
+void kraft_warn_of_early_marks(void);
 void kraft_begin_frame(void);
 guint32 kraft_revisit_frame(guint32 frame);
 gboolean kraft_frame_has_pdus(guint32 frame);

@@ -345,7 +345,7 @@ kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, voi
     gboolean has_findings;
 
     if (!has_run)
-        kraft_warn_of_early_marks(kraft_prefs.analyzes);
+        kraft_warn_of_early_marks();
     has_run = TRUE;
     if (!PINFO_FD_VISITED(pinfo))
         kraft_report_frame(pinfo);
