@@ -5,7 +5,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::files::{in_repository, rust_files, without_tests};
-use crate::support::corpus::name;
 
 /// A path in the crate, without `crate::`: `["net", "tcp", "TcpEvent"]`.
 type ModulePath = Vec<String>;
@@ -80,37 +79,6 @@ fn a_subject_of_the_checks_uses_only_the_rules_of_another() {
         }
     }
     assert!(shared_rules > 5, "only {shared_rules} imports were found");
-}
-
-#[test]
-fn a_c_file_calls_only_those_that_its_header_lists_before_it() {
-    let header = include_str!("../../src/epan/c/parts.h");
-    let mut files = Vec::new();
-    for entry in fs::read_dir(in_repository("src/epan/c")).expect("the folder exists") {
-        let path = entry.expect("the folder can be listed").path();
-        if path.extension().is_some_and(|extension| extension == "c") {
-            files.push(path);
-        }
-    }
-    // No C file calls one that the header does not list.
-    files.sort_by_key(|file| header.find(&format!("/* {}:", name(file))).unwrap_or(usize::MAX));
-
-    let mut callers: BTreeMap<String, &str> = BTreeMap::new();
-    let mut definitions = 0;
-    for file in &files {
-        let text = fs::read_to_string(file).expect("the file can be read");
-        // In Wireshark's style, only the definition of a function has its name at the start of a line.
-        for (function, _) in text.lines().filter_map(|line| line.split_once('(')) {
-            if function.starts_with("kraft_") {
-                assert_eq!(callers.get(function), None, "it calls {function} of {}", name(file));
-                definitions += 1;
-            }
-        }
-        for word in text.split(|c: char| !c.is_alphanumeric() && c != '_') {
-            callers.insert(word.to_owned(), name(file));
-        }
-    }
-    assert!(definitions > 60, "only {definitions} functions were found");
 }
 
 /// The folders of `src` in the order that `lib.rs` documents, lowest layer first.

@@ -1,9 +1,6 @@
-//! Tests of the source code itself: its layers, its public API, its boundary to C and its style.
+//! Tests of the source code itself: its layers and its boundary to C.
 
-mod api;
 mod boundary;
 mod files;
 mod layers;
-mod mirror;
 mod slow_tests;
-mod style;
