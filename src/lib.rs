@@ -61,8 +61,8 @@
 // All unsafe code is in `epan`, behind the feature `plugin`. The rest has no global state but the lists of fields of each version, which
 // never change once they are made. Values in a message never determine how much memory is allocated.
 //
-// The modules are layers. Each one imports only modules to its left: `util` < `bytes` < `thresholds` < `schema` < `decode` < `net` <
-// `facts` < `state` < `diagnosis` < `checks` < `summary` < `analysis` < `report` < `export` < `epan` < `offline` < `bin`.
+// The modules are layers. Each one imports only modules to its left: `util` < `bytes` < `thresholds` < `schema` < `decode` < `summary` < `net` <
+// `facts` < `state` < `diagnosis` < `checks` < `analysis` < `report` < `export` < `epan` < `offline` < `bin`.
 
 #![cfg_attr(not(feature = "plugin"), forbid(unsafe_code))]
 #![deny(unsafe_code)]

@@ -148,7 +148,7 @@ fn convert_records(topic: Option<&[u8]>, pdu: &[u8], events: &[TapeEvent], analy
         match field {
             RECORD => {
                 let view = StructView::new(node_events(&events[position..]), pdu, RECORD.message);
-                write_item(RECORD, &view, false, &analysis.state, &mut String::new());
+                write_item(RECORD, &view, false, &analysis.state.names, &mut String::new());
             }
             KEY => key = bytes,
             VALUE => drop(coordinator_json(topic, key, Some(bytes))),

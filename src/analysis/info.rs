@@ -7,9 +7,11 @@ use crate::bytes::fault::Fault;
 use crate::bytes::tape::{StructView, Tape, TapeEvent};
 use crate::diagnosis::log::ExpertItem;
 use crate::net::pdus::PduKind;
+use crate::schema::messages::PRODUCE_RESPONSE;
 use crate::schema::{self, Direction};
 use crate::state::State;
-use crate::summary::{self, SummaryContext};
+use crate::state::partition::appends::RequestAppends;
+use crate::summary::{self, SentRecords, SummaryContext};
 use crate::util::text::write_number;
 
 impl Summary {
@@ -24,7 +26,7 @@ impl Summary {
     /// `state` has the names of topic ids, and the number of records that a Produce response acknowledges.
     pub fn write_info(&self, pdu: &[u8], tape: &Tape, state: &State, out: &mut String) {
         match self.kind {
-            PduKind::Message => self.write_message_info(pdu, tape, &SummaryContext::new(state, self.request), out),
+            PduKind::Message => self.write_message_info(pdu, tape, state, out),
             PduKind::SaslToken => {
                 out.push_str("SASL token");
                 summary::sasl::write_token_claims(pdu.get(4..).unwrap_or_default(), out);
@@ -68,7 +70,15 @@ impl Summary {
             .find(|finding| finding.rule.severity == Severity::Error && !finding.rule.repeats_error)
     }
 
-    fn write_message_info(&self, pdu: &[u8], tape: &Tape, context: &SummaryContext, out: &mut String) {
+    /// For a Produce response: the appends of its request, if that was captured.
+    fn request_appends<'a>(&self, state: &'a State) -> Option<RequestAppends<'a>> {
+        if self.body?.id != PRODUCE_RESPONSE.id {
+            return None;
+        }
+        Some(RequestAppends(state.partitions.appends.of_request(self.request?)))
+    }
+
+    fn write_message_info(&self, pdu: &[u8], tape: &Tape, state: &State, out: &mut String) {
         if let Some((key, version)) = self.api {
             if let Some(name) = self.api_name() {
                 out.push_str(name);
@@ -85,12 +95,17 @@ impl Summary {
             out.push_str(", its request was not captured");
         }
 
+        let appends = self.request_appends(state);
+        let context = SummaryContext {
+            names: &state.names,
+            sent: appends.as_ref().map(|appends| appends as &dyn SentRecords),
+        };
         if let Some(body) = self.body {
             let view = StructView::new(tape.body(), pdu, body.id);
-            summary::write_message_summary(body, &view, context, out);
+            summary::write_message_summary(body, &view, &context, out);
             summary::write_throttle(body, &view, out);
         }
-        self.write_forwarded_info(pdu, tape, context, out);
+        self.write_forwarded_info(pdu, tape, &context, out);
         if has_fault(tape, |fault| matches!(fault, Fault::FrameLength { .. })) {
             out.push_str(", framing lost");
         } else if self.is_malformed {

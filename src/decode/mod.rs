@@ -7,6 +7,7 @@ mod context;
 pub(crate) mod coordinator;
 pub mod crc;
 pub(crate) mod echoed_secrets;
+pub(crate) mod find_coordinator;
 pub(crate) mod json;
 pub mod message;
 mod nested;

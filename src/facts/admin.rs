@@ -6,6 +6,7 @@ use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
 use super::replicas::{BrokerIds, read_broker_ids};
 use crate::bytes::tape::{FieldValue, StructView};
+use crate::schema::acl::AclFields;
 use crate::schema::messages::*;
 use crate::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, ValueNames};
 use crate::schema::{self, MessageSpec};
@@ -249,38 +250,6 @@ const INCREMENTAL: AlterConfigsFields = AlterConfigsFields::of(
     Some(INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources.Resource.Configs.Config.ConfigOperation")),
 );
 
-/// The ordinals of a struct that describes an ACL.
-#[derive(Clone, Copy)]
-pub(crate) struct AclFields {
-    pub(crate) resource_type: u16,
-    pub(crate) resource_name: u16,
-    pub(crate) pattern_type: u16,
-    pub(crate) principal: u16,
-    pub(crate) host: u16,
-    pub(crate) operation: u16,
-    pub(crate) permission: u16,
-}
-
-/// Builds the [`AclFields`] of a message from the common prefix of their paths, and its name for the pattern type.
-macro_rules! acl_fields {
-    ($message:ident, $prefix:literal, $pattern_type:literal) => {
-        AclFields {
-            resource_type: $message.ord(concat!($prefix, "ResourceType")),
-            resource_name: $message.ord(concat!($prefix, "ResourceName")),
-            pattern_type: $message.ord(concat!($prefix, $pattern_type)),
-            principal: $message.ord(concat!($prefix, "Principal")),
-            host: $message.ord(concat!($prefix, "Host")),
-            operation: $message.ord(concat!($prefix, "Operation")),
-            permission: $message.ord(concat!($prefix, "PermissionType")),
-        }
-    };
-}
-
-impl AclFields {
-    pub(crate) const OF_ENTRY_RECORD: AclFields = acl_fields!(ACCESS_CONTROL_ENTRY_RECORD, "", "PatternType");
-    pub(crate) const OF_OLD_RECORD: AclFields = acl_fields!(ACCESS_CONTROL_RECORD, "", "PatternType");
-}
-
 /// The ordinals of an array of topics, each with an array of partitions.
 #[derive(Clone, Copy)]
 struct TopicArrayFields {
@@ -345,10 +314,11 @@ fn requested_partition_counts(request: &StructView, names: &NameTable) -> Vec<Cl
 
 fn requested_acls(request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
     const CREATIONS: u16 = CREATE_ACLS_REQUEST.ord("Creations");
-    const ACL: AclFields = acl_fields!(CREATE_ACLS_REQUEST, "Creations.Creation.", "ResourcePatternType");
 
     // The results are matched by position, so no ACL may be skipped.
-    let acls = request.structs(CREATIONS).map_while(|acl| read_acl(&acl, ACL, names));
+    let acls = request
+        .structs(CREATIONS)
+        .map_while(|acl| read_acl(&acl, AclFields::OF_CREATION, names));
     let changes = acls.map(|acl| acl.becomes(ChangeValue::Created(None)));
     changes.take(MAX_REQUESTED).collect()
 }
@@ -484,15 +454,10 @@ fn deleted_acls(response: &StructView, names: &NameTable) -> Vec<ClusterChange> 
     const FILTER_ERROR: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults.FilterResult.ErrorCode");
     const ACLS: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults.FilterResult.MatchingAcls");
     const ACL_ERROR: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults.FilterResult.MatchingAcls.MatchingAcl.ErrorCode");
-    const ACL: AclFields = acl_fields!(
-        DELETE_ACLS_RESPONSE,
-        "FilterResults.FilterResult.MatchingAcls.MatchingAcl.",
-        "PatternType"
-    );
 
     successes(response, FILTERS, FILTER_ERROR)
         .flat_map(|filter| successes(&filter, ACLS, ACL_ERROR))
-        .filter_map(|acl| read_acl(&acl, ACL, names))
+        .filter_map(|acl| read_acl(&acl, AclFields::OF_DELETION, names))
         .map(|acl| acl.becomes(ChangeValue::Deleted))
         .collect()
 }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use smallvec::SmallVec;
 
 use crate::bytes::tape::{FoundValue, StructView};
+use crate::decode::find_coordinator::requested_keys;
 use crate::schema::messages::{
     CREATE_TOPICS_RESPONSE, DELETE_TOPICS_RESPONSE, DESCRIBE_TOPIC_PARTITIONS_RESPONSE, FIND_COORDINATOR_REQUEST,
     FIND_COORDINATOR_RESPONSE, METADATA_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_REQUEST,
@@ -195,15 +196,6 @@ pub(crate) fn coordinator_keys<'a>(request: &StructView<'a>) -> impl Iterator<It
         Some(_) => None,
     };
     requested_keys(request).filter_map(move |key| Some((kind?, key)))
-}
-
-/// The keys of any type in a FindCoordinator request.
-pub(crate) fn requested_keys<'a>(request: &StructView<'a>) -> impl Iterator<Item = &'a [u8]> + use<'a> {
-    const SINGLE_KEY: u16 = FIND_COORDINATOR_REQUEST.ord("Key");
-    const BATCHED_KEYS: u16 = FIND_COORDINATOR_REQUEST.ord("CoordinatorKeys");
-
-    let batched = request.values(BATCHED_KEYS).filter_map(|key| key.text());
-    request.text(SINGLE_KEY).into_iter().chain(batched)
 }
 
 /// The first key in a FindCoordinator request, and whether it names a group or something else.

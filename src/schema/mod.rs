@@ -5,6 +5,7 @@
 //! times. From these, `build.rs` generates const tables, which drive the decoder, Wireshark's fields and the filter
 //! reference.
 
+pub(crate) mod acl;
 pub(crate) mod configs;
 pub(crate) mod coordinator;
 pub mod error_codes;

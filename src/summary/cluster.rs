@@ -49,7 +49,7 @@ pub(crate) fn alter_partition_request(request: &StructView, context: &SummaryCon
         ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsrWithEpochs.NewIsrWithEpoch.BrokerId");
 
     phrases::write_number("broker", request.int(BROKER), out);
-    let Some(first) = ALTER_REQUEST_PARTITIONS.write_first(request, context.names(), out) else {
+    let Some(first) = ALTER_REQUEST_PARTITIONS.write_first(request, context.names, out) else {
         return;
     };
     out.push_str(" ISR ");
@@ -86,7 +86,7 @@ pub(crate) fn alter_partition_response(response: &StructView, context: &SummaryC
     if failed && ALTER_RESPONSE_PARTITIONS.count(response) != 1 {
         return;
     }
-    let Some(first) = ALTER_RESPONSE_PARTITIONS.write_first(response, context.names(), out) else {
+    let Some(first) = ALTER_RESPONSE_PARTITIONS.write_first(response, context.names, out) else {
         return;
     };
     if !failed {

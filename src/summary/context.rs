@@ -1,31 +1,22 @@
 //! The data from other messages that a summary may use.
 
-use crate::state::State;
-use crate::state::partition::appends::Append;
+use crate::bytes::tape::FoundValue;
 use crate::util::name::NameTable;
-use crate::util::pdu::PduId;
 
 /// The data from other messages that the summary of a message may use.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct SummaryContext<'a> {
-    state: &'a State,
-    request: Option<PduId>,
+    /// The table with the names of topic ids.
+    pub names: &'a NameTable,
+    /// For a Produce response: the records of its request, if that was captured.
+    pub sent: Option<&'a dyn SentRecords>,
 }
 
-impl<'a> SummaryContext<'a> {
-    /// The context of a message. For a response, `request` is its request, if that was captured.
-    pub const fn new(state: &'a State, request: Option<PduId>) -> SummaryContext<'a> {
-        SummaryContext { state, request }
-    }
+/// The number of records that a Produce request sends to each partition. Its response has only their first offsets.
+pub trait SentRecords {
+    /// The number of partitions to which the request sends records.
+    fn partition_count(&self) -> usize;
 
-    /// The table with the names of topic ids.
-    pub(crate) const fn names(&self) -> &'a NameTable {
-        &self.state.names
-    }
-
-    /// For a Produce response: the partitions of its request.
-    pub(crate) fn appends(&self) -> &'a [Append] {
-        self.request
-            .map_or(&[], |request| self.state.partitions.appends.of_request(request))
-    }
+    /// The number of records for a partition, or `None` if it is unknown. `topic` is a field with a name or a topic id.
+    fn records_in(&self, topic: &FoundValue, partition: i64) -> Option<u32>;
 }

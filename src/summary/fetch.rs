@@ -33,7 +33,7 @@ pub(crate) fn request(request: &StructView, context: &SummaryContext, out: &mut 
         .int(REPLICA)
         .or_else(|| request.nested_struct(STATE)?.int(STATE_REPLICA));
     phrases::write_number("replica", replica, out);
-    let Some(first) = REQUEST_PARTITIONS.write_first(request, context.names(), out) else {
+    let Some(first) = REQUEST_PARTITIONS.write_first(request, context.names, out) else {
         write_session(request, out);
         return;
     };
@@ -101,7 +101,7 @@ fn write_only_partition(response: &StructView, context: &SummaryContext, out: &m
     const SNAPSHOT_EPOCH: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.SnapshotId.Epoch");
     const ERROR: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
 
-    let Some(partition) = RESPONSE_PARTITIONS.write_first(response, context.names(), out) else {
+    let Some(partition) = RESPONSE_PARTITIONS.write_first(response, context.names, out) else {
         return;
     };
     // Reads two fields of a tagged struct. The struct counts as absent if the first field has its default of -1.
@@ -189,7 +189,7 @@ impl FetchedFields {
             let Some(offsets) = tally_of(&partition.view, self.records).and_then(|tally| tally.offsets) else {
                 continue;
             };
-            if !list.add(&partition, context.names(), out) {
+            if !list.add(&partition, context.names, out) {
                 break;
             }
             write_offsets(offsets, out);
@@ -216,7 +216,7 @@ pub(crate) fn snapshot_request(request: &StructView, context: &SummaryContext, o
     const POSITION: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.Position");
 
     phrases::write_number("replica", request.int(REPLICA), out);
-    let Some(first) = SNAPSHOT_REQUEST_PARTITIONS.write_first(request, context.names(), out) else {
+    let Some(first) = SNAPSHOT_REQUEST_PARTITIONS.write_first(request, context.names, out) else {
         return;
     };
     if let Some((end, epoch)) = first
@@ -252,7 +252,7 @@ pub(crate) fn snapshot_response(response: &StructView, context: &SummaryContext,
     const LEADER_EPOCH: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.CurrentLeader.LeaderEpoch");
 
     let failed = write_errors(&SNAPSHOT_RESPONSE, response, out);
-    let Some(first) = SNAPSHOT_RESPONSE_PARTITIONS.write_first(response, context.names(), out) else {
+    let Some(first) = SNAPSHOT_RESPONSE_PARTITIONS.write_first(response, context.names, out) else {
         return;
     };
     if let Some((end, epoch)) = first

@@ -66,7 +66,7 @@ pub(crate) fn consumer_request(request: &StructView, context: &SummaryContext, o
     write_named("subscribes to pattern", request.text(PATTERN), out);
     if is_member && OWNED.count(request).is_some() {
         out.push_str(", owns ");
-        OWNED.write(request, context.names(), out);
+        OWNED.write(request, context.names, out);
     }
 }
 
@@ -102,7 +102,7 @@ impl AssignedPartitions {
         };
         if self.set.count(&assignment).is_some() {
             out.push_str(", assigned ");
-            self.set.write(&assignment, context.names(), out);
+            self.set.write(&assignment, context.names, out);
         }
     }
 }

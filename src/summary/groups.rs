@@ -6,7 +6,7 @@ use super::partition_sets::PartitionSet;
 use super::phrases::{self, write_member, write_member_id, write_named, write_short};
 use super::{endpoint, generic};
 use crate::bytes::tape::StructView;
-use crate::facts::metadata::requested_keys;
+use crate::decode::find_coordinator::requested_keys;
 use crate::schema::MessageSpec;
 use crate::schema::messages::*;
 use crate::util::name::NameTable;
@@ -92,7 +92,7 @@ pub(crate) fn join_request(request: &StructView, context: &SummaryContext, out: 
     }
     write_named("instance", request.text(INSTANCE), out);
     if let Some(protocol) = request.structs(PROTOCOLS).next() {
-        write_subscription(&protocol, context.names(), out);
+        write_subscription(&protocol, context.names, out);
         write_named("protocol", protocol.text(PROTOCOL_NAME), out);
         phrases::write_and_more(phrases::array_length(request, PROTOCOLS), "", "", out);
     }
@@ -150,7 +150,7 @@ pub(crate) fn join_response(response: &StructView, out: &mut String) {
 pub(crate) fn sync_request(request: &StructView, context: &SummaryContext, out: &mut String) {
     const ASSIGNMENTS: u16 = SYNC_GROUP_REQUEST.ord("Assignments");
 
-    generic::write_identifying_fields(&SYNC_GROUP_REQUEST, request, context.names(), out);
+    generic::write_identifying_fields(&SYNC_GROUP_REQUEST, request, context.names, out);
     let members = phrases::array_length(request, ASSIGNMENTS);
     if members == 0 {
         return;
@@ -201,7 +201,7 @@ pub(crate) fn sync_response(response: &StructView, context: &SummaryContext, out
     }
     if let Some(assignment) = nested(response, &CONSUMER_PROTOCOL_ASSIGNMENT) {
         out.push_str(", assigned ");
-        ASSIGNED.write(&assignment, context.names(), out);
+        ASSIGNED.write(&assignment, context.names, out);
         return;
     }
     match phrases::bytes_length(response, ASSIGNMENT) {
@@ -220,7 +220,7 @@ pub(crate) fn leave_request(request: &StructView, context: &SummaryContext, out:
     const INSTANCE: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.GroupInstanceId");
     const REASON: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.Reason");
 
-    generic::write_identifying_fields(&LEAVE_GROUP_REQUEST, request, context.names(), out);
+    generic::write_identifying_fields(&LEAVE_GROUP_REQUEST, request, context.names, out);
     let Some(first) = request.structs(MEMBERS).next() else {
         return;
     };

@@ -33,7 +33,7 @@ pub(crate) mod versions;
 
 use std::fmt::Write;
 
-pub use self::context::SummaryContext;
+pub use self::context::{SentRecords, SummaryContext};
 use crate::bytes::tape::{FieldId, FoundValue, StructView};
 use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
@@ -178,7 +178,7 @@ const STRUCT_LABELS: &[(FieldId, SummaryFn)] = &[
 /// ANY`.
 fn describe_acls_request(request: &StructView, context: &SummaryContext, out: &mut String) {
     out.push_str(", ");
-    generic::write_struct(DESCRIBE_ACLS_REQUEST.field_id(0), request, None, context.names(), out);
+    generic::write_struct(DESCRIBE_ACLS_REQUEST.field_id(0), request, None, context.names, out);
 }
 
 /// The way in which a message is summarized.
@@ -230,7 +230,7 @@ pub fn write_message_summary(
     match SUMMARY_BY_MESSAGE[usize::from(message.id)] {
         Summarizer::Plain(summarize) => summarize(view, out),
         Summarizer::InContext(summarize) => summarize(view, context, out),
-        Summarizer::Generic => generic::write_message(message, view, context.names(), out),
+        Summarizer::Generic => generic::write_message(message, view, context.names, out),
     }
 }
 

@@ -33,7 +33,7 @@ impl CommitFields {
 
     fn write(&self, request: &StructView, context: &SummaryContext, out: &mut String) {
         write_named("group", request.text(self.group), out);
-        if let Some(first) = self.partitions.write_first(request, context.names(), out) {
+        if let Some(first) = self.partitions.write_first(request, context.names, out) {
             phrases::write_at(first.int(self.offset), out);
             self.partitions.write_more(request, out);
         }
@@ -81,7 +81,7 @@ pub(crate) fn fetch_request(request: &StructView, context: &SummaryContext, out:
         REQUEST.ord("Groups.Group.Topics.Topic.TopicId"),
     ];
 
-    generic::write_identifying_fields(REQUEST, request, context.names(), out);
+    generic::write_identifying_fields(REQUEST, request, context.names, out);
     let (group, topics) = match request.structs(GROUPS).next() {
         Some(first) => (first, BATCHED_TOPICS),
         None => (*request, ONLY_TOPICS),
@@ -101,7 +101,7 @@ pub(crate) fn fetch_request(request: &StructView, context: &SummaryContext, out:
     };
     let Some(name) = topic_name(&first, NAMES) else { return };
     out.push_str(", ");
-    phrases::write_topic(&name, context.names(), out);
+    phrases::write_topic(&name, context.names, out);
     write_partitions_of(&first, out);
     phrases::write_and_more(phrases::array_length(&group, topics), "topic", "topics", out);
 }
@@ -135,7 +135,7 @@ pub(crate) fn fetch_response(response: &StructView, context: &SummaryContext, ou
         return;
     }
 
-    let Some(first) = partitions.write_first(&group, context.names(), out) else {
+    let Some(first) = partitions.write_first(&group, context.names, out) else {
         if phrases::is_empty_array(&group, partitions.topics) {
             out.push_str(", no committed offsets");
         }
@@ -154,8 +154,8 @@ pub(crate) fn list_request(request: &StructView, context: &SummaryContext, out: 
     const PARTITIONS: PartitionFields = PartitionFields::standard(REQUEST, &[REQUEST.ord("Topics.Topic.Name")]);
     const TIMESTAMP: u16 = REQUEST.ord("Topics.Topic.Partitions.Partition.Timestamp");
 
-    generic::write_identifying_fields(REQUEST, request, context.names(), out);
-    let Some(first) = PARTITIONS.write_first(request, context.names(), out) else {
+    generic::write_identifying_fields(REQUEST, request, context.names, out);
+    let Some(first) = PARTITIONS.write_first(request, context.names, out) else {
         return;
     };
     if let (Some(timestamp), Some(field)) = (first.int(TIMESTAMP), schema::field(REQUEST.field_id(TIMESTAMP))) {
@@ -179,7 +179,7 @@ pub(crate) fn list_response(response: &StructView, context: &SummaryContext, out
     if write_errors(RESPONSE, response, out) {
         return;
     }
-    let Some(first) = PARTITIONS.write_first(response, context.names(), out) else {
+    let Some(first) = PARTITIONS.write_first(response, context.names, out) else {
         return;
     };
     match first.int(OFFSET).or_else(|| first.values(OLD_OFFSETS).next()?.int()) {

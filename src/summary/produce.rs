@@ -1,16 +1,14 @@
 //! Summaries of Produce.
 
 use super::batches::{write_offsets, write_record_count};
-use super::context::SummaryContext;
+use super::context::{SentRecords, SummaryContext};
 use super::errors::write_errors;
 use super::partitions::{PartitionFields, PartitionList, PartitionView};
 use super::phrases;
 use crate::bytes::tape::StructView;
 use crate::decode::records::OffsetRange;
-use crate::facts::partitions::partition_key;
 use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
 use crate::schema::values::{ACKS, ValueNames};
-use crate::state::partition::appends::Append;
 use crate::util::text::write_number;
 
 const REQUEST_PARTITIONS: PartitionFields = PartitionFields {
@@ -30,7 +28,7 @@ pub(crate) fn request(request: &StructView, context: &SummaryContext, out: &mut 
     const RECORDS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
 
     phrases::write_named("transaction", request.text(TRANSACTION), out);
-    let first = REQUEST_PARTITIONS.write_first(request, context.names(), out);
+    let first = REQUEST_PARTITIONS.write_first(request, context.names, out);
     REQUEST_PARTITIONS.write_more(request, out);
     if let (Some(_), Some(totals)) = (first, REQUEST_PARTITIONS.totals(request, RECORDS)) {
         if let Some(tally) = totals.tally {
@@ -75,7 +73,7 @@ pub(crate) fn response(response: &StructView, context: &SummaryContext, out: &mu
     if !failed && try_write_appended(response, context, out).is_some() {
         return;
     }
-    let Some(first) = RESPONSE_PARTITIONS.write_first(response, context.names(), out) else {
+    let Some(first) = RESPONSE_PARTITIONS.write_first(response, context.names, out) else {
         return;
     };
     if !failed {
@@ -90,26 +88,26 @@ pub(crate) fn response(response: &StructView, context: &SummaryContext, out: &mu
 /// Writes the number and the offsets of the records in a successful response. Returns `None`, and writes nothing, unless
 /// they are known for all partitions.
 fn try_write_appended(response: &StructView, context: &SummaryContext, out: &mut String) -> Option<()> {
-    let appends = context.appends();
+    let sent = context.sent?;
     let mut partitions = 0;
     let mut records = 0;
     for partition in RESPONSE_PARTITIONS.all(response) {
-        let offsets = appended_offsets(&partition, appends)?;
+        let offsets = appended_offsets(&partition, sent)?;
         partitions += 1;
         records += offsets.last.abs_diff(offsets.first) + 1;
     }
-    if partitions != appends.len() {
+    if partitions != sent.partition_count() {
         return None;
     }
 
     let first = RESPONSE_PARTITIONS.first(response)?;
     out.push_str(", ");
     if partitions == 1 {
-        first.write_name(context.names(), out);
+        first.write_name(context.names, out);
         out.push_str(", ");
         phrases::write_count(records, "record", "records", out);
         out.push_str(", ");
-        write_offsets(appended_offsets(&first, appends)?, out);
+        write_offsets(appended_offsets(&first, sent)?, out);
         return Some(());
     }
     phrases::write_count(partitions as u64, "partition", "partitions", out);
@@ -117,19 +115,18 @@ fn try_write_appended(response: &StructView, context: &SummaryContext, out: &mut
     phrases::write_count(records, "record", "records", out);
     let mut list = PartitionList::default();
     for partition in RESPONSE_PARTITIONS.all(response) {
-        if !list.add(&partition, context.names(), out) {
+        if !list.add(&partition, context.names, out) {
             break;
         }
-        write_offsets(appended_offsets(&partition, appends)?, out);
+        write_offsets(appended_offsets(&partition, sent)?, out);
     }
     list.finish(out);
     Some(())
 }
 
-/// The offsets of the records that were appended to a partition of a response, whose request has these `appends`.
-fn appended_offsets(partition: &PartitionView, appends: &[Append]) -> Option<OffsetRange> {
-    let key = partition_key(&partition.topic()?, partition.index()?);
-    let records = Append::records_in(appends, key)?;
+/// The offsets of the records that were appended to a partition of a response.
+fn appended_offsets(partition: &PartitionView, sent: &dyn SentRecords) -> Option<OffsetRange> {
+    let records = sent.records_in(&partition.topic()?, partition.index()?)?;
     let first = partition.view.int(BASE_OFFSET).filter(|offset| *offset >= 0)?;
     Some(OffsetRange::new(first, i64::from(records) - 1))
 }

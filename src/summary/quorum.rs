@@ -167,7 +167,7 @@ const DESCRIBE_REQUEST_PARTITIONS: PartitionFields = PartitionFields {
 /// Summarizes a DescribeQuorum request: `, __cluster_metadata-0`.
 pub(crate) fn describe_request(request: &StructView, context: &SummaryContext, out: &mut String) {
     if DESCRIBE_REQUEST_PARTITIONS
-        .write_first(request, context.names(), out)
+        .write_first(request, context.names, out)
         .is_some()
     {
         DESCRIBE_REQUEST_PARTITIONS.write_more(request, out);

@@ -7,11 +7,11 @@ use super::phrases::{self, write_short};
 use super::{coordinator, feature, generic};
 use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent, node_events};
 use crate::decode::records::{CONTROL_RECORD, METADATA_RECORD, OFFSET_DELTA, RECORD_BATCH};
-use crate::facts::admin::AclFields;
+use crate::schema::acl::AclFields;
 use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, CoordinatorTopic, MessageSpec};
-use crate::state::State;
+use crate::util::name::NameTable;
 use crate::util::text::{kafka_uuid, write_number, write_text};
 
 const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
@@ -25,16 +25,16 @@ const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
 const MAX_TEXT_LENGTH: usize = 100;
 
 /// Writes the whole text of a record-related tree item, including its title. Returns false, and writes nothing, for any
-/// other struct. `is_produced` is whether it is in a Produce request. `state` provides the names of topic ids.
-pub fn write_item(id: FieldId, view: &StructView, is_produced: bool, state: &State, out: &mut String) -> bool {
+/// other struct. `is_produced` is whether it is in a Produce request. `names` provides the names of topic ids.
+pub fn write_item(id: FieldId, view: &StructView, is_produced: bool, names: &NameTable, out: &mut String) -> bool {
     match id {
         RECORD_BATCH => write_batch(view, is_produced, out),
-        RECORD => write_record(view, state, out),
+        RECORD => write_record(view, names, out),
         HEADER => write_header(view, out),
         LEGACY_MESSAGE => write_legacy_message(view, is_produced, out),
-        METADATA_RECORD => write_metadata_record(view, state, out),
+        METADATA_RECORD => write_metadata_record(view, names, out),
         CONTROL_RECORD => write_control_record(view, out),
-        _ if CoordinatorTopic::of_field(id).is_some() => return coordinator::write_record(view, &state.names, out),
+        _ if CoordinatorTopic::of_field(id).is_some() => return coordinator::write_record(view, names, out),
         _ => return false,
     }
     true
@@ -210,7 +210,7 @@ pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> boo
 
 /// Writes `Record: offset 4003, key "k1", 34 bytes`, or the decoded content of a record that Kafka has written. A
 /// produced record whose offset is not known has its offset delta instead.
-fn write_record(record: &StructView, state: &State, out: &mut String) {
+fn write_record(record: &StructView, names: &NameTable, out: &mut String) {
     const OFFSET: u16 = BATCHES.ord("RecordBatch.Records.Record.Offset");
 
     out.push_str("Record");
@@ -222,7 +222,7 @@ fn write_record(record: &StructView, state: &State, out: &mut String) {
 
     if let Some(metadata) = find_nested(record, METADATA_RECORD) {
         out.push_str(", ");
-        write_metadata_record(&metadata, state, out);
+        write_metadata_record(&metadata, names, out);
         return;
     }
     if let Some(control) = find_nested(record, CONTROL_RECORD) {
@@ -234,7 +234,7 @@ fn write_record(record: &StructView, state: &State, out: &mut String) {
     // A key that is not a leaf has been decoded.
     if record.nested_struct(KEY).is_some() {
         out.push_str(", ");
-        coordinator::write_record(record, &state.names, out);
+        coordinator::write_record(record, names, out);
         return;
     }
     write_key_and_value(record, KEY, VALUE, out);
@@ -406,7 +406,7 @@ fn write_voters(ids: impl Iterator<Item = i64>, out: &mut String) {
 }
 
 /// Writes `RegisterBrokerRecord: broker 3, epoch 6001, incarnation ...`.
-fn write_metadata_record(metadata: &StructView, state: &State, out: &mut String) {
+fn write_metadata_record(metadata: &StructView, names: &NameTable, out: &mut String) {
     const TYPE: u16 = METADATA_RECORDS.ord("MetadataRecord.Type");
     const VERSION: u16 = METADATA_RECORDS.ord("MetadataRecord.Version");
 
@@ -428,7 +428,7 @@ fn write_metadata_record(metadata: &StructView, state: &State, out: &mut String)
     let original_length = out.len();
     out.push_str(": ");
     let start = out.len();
-    MetadataRecordWriter { view, state, out }.write(message);
+    MetadataRecordWriter { view, names, out }.write(message);
     // Most parts start with a comma, which is not needed after the colon.
     if out[start..].starts_with(", ") {
         out.replace_range(start..start + 2, "");
@@ -441,7 +441,7 @@ fn write_metadata_record(metadata: &StructView, state: &State, out: &mut String)
 /// Writes the summary of a metadata record.
 struct MetadataRecordWriter<'v, 'o> {
     view: StructView<'v>,
-    state: &'o State,
+    names: &'o NameTable,
     out: &'o mut String,
 }
 
@@ -520,7 +520,7 @@ impl MetadataRecordWriter<'_, '_> {
             id if id == ZK_MIGRATION_STATE_RECORD.id => {
                 self.write_enum(ZK_MIGRATION_STATE_RECORD.field_id(ZK_MIGRATION_STATE_RECORD.ord("ZkMigrationState")));
             }
-            _ => generic::write_struct(message.field_id(0), &self.view, None, &self.state.names, self.out),
+            _ => generic::write_struct(message.field_id(0), &self.view, None, self.names, self.out),
         }
     }
 
@@ -724,7 +724,7 @@ impl MetadataRecordWriter<'_, '_> {
     /// Writes the name of a topic, or its id if the capture has not revealed the name.
     fn write_topic(&mut self, ord: u16) {
         if let Some(topic) = self.view.find(ord) {
-            phrases::write_topic(&topic, &self.state.names, self.out);
+            phrases::write_topic(&topic, self.names, self.out);
         }
     }
 }

@@ -57,12 +57,12 @@ impl ShareRequestFields {
         let has_batches = |partition: &PartitionView| partition.view.structs(self.batches).next().is_some();
         let mut acknowledged = self.partitions.all(request).filter(has_batches);
         let Some(first) = acknowledged.next() else {
-            self.partitions.write_first(request, context.names(), out);
+            self.partitions.write_first(request, context.names, out);
             self.partitions.write_more(request, out);
             return;
         };
         out.push_str(", acknowledges ");
-        first.write_name(context.names(), out);
+        first.write_name(context.names, out);
         self.write_acknowledgements(&first.view, out);
         phrases::write_and_more(1 + acknowledged.count() as u64, "partition", "partitions", out);
     }
@@ -128,7 +128,7 @@ pub(crate) fn fetch_response(response: &StructView, context: &SummaryContext, ou
         0 if phrases::is_empty_array(response, FIELDS.partitions.topics) => out.push_str(", nothing new"),
         0 => {}
         1 => {
-            if let Some(partition) = FIELDS.partitions.write_first(response, context.names(), out) {
+            if let Some(partition) = FIELDS.partitions.write_first(response, context.names, out) {
                 FIELDS.write_records(&partition, out);
                 write_acquired(", ", &partition, out);
                 FIELDS.write_size(&partition, out);

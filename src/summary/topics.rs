@@ -62,7 +62,7 @@ pub(crate) fn create_response(response: &StructView, context: &SummaryContext, o
     const TOPICS: u16 = CREATE_TOPICS_RESPONSE.ord("Topics");
     const NAMES: [u16; 1] = [CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name")];
     write_errors(&CREATE_TOPICS_RESPONSE, response, out);
-    write_topics(response, TOPICS, &NAMES, context.names(), out);
+    write_topics(response, TOPICS, &NAMES, context.names, out);
 }
 
 /// Summarizes a DeleteTopics request: `, orders and 2 more topics`.
@@ -74,7 +74,7 @@ pub(crate) fn delete_request(request: &StructView, context: &SummaryContext, out
     ];
     const TOPIC_NAMES: u16 = DELETE_TOPICS_REQUEST.ord("TopicNames");
 
-    write_topics(request, TOPICS, &NAMES, context.names(), out);
+    write_topics(request, TOPICS, &NAMES, context.names, out);
     if let Some(first) = request.values(TOPIC_NAMES).next().and_then(|found| found.text()) {
         out.push_str(", ");
         phrases::write_short(first, out);
@@ -90,7 +90,7 @@ pub(crate) fn delete_response(response: &StructView, context: &SummaryContext, o
         DELETE_TOPICS_RESPONSE.ord("Responses.Response.TopicId"),
     ];
     write_errors(&DELETE_TOPICS_RESPONSE, response, out);
-    write_topics(response, TOPICS, &NAMES, context.names(), out);
+    write_topics(response, TOPICS, &NAMES, context.names, out);
 }
 
 /// Summarizes a Metadata request: `, all topics`, `, no topics`, `, orders and 2 more topics`.
@@ -105,7 +105,7 @@ pub(crate) fn metadata_request(request: &StructView, context: &SummaryContext, o
     match request.count(TOPICS) {
         Some((0, _)) if request.boolean(AUTO_CREATE).is_none() => out.push_str(", no topics or all"),
         Some((0, _)) => out.push_str(", no topics"),
-        Some(_) => write_topics(request, TOPICS, &NAMES, context.names(), out),
+        Some(_) => write_topics(request, TOPICS, &NAMES, context.names, out),
         None if request.find(TOPICS).is_some() => out.push_str(", all topics"),
         None => {}
     }
@@ -124,7 +124,7 @@ pub(crate) fn metadata_response(response: &StructView, context: &SummaryContext,
     write_errors(&METADATA_RESPONSE, response, out);
     match response.count(TOPICS) {
         Some((0, _)) => out.push_str(", no topics"),
-        _ => write_topics(response, TOPICS, &NAMES, context.names(), out),
+        _ => write_topics(response, TOPICS, &NAMES, context.names, out),
     }
     match response.count(BROKERS) {
         Some((0, _)) => out.push_str(", no brokers"),

@@ -10,7 +10,7 @@ use crate::util::text::write_number;
 pub(crate) fn end_request(request: &StructView, context: &SummaryContext, out: &mut String) {
     const COMMITTED: u16 = END_TXN_REQUEST.ord("Committed");
 
-    generic::write_identifying_fields(&END_TXN_REQUEST, request, context.names(), out);
+    generic::write_identifying_fields(&END_TXN_REQUEST, request, context.names, out);
     write_result(request.boolean(COMMITTED), out);
 }
 

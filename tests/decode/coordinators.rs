@@ -119,7 +119,7 @@ impl ShownRecords {
                 TapeEvent::Open { field: RECORD, .. } => {
                     let view = StructView::new(node_events(&tape.events()[position..]), bytes, RECORD.message);
                     let mut label = String::new();
-                    write_item(RECORD, &view, false, &analysis.state, &mut label);
+                    write_item(RECORD, &view, false, &analysis.state.names, &mut label);
                     let (_, after_offset) = label.split_once(", ").expect("a label has several parts");
                     self.labels.push(after_offset.to_owned());
                 }

@@ -487,7 +487,7 @@ fn write_items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
             TapeEvent::Open { field, at, len, .. } => {
                 let source = *bytes.last().expect("the PDU is open");
                 let view = StructView::new(node_events(&tape.events()[i..]), source, field.message);
-                if !summary::records::write_item(field, &view, false, &analysis.state, out) {
+                if !summary::records::write_item(field, &view, false, &analysis.state.names, out) {
                     summary::write_label(field, &view, None, &analysis.state.names, out);
                 }
                 out.push('\n');

@@ -8,8 +8,8 @@ use kraft::internals::bytes::tape::{FoundValue, StructView, Tape, TapeEvent, nod
 use kraft::internals::decode::message::decode;
 use kraft::internals::schema::messages as schema;
 use kraft::internals::schema::{self as tables, FieldType, MessageSpec};
-use kraft::internals::state::State;
 use kraft::internals::summary::{self, SummaryContext};
+use kraft::internals::util::name::NameTable;
 use uuid::Uuid;
 
 /// The bytes of a message and their tape.
@@ -43,7 +43,11 @@ fn info(message: &'static MessageSpec, version: i16, body: &impl Encodable) -> S
 fn info_of_tape(message: &'static MessageSpec, tape: &Tape, bytes: &[u8]) -> String {
     let mut out = String::new();
     let view = StructView::new(tape.events(), bytes, message.id);
-    summary::write_message_summary(message, &view, &SummaryContext::new(&State::default(), None), &mut out);
+    let context = SummaryContext {
+        names: &NameTable::default(),
+        sent: None,
+    };
+    summary::write_message_summary(message, &view, &context, &mut out);
     out
 }
 
@@ -61,7 +65,7 @@ fn labels(message: &'static MessageSpec, version: i16, body: &impl Encodable) ->
                 let view = view_of(&decoded, i);
                 if matches!(field.kind, FieldType::Struct(_)) && id.ord > 0 {
                     let mut label = field.title().to_owned();
-                    summary::write_label(id, &view, name, &State::default().names, &mut label);
+                    summary::write_label(id, &view, name, &NameTable::default(), &mut label);
                     labels.push(label);
                     name = summary::generic::name_of(&view).or(name);
                 }

@@ -250,11 +250,11 @@ impl<'p> Painter<'p> {
         let view = StructView::new(node_events(events), self.bytes, id.message);
         if self.is_visible {
             self.text.clear();
-            let state = &self.analysis.state;
-            let is_labeled = summary::records::write_item(id, &view, self.is_produce_request, state, self.text);
+            let names = &self.analysis.state.names;
+            let is_labeled = summary::records::write_item(id, &view, self.is_produce_request, names, self.text);
             if !is_labeled {
                 self.text.push_str(field.title());
-                summary::write_label(id, &view, self.struct_name(), &state.names, self.text);
+                summary::write_label(id, &view, self.struct_name(), names, self.text);
             }
             self.terminate_text();
         }

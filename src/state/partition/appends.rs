@@ -6,9 +6,11 @@ use std::ops::Range;
 
 use foldhash::{HashMap, HashSet};
 
+use crate::bytes::tape::FoundValue;
 use crate::decode::records::RecordTally;
-use crate::facts::partitions::{PartitionEntry, PartitionKey};
+use crate::facts::partitions::{PartitionEntry, PartitionKey, partition_key};
 use crate::facts::traffic::TopicTraffic;
+use crate::summary::SentRecords;
 use crate::util::cursor::SearchCursor;
 use crate::util::pdu::PduId;
 
@@ -37,15 +39,20 @@ impl Append {
             None
         }
     }
+}
 
-    /// The number of records in a partition, if `appends` are those of a request that shows it.
-    pub(crate) fn records_in(appends: &[Append], partition: PartitionKey) -> Option<u32> {
-        let records = appends[position_of(appends, partition)?].records;
-        if records > 0 {
-            Some(records.unsigned_abs())
-        } else {
-            None
-        }
+/// The appends of one request.
+pub(crate) struct RequestAppends<'a>(pub(crate) &'a [Append]);
+
+impl SentRecords for RequestAppends<'_> {
+    fn partition_count(&self) -> usize {
+        self.0.len()
+    }
+
+    fn records_in(&self, topic: &FoundValue, partition: i64) -> Option<u32> {
+        let position = position_of(self.0, partition_key(topic, partition))?;
+        let records = self.0[position].records;
+        (records > 0).then_some(records.unsigned_abs())
     }
 }
 
