@@ -165,17 +165,17 @@ impl Component {
             Component::Group(group) => say!("{group}", group),
             Component::GroupPartition(group, target) => say!("{group} in {target}", group, target),
             Component::Producer(client, target) => say!("{client} in {target}", client, target),
-            Component::Reader(reader, target) => say!("{reader} in {target}", reader = reader.name(), target),
+            Component::Reader(reader, target) => say!("{reader} in {target}", reader, target),
             Component::Client(client, None) => say!("{client}", client),
             Component::Client(client, Some(key)) => say!("{client}, {api}", client, api = api_name(key)),
         }
     }
 }
 
-impl ReaderId {
+impl From<ReaderId> for Argument {
     /// The name of the reader: the client id, `node 3`, or the group id.
-    pub(crate) fn name(self) -> Argument {
-        match self {
+    fn from(reader: ReaderId) -> Argument {
+        match reader {
             ReaderId::Consumer(client) => client.into(),
             ReaderId::Replica(id) => say!("node {id}", id).into(),
             ReaderId::ShareGroup(group) => group.into(),

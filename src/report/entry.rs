@@ -563,7 +563,7 @@ pub(crate) fn write_who(who: Component, names: &NameTable, out: &mut RedactableT
     let name = match who {
         Component::Quorum(_) => say!("the quorum"),
         Component::Client(ClientKey { host, id: Some(id) }, _) => say!("{id} ({host})", id, host),
-        Component::Reader(reader @ ReaderId::Replica(_), _) => say!("{reader}", reader = reader.name()),
+        Component::Reader(reader @ ReaderId::Replica(_), _) => say!("{reader}", reader),
         _ => who.name(),
     };
     name.write(names, out);

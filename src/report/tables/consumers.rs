@@ -160,7 +160,7 @@ impl Row for ConsumedPartitionRow {
     const TITLE: &'static str = "Consumed records by partition";
     const COLUMNS: &'static [Column<ConsumedPartitionRow>] = &[
         text("Client", |row, analysis, out| {
-            row.reader.name().write(&analysis.state.names, out);
+            Argument::from(row.reader).write(&analysis.state.names, out);
         }),
         text("Client address", |row, analysis, out| {
             if let ReaderId::Consumer(client) = row.reader {
