@@ -11,6 +11,7 @@ pub(crate) mod find_coordinator;
 pub(crate) mod json;
 pub mod message;
 mod nested;
+pub mod pdu;
 mod plan;
 pub mod records;
 pub mod sasl;

@@ -160,7 +160,7 @@ impl DecodedMessage {
         budget: &mut usize,
     ) -> DecodedMessage {
         let added_prefix = if has_size_prefix { 0 } else { 4 };
-        let mut builder = ObjectTreeBuilder::new(summary, tape, added_prefix, *budget);
+        let mut builder = ObjectTreeBuilder::new(tape, summary.api, summary.inner, added_prefix, *budget);
         let mut message = DecodedMessage {
             kind: match (summary.kind, summary.direction) {
                 (PduKind::Message, Direction::Request) => DecodedKind::Request,

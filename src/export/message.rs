@@ -128,8 +128,11 @@ impl Message {
             .names
             .socket_address(endpoints[pdu.sender.other() as usize]);
         let Summary { direction, api, .. } = *summary;
-        let mut tree = ObjectTreeBuilder::new(summary, tape, 0, TREE_BUDGET);
-        let body = tree.build_body(pdu.captured);
+        let mut tree = ObjectTreeBuilder::new(tape, api, summary.inner, 0, TREE_BUDGET);
+        let body = match summary.body {
+            Some(_) => tree.build_body(pdu.captured),
+            None => Err("was not decoded"),
+        };
         let content = MessageData {
             frame_ref: pdu.frame,
             source,

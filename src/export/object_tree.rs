@@ -13,8 +13,8 @@ use data_encoding::HEXLOWER;
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
 use super::value::Value;
-use crate::analysis::Summary;
 use crate::bytes::tape::{ByteRange, FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
+use crate::decode::message::ForwardedMessage;
 use crate::schema::messages::{BATCHES, FRAME, REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, FieldSpec, FieldType, header};
@@ -240,8 +240,8 @@ struct OffsetBase<'a> {
 /// Builds the object tree of one PDU.
 pub(super) struct ObjectTreeBuilder<'a> {
     tape: &'a Tape,
-    summary: &'a Summary,
-    /// The length of a size prefix that the PDU has, but the user's bytes do not: 0 or 4.
+    api: Option<(i16, i16)>,
+    forwarded: Option<ForwardedMessage>,
     added_prefix: u32,
     /// The memory in bytes that further fields may take. Those that do not fit are left out.
     pub(super) budget: usize,
@@ -250,22 +250,32 @@ pub(super) struct ObjectTreeBuilder<'a> {
 }
 
 impl<'a> ObjectTreeBuilder<'a> {
-    /// Creates a builder for the PDU on `tape`. For the last two arguments, see the fields.
-    pub(super) fn new(summary: &'a Summary, tape: &'a Tape, added_prefix: u32, budget: usize) -> ObjectTreeBuilder<'a> {
+    /// Creates a builder for the PDU on `tape`.
+    ///
+    /// `api` is its API key and version, and `forwarded` the message inside it, if it is an Envelope. `added_prefix` is the
+    /// length of a size prefix that the PDU has, but the user's bytes do not: 0 or 4. `budget` is in bytes of memory.
+    pub(super) fn new(
+        tape: &'a Tape,
+        api: Option<(i16, i16)>,
+        forwarded: Option<ForwardedMessage>,
+        added_prefix: u32,
+        budget: usize,
+    ) -> ObjectTreeBuilder<'a> {
         ObjectTreeBuilder {
             tape,
-            summary,
+            api,
+            forwarded,
             added_prefix,
             budget,
             is_cut: false,
         }
     }
 
-    /// Returns the tree of the body. If that would be incomplete, returns the reason, in words that follow "The body".
+    /// Returns the tree of the body, which must be on the tape.
+    ///
+    /// # Errors
+    /// If the tree would be incomplete. The error is the reason, in words that follow "The body".
     pub(super) fn build_body(&mut self, pdu: &'a [u8]) -> Result<DecodedField, &'static str> {
-        if self.summary.body.is_none() {
-            return Err("was not decoded");
-        }
         if self.tape.stop().is_some() {
             return Err("is cut or malformed");
         }
@@ -396,9 +406,9 @@ impl<'a> ObjectTreeBuilder<'a> {
     /// The version of a request or response header; `None` for other fields. A nested header is in an Envelope.
     fn header_version(&self, id: FieldId, is_nested: bool) -> Option<i16> {
         let api = if is_nested {
-            self.summary.inner.map(|inner| inner.api)
+            self.forwarded.map(|inner| inner.api)
         } else {
-            self.summary.api
+            self.api
         };
         let (key, version) = api?;
         if id == REQUEST_HEADER.field_id(0) {
