@@ -15,7 +15,7 @@ END
 fi
 
 cd -- "$(dirname -- "$(readlink -f -- "$0")")"
-source scripts/common.sh
+source tools/common.sh
 
 readonly CAPTURE=captures/faults/problem-duplicate-id.pcap
 readonly REGISTRATION_FRAME=92 # the request of the second broker in that capture
@@ -357,7 +357,7 @@ main() {
         choose_destination
         install_command
         ;;
-    --test) scripts/test ;;
+    --test) tools/test ;;
     --package) packaging/package ;;
     --uninstall) uninstall ;;
     --help | -h) usage ;;

@@ -45,7 +45,7 @@ fn the_reference_has_the_words_of_each_rule() {
     let difference = iter::zip(page.lines(), regenerated.lines()).find(|(documented, actual)| documented != actual);
     assert!(
         page == regenerated,
-        "{PAGE} is out of date. Run UPDATE_EXPECT=1 scripts/test docs::rules. The first difference: {difference:#?}"
+        "{PAGE} is out of date. Run UPDATE_EXPECT=1 tools/test docs::rules. The first difference: {difference:#?}"
     );
 }
 

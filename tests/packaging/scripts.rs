@@ -276,10 +276,7 @@ fn a_warning_is_printed_if_the_new_command_is_not_first_in_path() {
 fn all_users_can_read_the_profile_of_a_root_with_umask_077() {
     let clone = empty_folder("umask");
     let copied = Command::new("sh")
-        .args([
-            "-c",
-            r#"umask 077 && cp -R Cargo.toml install.sh scripts packaging "$0""#,
-        ])
+        .args(["-c", r#"umask 077 && cp -R Cargo.toml install.sh tools packaging "$0""#])
         .arg(&clone)
         .current_dir(root())
         .status();

@@ -127,7 +127,7 @@ fn print_uncaptured(text: &str) {
 }
 
 /// The message of a test that cannot start valgrind.
-pub const NO_VALGRIND: &str = "this test needs valgrind. Run scripts/test NAME, or install the package valgrind";
+pub const NO_VALGRIND: &str = "this test needs valgrind. Run tools/test NAME, or install the package valgrind";
 
 /// The command that runs a program and counts all its instructions. [`instructions_in`] reads the result.
 pub const INSTRUCTION_COUNTER: [&str; 4] = [

@@ -1,6 +1,6 @@
 # What the scripts share: messages, Wireshark's folders, and how to run cargo. They source this file from the top of the checkout.
 # shellcheck shell=bash
-source scripts/requirements.sh
+source tools/requirements.sh
 
 umask 022   # what is installed for all users must be readable for them
 export HOME # bash sets it if it is missing, but does not export it
