@@ -8,12 +8,12 @@
 use std::path::PathBuf;
 use std::{env, fs};
 
-#[path = "build/mod.rs"]
+#[path = "crates/kraft-protocol/codegen/mod.rs"]
 mod schema;
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
-    println!("cargo:rerun-if-changed=build");
+    println!("cargo:rerun-if-changed=crates/kraft-protocol/codegen");
     generate_tables();
     #[cfg(feature = "plugin")]
     plugin::build();
@@ -25,7 +25,10 @@ fn generate_tables() {
         println!("cargo:rerun-if-changed={file}");
         fs::read_to_string(file).unwrap_or_else(|error| panic!("{file}: {error}"))
     };
-    let tables = schema::tables(&read("src/schema/around.json"), &read("src/schema/messages.json"));
+    let tables = schema::tables(
+        &read("crates/kraft-protocol/src/schema/around.json"),
+        &read("crates/kraft-protocol/src/schema/messages.json"),
+    );
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("tables.rs");
     fs::write(out, tables).expect("OUT_DIR can be written");
 }

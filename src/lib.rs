@@ -71,23 +71,38 @@
     allow(dead_code, unused_imports, reason = "only the plugin uses some of the analysis")
 )]
 
+#[path = "../crates/kraft-analysis/src/lib.rs"]
 mod analysis;
+#[path = "../crates/kraft-protocol/src/bytes/mod.rs"]
 mod bytes;
+#[path = "../crates/kraft-protocol/src/decode/mod.rs"]
 mod decode;
+#[path = "../crates/kraft-diagnosis/src/lib.rs"]
 mod diagnosis;
 #[cfg(feature = "plugin")]
 mod epan;
+#[path = "../crates/kraft-export/src/lib.rs"]
 mod export;
+#[path = "../crates/kraft-state/src/facts/mod.rs"]
 mod facts;
 
+#[path = "../crates/kraft-diagnosis/src/checks/mod.rs"]
 mod checks;
+#[path = "../crates/kraft-state/src/net/mod.rs"]
 mod net;
+#[path = "../crates/kraft-capture/src/lib.rs"]
 mod offline;
+#[path = "../crates/kraft-report/src/lib.rs"]
 mod report;
+#[path = "../crates/kraft-protocol/src/schema/mod.rs"]
 mod schema;
+#[path = "../crates/kraft-state/src/lib.rs"]
 mod state;
+#[path = "../crates/kraft-protocol/src/summary/mod.rs"]
 mod summary;
+#[path = "../crates/kraft-state/src/thresholds/mod.rs"]
 mod thresholds;
+#[path = "../crates/kraft-protocol/src/util/mod.rs"]
 mod util;
 
 /// For the tests, benchmarks and fuzz targets of this package. It may change with any commit.

@@ -463,7 +463,7 @@ fn registered() -> BTreeMap<String, Registered> {
 /// Writes the table of thresholds, from the constants in the source file and their doc comments.
 fn thresholds(out: &mut String) {
     header_row(out, &["name", "value", "meaning"]);
-    let source = read(&root().join("src/thresholds/mod.rs"));
+    let source = read(&root().join("crates/kraft-state/src/thresholds/mod.rs"));
     let mut doc = Vec::new();
     for line in source.lines() {
         doc.extend(line.strip_prefix("/// "));

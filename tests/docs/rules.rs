@@ -85,7 +85,7 @@ fn write_contents(out: &mut String) {
 
 /// The first paragraph in the documentation of a subject's module.
 fn description(subject: &Subject) -> String {
-    let module = Path::new("src/checks").join(subject.name);
+    let module = Path::new("crates/kraft-diagnosis/src/checks").join(subject.name);
     let file = if module.is_dir() {
         module.join("mod.rs")
     } else {

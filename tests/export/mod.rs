@@ -7,4 +7,5 @@ mod clients;
 mod message;
 mod message_json;
 mod records;
+#[path = "../../crates/kraft-protocol/tests/protocol/specification.rs"]
 pub mod specification;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use kraft::{ReadStep, Reader, Report, Style};
 
-use crate::support::corpus::{all_captures, in_parallel, regression_captures};
+use crate::support::corpus::{all_captures, in_parallel, list_folder, regression_captures};
 use crate::support::reports::verbose;
 use crate::support::uniform_names;
 
@@ -80,7 +80,10 @@ fn code_in(path: &Path) -> String {
 
 #[test]
 fn no_word_and_no_address_of_a_recording_is_left() {
-    let code = code_in(Path::new("src"));
+    let mut code = code_in(Path::new("src"));
+    for folder in list_folder(Path::new("crates")) {
+        code += &code_in(&folder.join("src"));
+    }
     let own_words: BTreeSet<&str> = words(&code).filter(|word| word.contains(char::is_alphabetic)).collect();
     let checked = in_parallel(&[all_captures(), regression_captures()].concat(), |path| {
         let mut names = BTreeSet::new();

@@ -1,29 +1,33 @@
-//! Tests that the imports in `src` go one way.
+//! Tests that the imports within a crate go one way. Between crates, cargo ensures that.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::files::{in_repository, rust_files, without_tests};
+use crate::support::corpus::list_folder;
 
-/// A path in the crate, without `crate::`: `["net", "tcp", "TcpEvent"]`.
+/// A path in a crate, without `crate::`: `["net", "tcp", "TcpEvent"]`.
 type ModulePath = Vec<String>;
 
-#[test]
-fn a_folder_imports_only_lower_layers() {
-    let layers = layers();
-    let entries = fs::read_dir(in_repository("src")).expect("the folder exists").count();
-    assert_eq!(layers.len(), entries - 1, "lib.rs lists every folder of src");
+/// The crates with several layers, and those layers from the lowest. All other modules of a crate are at the place of `*`.
+const LAYERS: [(&str, &[&str]); 3] = [
+    ("kraft-protocol", &["util", "bytes", "schema", "decode", "*"]),
+    (
+        "kraft-state",
+        &["util", "bytes", "schema", "decode", "thresholds", "net", "facts", "*"],
+    ),
+    ("kraft-diagnosis", &["*", "checks"]),
+];
 
-    for (index, layer) in layers.iter().enumerate() {
-        let higher_layers = &layers[index + 1..];
-        for file in rust_files(&in_repository("src").join(layer)) {
+#[test]
+fn a_layer_imports_only_lower_layers() {
+    for (name, layers) in LAYERS {
+        let position = |module: &str| layers.iter().position(|layer| *layer == module);
+        let level = |path: &ModulePath| position(&path[0]).or(position("*"));
+        for file in rust_files(&in_repository("crates").join(name).join("src")) {
+            let own_level = level(&module_of(&file));
             for path in imported_paths(&file) {
-                assert!(
-                    !higher_layers.contains(&path[0].as_str()),
-                    "{} imports {path:?}",
-                    file.display()
-                );
+                assert!(level(&path) <= own_level, "{} imports {path:?}", file.display());
             }
         }
     }
@@ -31,28 +35,20 @@ fn a_folder_imports_only_lower_layers() {
 
 #[test]
 fn files_do_not_import_each_other_in_a_cycle() {
-    // A folder's `mod.rs` lists its files, and they use its types. The command is a crate of its own.
-    let mut files = rust_files(&in_repository("src"));
-    files.retain(|file| !file.ends_with("mod.rs") && !file.ends_with("lib.rs") && module_of(file)[0] != "bin");
-
-    let mut remaining: BTreeMap<&PathBuf, BTreeSet<&PathBuf>> = BTreeMap::new();
-    for file in &files {
-        let imports = remaining.entry(file).or_default();
-        for path in imported_paths(file) {
-            imports.extend(files.iter().find(|other| path.starts_with(&module_of(other))));
-        }
-        imports.remove(file);
+    let mut remaining = imports_between_files(&in_repository("src"));
+    for folder in list_folder(&in_repository("crates")) {
+        remaining.extend(imports_between_files(&folder.join("src")));
     }
     let import_count: usize = remaining.values().map(BTreeSet::len).sum();
     assert!(import_count > 300, "only {import_count} imports were found");
 
     // Remove the files that import none of the remaining ones, until only cycles and their users are left.
     loop {
-        let is_leaf = |file: &&PathBuf| remaining[file].iter().all(|import| !remaining.contains_key(import));
-        let Some(leaf) = remaining.keys().copied().find(is_leaf) else {
+        let is_leaf = |file: &&PathBuf| remaining[*file].iter().all(|import| !remaining.contains_key(import));
+        let Some(leaf) = remaining.keys().find(is_leaf).cloned() else {
             break;
         };
-        remaining.remove(leaf);
+        remaining.remove(&leaf);
     }
     assert!(
         remaining.is_empty(),
@@ -63,14 +59,15 @@ fn files_do_not_import_each_other_in_a_cycle() {
 
 #[test]
 fn a_subject_of_the_checks_uses_only_the_rules_of_another() {
+    let checks = in_repository("crates/kraft-diagnosis/src/checks");
     let mut shared_rules = 0;
-    for file in rust_files(&in_repository("src/checks")) {
+    for file in rust_files(&checks) {
         let own = module_of(&file);
         for path in imported_paths(&file)
             .iter()
             .filter(|path| path.len() > 2 && path[0] == "checks")
         {
-            let is_subject = in_repository("src/checks").join(&path[1]).is_dir();
+            let is_subject = checks.join(&path[1]).is_dir();
             if is_subject && own.get(1).is_some_and(|subject| *subject != path[1]) {
                 let item = &path[path.len() - 1];
                 assert_eq!(*item, item.to_uppercase(), "{} imports {path:?}", file.display());
@@ -81,17 +78,31 @@ fn a_subject_of_the_checks_uses_only_the_rules_of_another() {
     assert!(shared_rules > 5, "only {shared_rules} imports were found");
 }
 
-/// The folders of `src` in the order that `lib.rs` documents, lowest layer first.
-fn layers() -> Vec<&'static str> {
-    let lib = include_str!("../../src/lib.rs");
-    let (_, rest) = lib.split_once("modules to its left:").expect("lib.rs lists the layers");
-    let (list, _) = rest.split_once('.').expect("the sentence ends");
-    list.split('`').skip(1).step_by(2).collect()
+/// For each file in the `src` of a crate, the other files that it imports.
+fn imports_between_files(src: &Path) -> BTreeMap<PathBuf, BTreeSet<PathBuf>> {
+    // A folder's `mod.rs` lists its files, and they use its types.
+    let mut files = rust_files(src);
+    files.retain(|file| !file.ends_with("mod.rs") && !file.ends_with("lib.rs"));
+
+    let mut imports_by_file = BTreeMap::new();
+    for file in &files {
+        let mut imports = BTreeSet::new();
+        for path in imported_paths(file) {
+            imports.extend(files.iter().find(|other| path.starts_with(&module_of(other))).cloned());
+        }
+        imports.remove(file);
+        imports_by_file.insert(file.clone(), imports);
+    }
+    imports_by_file
 }
 
 /// The module that a file defines.
 fn module_of(file: &Path) -> ModulePath {
-    let relative = file.strip_prefix(in_repository("src")).expect("the file is in src");
+    let src = file
+        .ancestors()
+        .find(|folder| folder.ends_with("src"))
+        .expect("the file is in src");
+    let relative = file.strip_prefix(src).expect("an ancestor is a prefix");
     let relative = relative.with_extension("");
     let parts = relative.iter().map(|part| part.to_string_lossy().into_owned());
     parts.filter(|part| part != "mod").collect()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes src/schema/broker_configs.txt: the broker configs that Kafka defines with another type than PASSWORD.
+"""Writes crates/kraft-protocol/src/schema/broker_configs.txt: the broker configs that Kafka defines with another type than PASSWORD.
 
 usage: broker_configs.py
 
@@ -16,7 +16,7 @@ RELEASES = "3.3.2 3.4.1 3.5.2 3.6.2 3.7.2 3.8.1 3.9.2 4.0.1 4.1.1 4.2.1 4.3.0 4.
 EXPECTED = {"log.dirs", "leader.replication.throttled.rate"}
 
 FOLDER = Path(__file__).resolve().parent
-OUTPUT = FOLDER / "../../src/schema/broker_configs.txt"
+OUTPUT = FOLDER / "../../crates/kraft-protocol/src/schema/broker_configs.txt"
 POM = """\
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>

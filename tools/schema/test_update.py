@@ -3,7 +3,7 @@
 import json, os, subprocess, sys, tempfile, unittest, zipfile
 
 PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "update.py")
-FACTS = os.path.join(os.path.dirname(PROGRAM), "../../src/schema/messages.json")
+FACTS = os.path.join(os.path.dirname(PROGRAM), "../../crates/kraft-protocol/src/schema/messages.json")
 
 
 def field(name, type_, versions, **more):

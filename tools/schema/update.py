@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Adds the message definitions of a Kafka release to src/schema/messages.json.
+"""Adds the message definitions of a Kafka release to crates/kraft-protocol/src/schema/messages.json.
 
 usage: update.py [--check] [--facts FILE] JAR...
 
@@ -15,7 +15,7 @@ For a release of Kafka 4, it also records the lowest version of each request tha
 """
 import argparse, json, os, re, sys, zipfile
 
-FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../src/schema/messages.json")
+FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../crates/kraft-protocol/src/schema/messages.json")
 DEFINITION = re.compile(r"common/(message|metadata)/\w+\.json")
 RELEASE_FILE = "kafka/kafka-version.properties"
 # The internal topic of a record, by the package of its class. Kafka 3.3 to 3.8 have some of the classes in the broker's jar.

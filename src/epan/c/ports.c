@@ -1,7 +1,7 @@
 /*
  * The ways in which epan offers a segment: by port, by Decode As, and to heuristics, in TCP and inside TLS. Also
  * contains the gates for ports that belong to other dissectors.
- * src/analysis/classify.rs decides which protocol a segment has.
+ * crates/kraft-analysis/src/classify.rs decides which protocol a segment has.
  */
 #include "parts.h"
 

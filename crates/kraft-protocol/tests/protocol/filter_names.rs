@@ -83,5 +83,5 @@ fn type_of(filter_type: FilterType) -> String {
 }
 
 fn file() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/schema/filter_names.txt")
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("crates/kraft-protocol/src/schema/filter_names.txt")
 }

@@ -1,6 +1,6 @@
 //! If the message definitions are inconsistent, the build fails and names the message and the field.
 
-#[path = "../../build/mod.rs"]
+#[path = "../../codegen/mod.rs"]
 mod build;
 
 use std::panic;

@@ -321,7 +321,7 @@ mod tests {
 
     #[test]
     fn each_row_has_a_place_for_each_field_in_wire_order_and_is_documented() {
-        let guide = include_str!("../../../docs/regression-tests.md");
+        let guide = include_str!("../../../../docs/regression-tests.md");
         for row in SETTINGS {
             let line = row.line;
             assert!(row.fields.is_sorted(), "{line}");

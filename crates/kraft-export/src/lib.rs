@@ -6,6 +6,8 @@ pub(crate) mod decoded;
 mod escape;
 pub mod message;
 pub(crate) mod message_json;
+#[path = "../../kraft-protocol/src/object_tree/mod.rs"]
 pub(crate) mod object_tree;
 pub(crate) mod records;
+#[path = "../../kraft-protocol/src/object_tree/value.rs"]
 pub mod value;
