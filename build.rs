@@ -1,36 +1,14 @@
-//! Generates the schema tables from the message definitions. With the feature `plugin`, also generates bindings from
-//! `wrapper.h` and compiles the C shim, using the headers of the Wireshark that pkg-config finds.
+//! With the feature `plugin`, generates bindings from `wrapper.h` and compiles the C shim, using the headers of the
+//! Wireshark that pkg-config finds.
 //!
 //! Where pkg-config does not know Wireshark, as on Windows, set two environment variables:
 //! - `WIRESHARK_INCLUDE`: the folders with the headers of Wireshark and GLib, separated like those of `PATH`
 //! - `WIRESHARK_LIB`: the folder with their import libraries, which only Windows needs
 
-use std::path::PathBuf;
-use std::{env, fs};
-
-#[path = "crates/kraft-protocol/codegen/mod.rs"]
-mod schema;
-
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
-    println!("cargo:rerun-if-changed=crates/kraft-protocol/codegen");
-    generate_tables();
     #[cfg(feature = "plugin")]
     plugin::build();
-}
-
-/// Writes the tables of messages, filters and APIs, which `src/schema/mod.rs` includes.
-fn generate_tables() {
-    let read = |file| {
-        println!("cargo:rerun-if-changed={file}");
-        fs::read_to_string(file).unwrap_or_else(|error| panic!("{file}: {error}"))
-    };
-    let tables = schema::tables(
-        &read("crates/kraft-protocol/src/schema/around.json"),
-        &read("crates/kraft-protocol/src/schema/messages.json"),
-    );
-    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("tables.rs");
-    fs::write(out, tables).expect("OUT_DIR can be written");
 }
 
 #[cfg(feature = "plugin")]

@@ -1,6 +1,6 @@
-//! All tests outside `src`, in one program: it is linked once, and the tests share the PDUs of each capture.
+//! The integration tests of the root package, in one program: it is linked once, and the tests share the PDUs of each capture.
 //!
-//! The folders mirror those of `src`. Only `epan`, `packaging`, and parts of `cost` and `docs` need Wireshark and clang.
+//! The folders are named for the code that they test. Only `epan`, `packaging`, and parts of `cost` and `docs` need Wireshark and clang.
 //! `cargo test --no-default-features --features cli` runs the rest.
 
 mod analysis;
@@ -19,7 +19,6 @@ mod offline;
 #[cfg(feature = "plugin")]
 mod packaging;
 mod report;
-mod schema;
 mod source;
 mod state;
 mod summary;

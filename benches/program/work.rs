@@ -9,9 +9,9 @@ use std::hint::black_box;
 use std::ops::Range;
 use std::{env, fs};
 
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::schema::Direction;
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::Direction;
 use work::{RegistrationLoad, decode_fetch_response, decode_registration};
 
 /// The number of connections that carry the request/response pairs.

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use captured::{as_pdu, first_pass};
 use kraft::Reader;
-use kraft::internals::analysis::Pass;
-use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
-use kraft::internals::decode::records::SET_VALUE;
-use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
-use kraft::internals::schema::{self, COORDINATOR_RECORDS, Direction, FieldType};
 use kraft_fuzz::{batches, codecs, connection, pdu, random};
 use serde_json::{Value as Json, json};
+use kraft_analysis::{Pass};
+use kraft_protocol::bytes::{FieldId, FieldValue, Tape, TapeEvent};
+use kraft_protocol::decode::records::{SET_VALUE};
+use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS};
+use kraft_protocol::schema::{self, COORDINATOR_RECORDS, FieldType};
+use kraft_protocol::util::{Direction};
 
 #[path = "../../tests/support/captured.rs"]
 #[allow(dead_code, reason = "the tests use more of this module")]
@@ -20,6 +21,9 @@ mod captured;
 #[path = "../../tests/support/avro.rs"]
 #[allow(dead_code, reason = "the tests use more of this module")]
 mod avro;
+#[allow(dead_code, reason = "tests use more of this module")]
+#[path = "../../crates/kraft-protocol/tests/protocol/support/avro_generator.rs"]
+mod avro_generator;
 
 /// The number of PDUs in one input of the target `connection`.
 const PDUS_PER_INPUT: usize = 12;
@@ -62,7 +66,7 @@ fn seed_avro(fuzz_dir: &Path) {
 
     let mut random = random::Random::new();
     for number in 0..300 {
-        let sample = avro::sample(&mut random);
+        let sample = avro_generator::sample(&mut random);
         write_seed("generated", number, &sample.files, &sample.datum);
     }
 

@@ -1,7 +1,7 @@
 //! Fuzzes Avro schemas and data. An input consists of schemas, a zero byte, and a datum. The schemas are separated by
 //! [`SEPARATOR`] and have the ids 1, 2 and so on. The datum uses the last one, which may refer to the others.
 
-use kraft::internals::decode::avro::{AvroDatum, AvroDecoder, AvroField, AvroPath, MAX_PATH_LEN, max_values};
+use kraft_protocol::decode::avro::{AvroDatum, AvroDecoder, AvroField, AvroPath, MAX_PATH_LEN, max_values};
 
 /// The byte between two schemas. JSON cannot contain it.
 pub const SEPARATOR: u8 = 1;

@@ -1,14 +1,13 @@
 //! Fuzzes record batches. An input consists of two bytes, which select the surrounding message, and the bytes of the batches.
 
-use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::tape::{FieldId, StructView, Tape, TapeEvent, node_events, payload};
-use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::export::coordinator_json::coordinator_json;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::messages::BATCHES;
-use kraft::internals::summary::records::write_item;
-use kraft::internals::util::pdu::FrameRef;
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_export::coordinator_json;
+use kraft_protocol::bytes::{FieldId, StructView, Tape, TapeEvent, node_events, payload};
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::schema::messages::BATCHES;
+use kraft_protocol::summary::records::write_item;
+use kraft_protocol::util::{FrameRef, Timestamp};
+use kraft_state::net::Side;
 
 use super::invariants::{check_tape, render};
 

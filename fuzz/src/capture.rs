@@ -1,8 +1,8 @@
 //! Fuzzes whole capture files: the formats, tunnels, TCP, TLS, certificates and DNS, all rules, the tables, each
 //! form of the report, the mask, and the exports.
 
-use kraft::internals::report::taps::UnfilteredTap;
 use kraft::{ExtractTarget, Narrowing, ReadStep, Reader, Report, Style};
+use kraft_report::UnfilteredTap;
 
 use super::mutator::CANARY;
 

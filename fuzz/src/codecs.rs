@@ -1,8 +1,8 @@
 //! Fuzzes decompression. An input consists of one byte, which selects the codec and the surrounding message, and the compressed
 //! bytes.
 
-use kraft::internals::bytes::budget::WorkBudget;
-use kraft::internals::decode::compression::{Codec, DecompressOutcome, decompress};
+use kraft_protocol::bytes::WorkBudget;
+use kraft_protocol::decode::{Codec, DecompressOutcome, decompress};
 
 use super::batches;
 

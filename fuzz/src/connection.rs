@@ -4,14 +4,11 @@
 //! This module does the same as Wireshark between TCP and a PDU (`tcp_dissect_pdus`, and `kraft_dissect_segment` in
 //! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
 
-use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
-use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::net::framing::Segment;
-use kraft::internals::net::recognize::{SenderRole, Side, is_kafka_connection};
-use kraft::internals::net::sequence::SeqRange;
-use kraft::internals::util::pdu::{ConnectionId, FrameRef, PduId};
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_protocol::bytes::{FieldValue, Tape, TapeEvent};
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
+use kraft_state::net::{Segment, SenderRole, SeqRange, Side, is_kafka_connection};
 
 use super::expert_items::pdu_expert_items;
 use super::invariants::{check_tape, render, without_assigned_offsets};

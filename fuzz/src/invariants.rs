@@ -3,12 +3,10 @@
 use std::borrow::Cow;
 
 use kraft::DecodedMessage;
-use kraft::internals::analysis::{Analysis, Pdu, Summary};
-use kraft::internals::bytes::budget::WorkBudget;
-use kraft::internals::bytes::fault::StopReason;
-use kraft::internals::bytes::tape::{BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, Tape, TapeEvent};
-use kraft::internals::report::statistics::PduStats;
-use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS, PRODUCE_REQUEST};
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_protocol::bytes::{BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, StopReason, Tape, TapeEvent, WorkBudget};
+use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS, PRODUCE_REQUEST};
+use kraft_report::PduStats;
 
 use super::tiling::assert_contiguous;
 

@@ -3,11 +3,11 @@
 
 use std::ops::Range;
 
-use kraft::internals::analysis::{Analysis, Pdu, Summary};
-use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
-use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::offline::dissect::PduObserver;
 use kraft::{ReadStep, Reader};
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_capture::PduObserver;
+use kraft_protocol::bytes::{FieldId, FieldValue, Tape, TapeEvent};
+use kraft_protocol::decode::RecordsWanted;
 use memchr::memmem;
 use pcap_file::pcap::{PcapParser, PcapWriter, RawPcapPacket};
 

@@ -1,9 +1,9 @@
 //! Fuzzes the recognition of connections. An input consists of two bytes, with the number of bytes that were not captured, and
 //! the first segment.
 
-use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
-use kraft::internals::net::recognize::{SenderRole, is_kafka_connection, request_likelihood};
-use kraft::internals::schema::header;
+use kraft_protocol::bytes::{FieldValue, Tape, TapeEvent};
+use kraft_protocol::schema::header;
+use kraft_state::net::{SenderRole, is_kafka_connection, request_likelihood};
 
 use super::tiling::assert_contiguous;
 

@@ -1,12 +1,11 @@
 //! Fuzzes single PDUs. An input consists of three bytes and the PDU without its size prefix. The first two bytes select the API
 //! and version of a response; the third describes how the PDU was captured.
 
-use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::util::pdu::FrameRef;
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::{FrameRef, Timestamp};
+use kraft_state::net::Side;
 
 use super::invariants::{check_tape, render};
 

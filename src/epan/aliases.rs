@@ -7,6 +7,10 @@ use std::ffi::{CStr, c_int};
 use std::ptr;
 use std::sync::{LazyLock, Mutex};
 
+use kraft_protocol::schema::subject::subject_of;
+use kraft_protocol::schema::{FieldSpec, FieldSubject, generated};
+use kraft_protocol::util::Direction;
+use kraft_protocol::util::Direction::{Request, Response};
 use smallvec::SmallVec;
 
 use self::AliasSource::{
@@ -15,9 +19,6 @@ use self::AliasSource::{
 use super::panics::catch_panic;
 use super::registry::HeaderField;
 use super::{demand, sys};
-use crate::schema::Direction::{self, Request, Response};
-use crate::schema::subject::{FieldSubject, subject_of};
-use crate::schema::{FieldSpec, generated};
 
 /// The origin of the values of an alias.
 #[derive(Clone, Copy, Debug)]
@@ -277,8 +278,9 @@ fn referenced_names(protocol: c_int) -> Vec<&'static str> {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::schema::FILTER_NAMES;
+
     use super::*;
-    use crate::schema::FILTER_NAMES;
 
     #[test]
     fn each_source_is_a_filter_of_the_schema() {

@@ -3,13 +3,14 @@
 
 use std::ffi::c_int;
 
+use kraft_analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_kafka};
+use kraft_protocol::util::ConnectionId;
+use kraft_state::net::tls::starts_with_record;
+
 use super::convert::{byte_slice, connection_id, nonzero, sender_side};
 use super::panics::catch_panic;
 use super::plugin::with_plugin;
 use super::sys;
-use crate::analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_kafka};
-use crate::net::tls::starts_with_record;
-use crate::util::pdu::ConnectionId;
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection".
 #[unsafe(no_mangle)]

@@ -4,6 +4,10 @@ use std::ffi::c_int;
 use std::net::IpAddr;
 
 use etherparse::TcpSlice;
+use kraft_analysis::{Pass, Pdu};
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
+use kraft_state::net::{IpHeader, Route, Segment, SeqRange, Side, TcpHeader};
 
 use super::aliases::referenced_aliases;
 use super::exports;
@@ -11,15 +15,6 @@ use super::frames::FrameNumbers;
 use super::panics::panic_for_test;
 use super::registry::{Registry, registry};
 use super::sys;
-use crate::analysis::{Pass, Pdu};
-use crate::decode::message::RecordsWanted;
-use crate::net::framing::Segment;
-use crate::net::recognize::Side;
-use crate::net::route::Route;
-use crate::net::sequence::SeqRange;
-use crate::net::tcp::{IpHeader, TcpHeader};
-use crate::util::pdu::{ConnectionId, FrameRef, PduId};
-use crate::util::time::Timestamp;
 
 impl sys::kraft_segment {
     /// Converts the segment for the analysis.

@@ -7,15 +7,16 @@ use std::env;
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::sync::{LazyLock, Once};
 
+use kraft_diagnosis::AnalysisDepth;
+use kraft_protocol::schema::generated::MARK_FIELDS;
+use kraft_report::not_read::describe_analysis_off;
+use kraft_state::Frontend;
+
 use super::command_line::TsharkOptions;
 use super::panics::catch_panic;
 use super::plugin::{closed_sessions, with_plugin};
 use super::registry::{HeaderField, registry};
 use super::sys;
-use crate::diagnosis::depth::AnalysisDepth;
-use crate::report::not_read::describe_analysis_off;
-use crate::schema::generated::MARK_FIELDS;
-use crate::state::capture::coverage::Frontend;
 
 /// The options of this process; `None` unless it is tshark.
 static TSHARK: LazyLock<Option<TsharkOptions>> = LazyLock::new(|| {

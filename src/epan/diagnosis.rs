@@ -7,12 +7,10 @@ use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 use std::ptr;
 
+use kraft_report::{Entry, Marks, NameMasker, Report, filter};
+
 use super::registry::INTERNAL_ERROR;
 use super::{rich_text, sys};
-use crate::report::entry::Entry;
-use crate::report::marks::Marks;
-use crate::report::mask::NameMasker;
-use crate::report::{Report, filter};
 
 /// The maximum number of frames that *Show packets* selects. Wireshark's filter field takes 32,767 characters.
 const MAX_SELECTED_FRAMES: usize = 2_500;

@@ -3,6 +3,13 @@
 use std::ffi::{CStr, c_char, c_int};
 use std::path::Path;
 
+use kraft_analysis::{Analysis, Pass};
+use kraft_protocol::bytes::{DecodeStop, StopReason};
+use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_protocol::util::{Direction, FrameRef, PduId, TimeDelta, Timestamp};
+use kraft_report::{EvidenceLog, Marks, Taps};
+use kraft_state::net::Segment;
+
 use super::convert::byte_slice;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::panics::{catch_panic, panic_for_test};
@@ -10,17 +17,6 @@ use super::plugin::{Plugin, with_plugin};
 use super::registry::{INTERNAL_ERROR, registry};
 use super::stats_tree::StatsTrees;
 use super::{demand, paint, sys};
-use crate::analysis::{Analysis, Pass};
-use crate::bytes::fault::StopReason;
-use crate::bytes::tape::DecodeStop;
-use crate::decode::avro::AvroDecoder;
-use crate::net::framing::Segment;
-use crate::report::evidence::EvidenceLog;
-use crate::report::marks::Marks;
-use crate::report::taps::Taps;
-use crate::schema::Direction;
-use crate::util::pdu::{FrameRef, PduId};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The split of a segment that starts with a PDU.
 const PLAIN_SPLIT: sys::kraft_split = sys::kraft_split {

@@ -8,18 +8,14 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_export::{BaselineBuilder, MessageExport, RecordExport, RecordFilter, Transfer};
+use kraft_protocol::bytes::Tape;
+use kraft_report::{ClientFilter, NotRead, ResetLoss, not_read};
+use kraft_state::State;
+
 use super::option_arguments::OptionArguments;
 use super::sys;
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::Tape;
-use crate::export::baseline::BaselineBuilder;
-use crate::export::message_json::MessageExport;
-use crate::export::records::export::RecordExport;
-use crate::export::records::transfer::{RecordFilter, Transfer};
-use crate::report::NotRead;
-use crate::report::not_read::{self, ResetLoss};
-use crate::report::scope::ClientFilter;
-use crate::state::State;
 
 /// Whether `-z kraft,messages` prints records. The decoder asks for that while the plugin's state is borrowed.
 static PRINTS_ALL_RECORDS: AtomicBool = AtomicBool::new(false);

@@ -8,9 +8,8 @@
 use std::hash::BuildHasher;
 
 use foldhash::fast::RandomState;
-
-use crate::analysis::Pdu;
-use crate::util::pdu::PduId;
+use kraft_analysis::Pdu;
+use kraft_protocol::util::PduId;
 
 /// Converts between the numbers of frames in the file and the numbers that Wireshark shows.
 ///

@@ -1,9 +1,8 @@
 //! Lays out the sections of a table for epan's statistics tables, which have one set of columns and sort texts byte by
 //! byte. All cells are texts, because a numeric cell of epan cannot be unknown. Nothing here calls Wireshark.
 
-use crate::report::cell::{Cell, ColumnType};
-use crate::report::rows::{TableSection, omitted_rows_text};
-use crate::util::name::RedactableText;
+use kraft_protocol::util::RedactableText;
+use kraft_report::{Cell, ColumnType, TableSection, omitted_rows_text};
 
 pub(super) struct GridColumn {
     pub(super) heading: String,

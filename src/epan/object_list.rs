@@ -3,13 +3,10 @@
 use std::mem;
 
 use foldhash::HashMap;
-
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::Tape;
-use crate::export::records::export::RecordExport;
-use crate::export::records::file::RecordFile;
-use crate::export::records::transfer::Transfer;
-use crate::report::not_read::{self, ResetLoss};
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_export::{RecordExport, RecordFile, Transfer};
+use kraft_protocol::bytes::Tape;
+use kraft_report::{ResetLoss, not_read};
 
 /// The time that Wireshark needs for its list grows with the square of the rows.
 const MAX_OBJECTS: usize = 20_000;

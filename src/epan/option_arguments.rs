@@ -1,11 +1,8 @@
 //! Parses the arguments of `-z kraft,NAME` that precede the display filter, such as `,topic=orders`.
 
-use crate::export::baseline::BaselineOptions;
-use crate::export::message_json::find_api;
-use crate::export::records::record::RecordDirection;
-use crate::export::records::transfer::RecordFilter;
-use crate::report::scope::{ClientFilter, Narrowing};
-use crate::schema::Api;
+use kraft_export::{BaselineOptions, RecordDirection, RecordFilter, find_api};
+use kraft_protocol::schema::Api;
+use kraft_report::{ClientFilter, Narrowing};
 
 /// The arguments of an option that prints the report.
 #[derive(Clone, Debug, Default)]

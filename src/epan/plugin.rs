@@ -4,18 +4,17 @@ use std::cell::RefCell;
 use std::ffi::c_int;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use kraft_analysis::{Analysis, Summary};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_report::{EvidenceLog, Marks, Taps};
+
 use super::diagnosis::DiagnosisWindow;
 use super::exports::Exports;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::object_list::ObjectList;
 use super::panics::catch_panic;
 use super::stats_tree::StatsTrees;
-use crate::analysis::{Analysis, Summary};
-use crate::bytes::tape::Tape;
-use crate::decode::avro::AvroDecoder;
-use crate::report::evidence::EvidenceLog;
-use crate::report::marks::Marks;
-use crate::report::taps::Taps;
 
 /// The state of the open capture file, and the result of the last dissection.
 pub(super) struct Plugin {

@@ -5,11 +5,10 @@ use std::ops::Range;
 use std::sync::OnceLock;
 
 use foldhash::HashMap;
+use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, FieldId, Severity};
+use kraft_protocol::schema::{self, FieldSpec, field_index};
 
 use super::sys;
-use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
-use crate::bytes::tape::FieldId;
-use crate::schema::{self, FieldSpec, field_index};
 
 /// The expert item for a panic in this plugin.
 pub(crate) static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(

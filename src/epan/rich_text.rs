@@ -2,9 +2,8 @@
 //! when the window wraps it, and the rows of a table are not wrapped at all.
 
 use anstyle::{AnsiColor, Color, Effects};
+use kraft_report::{Lines, TextBlock, TextStyle, width_of};
 use maud::{Markup, html};
-
-use crate::report::text::lines::{Lines, TextBlock, TextStyle, width_of};
 
 /// The width of a character in Wireshark's usual font, in pixels. Qt takes no other unit for an indent.
 const CHARACTER_WIDTH: usize = 8;
@@ -54,9 +53,9 @@ fn font_css(style: TextStyle) -> String {
 
 #[cfg(test)]
 mod tests {
+    use kraft_report::{NORMAL, Style};
+
     use super::*;
-    use crate::report::text::Style;
-    use crate::report::text::lines::NORMAL;
 
     #[test]
     fn a_paragraph_wraps_below_its_first_word_and_a_row_does_not_wrap() {

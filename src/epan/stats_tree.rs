@@ -4,9 +4,9 @@ use std::ffi::c_int;
 use std::fmt::Write;
 
 use foldhash::HashSet;
+use kraft_report::{RowLabel, UnansweredRequests};
 
 use super::sys;
-use crate::report::statistics::{RowLabel, UnansweredRequests};
 
 /// The id of the root of a tree.
 const ROOT: c_int = 0;

@@ -1,5 +1,5 @@
 //! The tables `-z kraft,NAME`, the report as text, JSON and HTML, and the exports. Their content comes from
-//! [`report`](mod@crate::report).
+//! [`report`](mod@kraft_report).
 //!
 //! While a packet is dissected, each PDU is stored if a tap is open. After the packet, epan calls the tap listeners
 //! whose filter matches. `tables.c` decides when rows are shown.
@@ -12,6 +12,16 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use std::ptr;
 use std::sync::{Mutex, OnceLock};
 
+use kraft_analysis::Analysis;
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_report::not_read::{describe_analysis_off, describe_session_resets};
+use kraft_report::{
+    EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, Narrowing, REPORT_TAP, Report, ResetLoss, Scope, Style, TableSection,
+    Tap, TapId, TappedPdu, submenu_of,
+};
+use kraft_state::Frontend;
+
 use super::command_line::EXPORTS;
 use super::grid::{Grid, add_message};
 use super::option_arguments::{OptionArguments, ReportRequest};
@@ -19,19 +29,6 @@ use super::panics::catch_panic;
 use super::plugin::{Plugin, with_plugin};
 use super::registry::INTERNAL_ERROR;
 use super::{demand, sys};
-use crate::analysis::Analysis;
-use crate::bytes::tape::Tape;
-use crate::decode::avro::AvroDecoder;
-use crate::report::Report;
-use crate::report::mask::NameMasker;
-use crate::report::menu::submenu_of;
-use crate::report::not_read::{ResetLoss, describe_analysis_off, describe_session_resets};
-use crate::report::rows::TableSection;
-use crate::report::scope::{Narrowing, Scope};
-use crate::report::selection::TappedPdu;
-use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap, TapId};
-use crate::report::text::Style;
-use crate::state::capture::coverage::Frontend;
 
 /// The tap of each table that the shim has, in the order of their registration.
 static TABLE_TAPS: OnceLock<Vec<TapId>> = OnceLock::new();

@@ -8,17 +8,18 @@
 use std::ffi::{c_int, c_void};
 use std::fmt::Write;
 
+use kraft_protocol::schema;
+use kraft_protocol::util::{TimeDelta, Timestamp};
+use kraft_report::not_read::describe_analysis_off;
+use kraft_report::{PduStats, ROOTS, RowLabel};
+use kraft_state::CopyStatus;
+
 use super::convert::nstime;
 use super::demand::warn_in_tshark;
 use super::panics::catch_panic;
 use super::plugin::with_plugin;
 use super::stats_tree::OpenStatsTree;
 use super::sys;
-use crate::report::not_read::describe_analysis_off;
-use crate::report::statistics::{PduStats, ROOTS, RowLabel};
-use crate::schema;
-use crate::state::connection::copies::CopyStatus;
-use crate::util::time::{TimeDelta, Timestamp};
 
 // The shim allocates the memory for a `PduStats`, and never drops it.
 const _: () = assert!(size_of::<PduStats>() <= size_of::<sys::kraft_pdu_stats>());

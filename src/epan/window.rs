@@ -4,11 +4,11 @@ use std::ffi::{CStr, c_char, c_int};
 use std::path::Path;
 use std::ptr;
 
+use kraft_report::{DIAGNOSIS_TAP, Marks, Tap, TapId};
+
 use super::diagnosis::NO_VIEW;
 use super::plugin::with_plugin;
 use super::sys;
-use crate::report::marks::Marks;
-use crate::report::taps::{DIAGNOSIS_TAP, Tap, TapId};
 
 const TAP: TapId = TapId::whole(DIAGNOSIS_TAP);
 

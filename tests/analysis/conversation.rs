@@ -1,11 +1,10 @@
 //! Tests how responses are matched with their requests. Matching within one connection is tested in
-//! `src/net/correlation.rs`.
+//! `kraft_state::net::correlation`.
 
-use kraft::internals::analysis::{Analysis, Pass};
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::net::pdus::NamedBroker;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::util::pdu::{ConnectionId, PduId};
+use kraft_analysis::{Analysis, Pass};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::{ConnectionId, PduId};
+use kraft_state::net::{NamedBroker, Side};
 
 use crate::support::floods::with_size_prefix;
 use crate::support::standalone::pdu;

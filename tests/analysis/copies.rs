@@ -4,8 +4,8 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader};
-use kraft::internals::report::taps::UnfilteredTap;
 use kraft::{NotReadReason, ReadStep, Reader, Report, Verdict, report_from};
+use kraft_report::UnfilteredTap;
 
 use crate::support::accidents::{
     addresses, latency_shares, later, on_localhost, substance, through_local_proxy, through_nat, translated, twice,

@@ -3,10 +3,9 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use kraft::internals::report::taps::UnfilteredTap;
-use kraft::internals::util::pdu::FrameRef;
-use kraft::internals::util::time::TimeDelta;
 use kraft::{ComponentKind, ReadStep, Reader, Report, Status, Verdict};
+use kraft_protocol::util::{FrameRef, TimeDelta};
+use kraft_report::UnfilteredTap;
 
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{in_parallel, name, recordings};

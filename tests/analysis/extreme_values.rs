@@ -6,8 +6,8 @@ use std::fs;
 use std::panic;
 use std::path::Path;
 
-use kraft::internals::bytes::tape::{FieldValue, TapeEvent};
-use kraft::internals::schema;
+use kraft_protocol::bytes::{FieldValue, TapeEvent};
+use kraft_protocol::schema;
 
 use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::dissection::pdus_of;

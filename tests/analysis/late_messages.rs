@@ -3,8 +3,7 @@
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
-use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::seen;
+use kraft_state::net::{Side, seen};
 
 use crate::support::batches::{batch_at_time, record};
 use crate::support::consumer::{Consumer, orders};

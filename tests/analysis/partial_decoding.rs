@@ -1,13 +1,14 @@
 //! Tests that findings do not depend on which records are decoded. For the packet list, the plugin decodes only the
 //! records that rules read; for a protocol tree, all of them; for the expert info table, those with faults.
 
+use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_diagnosis::ExpertItem;
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+
 use crate::support::captured::as_pdu;
 use crate::support::corpus::{captures, name};
 use crate::support::dissection::{analysis_with_connections_of, pdus_of};
-use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::diagnosis::log::ExpertItem;
 
 #[test]
 fn info_column_and_findings_do_not_depend_on_the_decoded_records() {

@@ -8,14 +8,13 @@ use data_encoding::BASE64URL_NOPAD;
 use kafka_protocol::messages::fetch_snapshot_response::{PartitionSnapshot, SnapshotId, TopicSnapshot};
 use kafka_protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse};
 use kafka_protocol::protocol::StrBytes;
-use kraft::internals::analysis::{Analysis, Pass};
-use kraft::internals::bytes::fault::{BatchPart, Fault};
-use kraft::internals::bytes::tape::{self, Tape, TapeEvent};
-use kraft::internals::decode::crc;
-use kraft::internals::decode::records::RECORD_BATCH;
-use kraft::internals::schema;
-use kraft::internals::schema::messages::FETCH_SNAPSHOT_RESPONSE;
-use kraft::internals::util::pdu::{ConnectionId, PduId};
+use kraft_analysis::{Analysis, Pass};
+use kraft_protocol::bytes::{BatchPart, Fault, FieldValue, Tape, TapeEvent};
+use kraft_protocol::decode::crc;
+use kraft_protocol::decode::records::RECORD_BATCH;
+use kraft_protocol::schema;
+use kraft_protocol::schema::messages::FETCH_SNAPSHOT_RESPONSE;
+use kraft_protocol::util::{ConnectionId, PduId};
 use serde_json::Value;
 
 use crate::support::batches::{METADATA_TOPIC, feature_level, fetch_response, record, register, unregister};
@@ -97,7 +96,7 @@ fn batches(tape: &Tape) -> Vec<(i64, usize)> {
         match *event {
             TapeEvent::Leaf {
                 field,
-                value: tape::FieldValue::Int(base),
+                value: FieldValue::Int(base),
                 ..
             } if name(field) == "BaseOffset" => found.push((base, 0)),
             TapeEvent::Open { field, .. } if name(field) == "MetadataRecord" => {

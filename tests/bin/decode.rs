@@ -6,11 +6,11 @@ use std::path::Path;
 use data_encoding::HEXLOWER;
 use kraft::{DecodedKind, Decoder, Reader, Validity};
 
-use crate::export::specification::{REQUEST, RESPONSE, bytes, request_tree, response_tree};
 use crate::support::batches::{batch, batch_with_payload, keyed_record, record};
 use crate::support::captured::captured_pdus;
 use crate::support::command::{Outcome, start, wait_for};
 use crate::support::floods::with_size_prefix;
+use crate::support::samples::{REQUEST, RESPONSE, bytes, request_tree, response_tree};
 
 /// An ApiVersions request whose client id looks like hex in the text column of a dump.
 const SMALL: &str = "0000000e 0012 0000 00000007 0004 63616665";
@@ -32,6 +32,13 @@ fn rules(decoded: &kraft::Decoded) -> Vec<&str> {
 fn produce(batch: &[u8]) -> Vec<u8> {
     let start = bytes("0000 0003 00000001 ffff ffff 0001 00000bb8 00000001 000174 00000001 00000000");
     with_size_prefix([start, with_size_prefix(batch.to_vec())].concat())
+}
+
+#[test]
+fn both_sample_messages_give_the_object_tree_of_the_specification_page() {
+    let decoded = kraft::decode(&[bytes(REQUEST), bytes(RESPONSE)].concat());
+    let trees: Vec<String> = decoded.messages.iter().map(ToString::to_string).collect();
+    assert_eq!(trees, [request_tree(), response_tree()]);
 }
 
 #[test]

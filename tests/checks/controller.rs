@@ -1,7 +1,7 @@
-//! Tests `src/checks/controller.rs`.
+//! Tests `kraft_diagnosis::checks::controller`.
 
 use kafka_protocol::messages::{AddRaftVoterRequest, BrokerId};
-use kraft::internals::util::pdu::PduId;
+use kraft_protocol::util::PduId;
 
 use super::example::Example;
 use super::pair::Pair;

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::internals::bytes::expert::Severity;
-use kraft::internals::schema::Direction;
-use kraft::internals::state::State;
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::util::Direction;
+use kraft_state::State;
 use serde_json::Value;
 
 use crate::support::corpus::{all_captures, captures, name};

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use kraft::Reader;
-use kraft::internals::analysis::Analysis;
-use kraft::internals::analysis::fired::RuleWords;
+use kraft_analysis::{Analysis, RuleWords};
 
 use crate::support::captured::first_pass;
 use crate::support::corpus::PerCapture;

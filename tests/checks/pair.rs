@@ -1,6 +1,6 @@
 //! A pair of almost identical scenarios: a rule applies to one of them, but not to the other.
 
-use kraft::internals::bytes::tape::ByteRange;
+use kraft_protocol::bytes::ByteRange;
 
 use crate::support::rows::{Row, rows};
 use crate::support::scenario::{Scenario, SentMessage};

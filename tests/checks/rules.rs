@@ -3,12 +3,9 @@
 use std::collections::BTreeSet;
 
 use kraft::Status;
-use kraft::internals::bytes::expert::ExpertGroup;
-use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
-use kraft::internals::bytes::tape::{ByteRange, TapeEvent};
-use kraft::internals::checks::{SUBJECTS, all_rules, expert_rules};
-use kraft::internals::diagnosis::log::ExpertItem;
-use kraft::internals::diagnosis::rule::RuleRole;
+use kraft_diagnosis::checks::{SUBJECTS, all_rules, expert_rules};
+use kraft_diagnosis::{ExpertItem, RuleRole};
+use kraft_protocol::bytes::{ByteRange, ExpertGroup, FAULT_EXPERT_INFOS, TapeEvent};
 
 use super::example::Example;
 use super::pair::Pair;

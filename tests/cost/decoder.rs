@@ -3,8 +3,8 @@
 use std::process::Command;
 use std::{env, fs};
 
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::schema::Direction;
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::Direction;
 
 use crate::support::instructions::{CountChange, TempFolder, Valgrind, classify_count, compare, rust_version};
 use crate::support::work::{RegistrationLoad, decode_registration};

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use kraft::internals::schema;
-use kraft::internals::schema::Direction;
-use kraft::internals::util::text::kafka_uuid;
+use kraft_protocol::schema;
+use kraft_protocol::util::Direction;
+use kraft_protocol::util::text::kafka_uuid;
 use serde_json::{Map, Value, json};
 
 use crate::support::corpus::{captures, name};

@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::tape::{Tape, TapeEvent};
-use kraft::internals::schema::Direction;
+use kraft_protocol::bytes::{Severity, Tape, TapeEvent};
+use kraft_protocol::util::Direction;
 
 use crate::support::corpus::{all_captures, captures, files, is_capture, is_well_formed, name};
 use crate::support::dissection::{DissectedPdu, pdus_of};

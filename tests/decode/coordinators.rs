@@ -6,16 +6,14 @@ use std::fs;
 use std::path::Path;
 
 use data_encoding::HEXLOWER;
-use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::fault::{Fault, RecordMismatch};
-use kraft::internals::bytes::tape::{FieldId, StructView, Tape, TapeEvent, node_events};
-use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::export::coordinator_json::{CoordinatorJson, coordinator_json};
-use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::messages::{BATCHES, TRANSACTION_LOG_VALUE};
-use kraft::internals::schema::{self, COORDINATOR_RECORDS};
-use kraft::internals::summary::records::write_item;
+use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_export::{CoordinatorJson, coordinator_json};
+use kraft_protocol::bytes::{Fault, FieldId, RecordMismatch, Severity, StructView, Tape, TapeEvent, node_events};
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::schema::messages::{BATCHES, TRANSACTION_LOG_VALUE};
+use kraft_protocol::schema::{self, COORDINATOR_RECORDS};
+use kraft_protocol::summary::records::write_item;
+use kraft_state::net::Side;
 use serde_json::{Value, json};
 
 use crate::support::batches::{batch, batch_with_payload, control_batch, keyed_record, varint};

@@ -6,7 +6,7 @@ use kafka_protocol::messages::{
     EnvelopeRequest, EnvelopeResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     SaslAuthenticateRequest, SaslAuthenticateResponse,
 };
-use kraft::internals::bytes::tape::{FieldValue, TapeEvent};
+use kraft_protocol::bytes::{FieldValue, TapeEvent};
 
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 

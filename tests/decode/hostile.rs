@@ -4,10 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::tape::{MAX_EVENT_LIMIT, Tape, TapeEvent};
-use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::{self, Direction};
+use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_protocol::bytes::{MAX_EVENT_LIMIT, Tape, TapeEvent};
+use kraft_protocol::schema;
+use kraft_protocol::util::Direction;
+use kraft_state::net::Side;
 
 use crate::support::corpus::{captures, sample};
 use crate::support::damage::damaged;

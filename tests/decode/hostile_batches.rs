@@ -1,16 +1,13 @@
 //! Tests malicious record batches: truncated, changed, with wrong lengths, and with compression bombs in every codec and
 //! framing. Each fault must be reported, its cost must be limited, and the next batch and message must not be affected.
 
-use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::budget::WorkBudget;
-use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::fault::{BatchDefect, Fault};
-use kraft::internals::bytes::tape::{FieldId, Tape, TapeEvent};
-use kraft::internals::decode::compression::{Codec, DecompressOutcome, decompress};
-use kraft::internals::decode::records::RECORD_BATCH;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::Direction;
-use kraft::internals::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
+use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_protocol::bytes::{BatchDefect, Fault, FieldId, Severity, Tape, TapeEvent, WorkBudget};
+use kraft_protocol::decode::records::RECORD_BATCH;
+use kraft_protocol::decode::{Codec, DecompressOutcome, decompress};
+use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
+use kraft_protocol::util::Direction;
+use kraft_state::net::Side;
 
 use crate::support::batches::{batch, batch_with_payload, feature_level, fence, record};
 use crate::support::bombs::{self, FRAMINGS, Framing};

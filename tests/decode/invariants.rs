@@ -4,15 +4,12 @@ use std::collections::HashMap;
 use std::iter;
 
 use kraft::DecodedMessage;
-use kraft::internals::analysis::{Pass, Pdu, Summary};
-use kraft::internals::bytes::fault::StopReason;
-use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
-use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
-use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::{Direction, header};
-use kraft::internals::state::State;
-use kraft::internals::util::pdu::ConnectionId;
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::{Pass, Pdu, Summary};
+use kraft_protocol::bytes::{BASE_EVENT_LIMIT, FieldValue, StopReason, Tape, TapeEvent};
+use kraft_protocol::schema::header;
+use kraft_protocol::util::{ConnectionId, Direction, Timestamp};
+use kraft_state::State;
+use kraft_state::net::Side;
 
 use crate::support::captured::{CapturedPdu, as_pdu};
 use crate::support::corpus::{captures, name};

@@ -10,10 +10,9 @@ use std::iter;
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::fault::{BatchDefect, Fault};
-use kraft::internals::bytes::tape::TapeEvent;
-use kraft::internals::schema::{APIS, Direction, METADATA_RECORDS};
+use kraft_protocol::bytes::{BatchDefect, Fault, Severity, TapeEvent};
+use kraft_protocol::schema::{APIS, METADATA_RECORDS};
+use kraft_protocol::util::Direction;
 use serde_json::Value;
 
 use crate::support::dissection::{DissectedPdu, dissect_capture, pdus_of};

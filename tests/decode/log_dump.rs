@@ -15,8 +15,8 @@ use std::fmt::Display;
 use std::fs;
 use std::iter;
 
-use kraft::internals::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
-use kraft::internals::schema::metadata_record;
+use kraft_protocol::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
+use kraft_protocol::schema::metadata_record;
 use serde_json::Value;
 
 use crate::support::corpus::{bundled, files, name};

@@ -1,9 +1,5 @@
 //! Tests of the decoder: bytes in, fields out.
 
-#[path = "../../crates/kraft-protocol/tests/protocol/avro.rs"]
-mod avro;
-#[path = "../../crates/kraft-protocol/tests/protocol/avro_oracle.rs"]
-mod avro_oracle;
 mod broker_logs;
 mod captures;
 mod coordinators;

@@ -15,10 +15,10 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft::DecodedMessage;
-use kraft::internals::analysis::{Analysis, Pass, Summary};
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::util::pdu::ConnectionId;
+use kraft_analysis::{Analysis, Pass, Summary};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::ConnectionId;
+use kraft_state::net::Side;
 
 use crate::support::rows::{RowValue, rows};
 use crate::support::standalone::pdu;

@@ -12,13 +12,12 @@ use kafka_protocol::messages::{
     RequestHeader, ResponseHeader,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::reader::ByteReader;
-use kraft::internals::bytes::tape::{FieldId, Tape, TapeEvent};
-use kraft::internals::decode::message::{Stopped, decode};
-use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::{self, Api, Direction, MessageSpec, header};
-use kraft::internals::util::pdu::ConnectionId;
+use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_protocol::bytes::{ByteReader, FieldId, Tape, TapeEvent};
+use kraft_protocol::decode::{Stopped, decode};
+use kraft_protocol::schema::{self, Api, MessageSpec, header};
+use kraft_protocol::util::{ConnectionId, Direction};
+use kraft_state::net::Side;
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 

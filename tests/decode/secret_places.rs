@@ -4,24 +4,25 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
+use data_encoding::{BASE64, HEXLOWER};
+use kraft::DecodedMessage;
+use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_export::Message;
+use kraft_protocol::bytes::{FieldValue, StructView, Tape, TapeEvent, contains_hidden, node_events};
+use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID, RecordsWanted};
+use kraft_protocol::schema::messages::{CONFIG_RECORD, REQUEST_HEADER, RESPONSE_HEADER};
+use kraft_protocol::schema::{
+    self, APIS, Api, FieldContent, FieldSpec, FieldStyle, FieldType, METADATA_RECORDS, header,
+};
+use kraft_protocol::summary;
+use kraft_protocol::util::{ConnectionId, Direction};
+use kraft_state::net::Side;
+
 use crate::support::batches;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::encoder::{encode_message, varint};
 use crate::support::expert_items::pdu_expert_items;
 use crate::support::standalone;
-use data_encoding::{BASE64, HEXLOWER};
-use kraft::DecodedMessage;
-use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::tape::{FieldValue, StructView, Tape, TapeEvent, contains_hidden, node_events};
-use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, RecordsWanted};
-use kraft::internals::export::message::Message;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::messages::{CONFIG_RECORD, REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::internals::schema::{
-    self, APIS, Api, Direction, FieldContent, FieldSpec, FieldStyle, FieldType, METADATA_RECORDS, header,
-};
-use kraft::internals::summary;
-use kraft::internals::util::pdu::ConnectionId;
 
 const SECRET: &str = "hunter2qz";
 /// The name of a config that is secret by its name.

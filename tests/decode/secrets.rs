@@ -6,10 +6,10 @@ use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsRe
 use kafka_protocol::messages::{CreateTopicsRequest, IncrementalAlterConfigsRequest, RequestHeader, TopicName};
 use kafka_protocol::protocol::{Encodable, Request, StrBytes};
 use kraft::DecodedMessage;
-use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::util::pdu::ConnectionId;
+use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::ConnectionId;
+use kraft_state::net::Side;
 
 use crate::support::standalone;
 

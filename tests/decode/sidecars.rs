@@ -7,10 +7,8 @@ use std::iter;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::fault::Fault;
-use kraft::internals::bytes::tape::TapeEvent;
-use kraft::internals::schema::Direction;
+use kraft_protocol::bytes::{Fault, Severity, TapeEvent};
+use kraft_protocol::util::Direction;
 use serde_json::Value;
 
 use crate::support::corpus::{captures, name};

@@ -1,4 +1,4 @@
-//! Tests `src/diagnosis/eviction.rs`.
+//! Tests `kraft_diagnosis::eviction`.
 
 use std::time::Duration;
 

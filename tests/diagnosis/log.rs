@@ -1,4 +1,4 @@
-//! Tests `src/diagnosis/log.rs`.
+//! Tests `kraft_diagnosis::log`.
 
 use uuid::Uuid;
 

@@ -4,7 +4,7 @@ use expect_test::expect;
 use kafka_protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use kafka_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse};
 use kraft::Verdict;
-use kraft::internals::net::recognize::Side;
+use kraft_state::net::Side;
 
 use crate::support::consumer::Consumer;
 use crate::support::reports::{report, verbose};

@@ -2,10 +2,9 @@
 
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
-use kraft::internals::diagnosis::sentence::Certainty;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::seen;
-use kraft::internals::report::{NotReadReason, Report, Verdict};
+use kraft_diagnosis::Certainty;
+use kraft_report::{NotReadReason, Report, Verdict};
+use kraft_state::net::{Side, seen};
 
 use crate::support::recordings::{cause_of, only_alarm, report_of_recording};
 use crate::support::reports::report;

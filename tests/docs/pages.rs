@@ -9,9 +9,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::{env, fs, iter};
 
-use kraft::internals::checks::{all_rules, expert_rules};
-use kraft::internals::schema::model::FilterSpec;
-use kraft::internals::schema::{self, FilterType, MessageSpec, Versions, header};
+use kraft_diagnosis::checks::{all_rules, expert_rules};
+use kraft_protocol::schema::{self, FilterSpec, FilterType, MessageSpec, Versions, header};
 
 use super::rules::{filter, other_expert_items};
 use crate::support::tshark::tshark;

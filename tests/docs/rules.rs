@@ -6,14 +6,13 @@ use std::fmt::Write;
 use std::path::Path;
 use std::{env, fs, iter};
 
-use kraft::internals::analysis::fired::RuleWords;
-use kraft::internals::bytes::expert::{ExpertGroup, ExpertInfo};
-use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
-use kraft::internals::checks::{SUBJECTS, Subject};
-use kraft::internals::decode::avro::AVRO_EXPERT_INFOS;
-use kraft::internals::diagnosis::rule::{Rule, RuleRole};
-use kraft::internals::report::marks::MARK_EXPERT_INFOS;
 use kraft::{Entry, RuleName, Severity, Status};
+use kraft_analysis::RuleWords;
+use kraft_diagnosis::checks::{SUBJECTS, Subject};
+use kraft_diagnosis::{Rule, RuleRole};
+use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, FAULT_EXPERT_INFOS};
+use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
+use kraft_report::MARK_EXPERT_INFOS;
 
 use crate::checks::example::{Example, ExampleSource};
 use crate::checks::{examples, pairs};

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use End::{Client, Server};
-use kraft::internals::state::capture::coverage::ByteAccount;
 use kraft::{NotRead, NotReadReason, Reader, Verdict};
+use kraft_state::ByteAccount;
 
 use super::report::read;
 use crate::support::capture_writer::{CaptureWriter, Connection, End};

@@ -1,8 +1,9 @@
 //! Tests that the passwords and the session key of Kafka Connect are not shown, and that other records are.
 
 use data_encoding::HEXLOWER;
-use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::internals::schema::{APIS, Direction, FieldSpec, FieldType, header};
+use kraft_protocol::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
+use kraft_protocol::schema::{APIS, FieldSpec, FieldType, header};
+use kraft_protocol::util::Direction;
 
 use crate::support::batches::{batch, batch_with_payload, keyed_record};
 use crate::support::bombs::Framing;

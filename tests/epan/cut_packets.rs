@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
-use kraft::internals::schema::{FIELDS, FieldType};
+use kraft_protocol::schema::{FIELDS, FieldType};
 
 use crate::support::corpus::{captures, in_parallel, is_well_formed, name, sample};
 use crate::support::pdml::{self, Item, Pdus};

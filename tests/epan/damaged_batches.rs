@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use etherparse::PacketBuilder;
-use kraft::internals::analysis::Summary;
-use kraft::internals::bytes::tape::{FieldId, FieldValue, TapeEvent};
-use kraft::internals::schema::Direction;
-use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
+use kraft_analysis::Summary;
+use kraft_protocol::bytes::{FieldId, FieldValue, TapeEvent};
+use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS};
+use kraft_protocol::util::Direction;
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 use crate::support::corpus::bundled;

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use expect_test::expect_file;
 use kraft::Style;
-use kraft::internals::report::taps::{EVENTS_TAP, Tap};
+use kraft_report::{EVENTS_TAP, Tap};
 
 use super::report::tshark_report;
 use super::text::table_of;

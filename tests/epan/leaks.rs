@@ -3,17 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+use kafka_protocol::messages::{MetadataResponse, TopicName};
+use kafka_protocol::protocol::{Encodable, StrBytes};
+use kraft_protocol::bytes::{FieldValue, TapeEvent};
+use kraft_protocol::schema;
+use kraft_protocol::schema::values::ValueNames;
+
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{captures, name};
 use crate::support::dissection::{DissectedPdu, pdus_of};
 use crate::support::instructions::require_valgrind;
 use crate::support::tshark::{statistics, tshark};
-use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
-use kafka_protocol::messages::{MetadataResponse, TopicName};
-use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::internals::bytes::tape::{FieldValue, TapeEvent};
-use kraft::internals::schema;
-use kraft::internals::schema::values::ValueNames;
 
 /// Only the leak report is used, so valgrind does not need to track undefined values.
 const VALGRIND: &[&str] = &[

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::catch_unwind;
 use std::path::Path;
 
-use kraft::internals::export::message::Message;
-use kraft::internals::export::value::Value;
-use kraft::internals::util::text::rfc4122;
+use kraft_export::Message;
+use kraft_protocol::object_tree::Value;
+use kraft_protocol::util::text::rfc4122;
 
 use super::tshark::{UNFRAMED, comparable_captures, hex, two_pass_pdus};
 use crate::support::captured::as_pdu;

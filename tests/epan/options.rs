@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::internals::checks::expert_rules;
+use kraft_diagnosis::checks::expert_rules;
 use roxmltree::Node;
 use serde_json::json;
 

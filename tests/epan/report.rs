@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::internals::report::Report;
+use kraft_report::Report;
 use serde_json::{Value, json};
 
 use crate::support::batches::batch_with_payload;

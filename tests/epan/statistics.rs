@@ -8,15 +8,14 @@ use std::fmt::Write;
 use std::path::Path;
 use std::sync::LazyLock;
 
-use crate::support::expert_items::connection_rules;
 use expect_test::expect_file;
-use kraft::internals::bytes::expert::{ExpertInfo, Severity};
-use kraft::internals::bytes::fault;
-use kraft::internals::schema;
-use kraft::internals::schema::errors::is_routine;
-use kraft::internals::schema::values::ValueNames;
+use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS, Severity};
+use kraft_protocol::schema;
+use kraft_protocol::schema::errors::is_routine;
+use kraft_protocol::schema::values::ValueNames;
 
 use crate::support::corpus::{all_captures, bundled, in_parallel, name};
+use crate::support::expert_items::connection_rules;
 use crate::support::pdml::{Item, is_malformed};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{totals, two_pass_output};
@@ -531,9 +530,9 @@ fn findings() -> HashMap<&'static str, (&'static str, &'static str)> {
         Severity::Warn => "Warning",
         Severity::Error => "Error",
     };
-    kraft::internals::checks::expert_rules()
+    kraft_diagnosis::checks::expert_rules()
         .map(|rule| &rule.info)
-        .chain(&fault::FAULT_EXPERT_INFOS)
+        .chain(&FAULT_EXPERT_INFOS)
         .map(|rule| (rule.name, (named(rule), rule.summary)))
         .collect()
 }

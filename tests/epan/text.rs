@@ -5,11 +5,8 @@ use std::path::Path;
 
 use expect_test::expect;
 use kraft::Certainty;
-use kraft::internals::report::entry::Entry;
-use kraft::internals::report::taps::{EVENTS_TAP, Tap};
-use kraft::internals::report::text::Style;
-use kraft::internals::report::{Report, Verdict};
-use kraft::internals::util::time::TimeDelta;
+use kraft_protocol::util::TimeDelta;
+use kraft_report::{EVENTS_TAP, Entry, Report, Style, Tap, Verdict};
 
 use super::report::tshark_report;
 use crate::support::corpus::{all_captures, in_parallel, name};

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::support::expert_items::connection_rules;
-use kraft::internals::bytes::expert::ExpertGroup;
+use kraft_protocol::bytes::ExpertGroup;
 
 use crate::support::capture_writer::{CaptureWriter, End, with_ports_mapped};
 use crate::support::corpus::{bundled, captures, in_parallel, name, sample};
 use crate::support::dissection::dissect_capture;
 use crate::support::expert_items::connection_expert_items;
+use crate::support::expert_items::connection_rules;
 use crate::support::frames::{frames, pcap};
 use crate::support::marks::fields_without_marks;
 use crate::support::tshark::tshark;

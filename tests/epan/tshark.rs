@@ -5,17 +5,15 @@ use std::fmt::Write;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
-use kraft::internals::analysis::Analysis;
-use kraft::internals::bytes::tape::{ByteRange, FieldId, FieldValue, TapeEvent, contains_hidden, node_events, payload};
-use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use kraft::internals::decode::sasl::{self, TokenInfo};
-use kraft::internals::diagnosis::log::ExpertItem;
-use kraft::internals::diagnosis::rule::Evidence;
-use kraft::internals::net::pdus::NamedBroker;
-use kraft::internals::schema::values::ValueNames;
-use kraft::internals::schema::{self, Direction, FieldSpec, FieldStyle, FieldType, FilterType};
-use kraft::internals::util::text;
-use kraft::internals::util::time::TimeDelta;
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{Evidence, ExpertItem};
+use kraft_protocol::bytes::{ByteRange, FieldId, FieldValue, TapeEvent, contains_hidden, node_events, payload};
+use kraft_protocol::decode::sasl::{self, TokenInfo};
+use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use kraft_protocol::schema::values::ValueNames;
+use kraft_protocol::schema::{self, FieldSpec, FieldStyle, FieldType, FilterType};
+use kraft_protocol::util::{Direction, TimeDelta, text};
+use kraft_state::net::NamedBroker;
 
 use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::dissection::{BAD_SIZE_PREFIX_CAPTURE, DissectedCapture, DissectedPdu, dissect_capture};

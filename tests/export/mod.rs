@@ -7,5 +7,3 @@ mod clients;
 mod message;
 mod message_json;
 mod records;
-#[path = "../../crates/kraft-protocol/tests/protocol/specification.rs"]
-pub mod specification;

@@ -8,12 +8,11 @@ use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use kraft::internals::bytes::reader::ByteReader;
-use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
-use kraft::internals::decode::message::decode;
-use kraft::internals::net::recognize::{SenderRole, is_kafka_connection};
-use kraft::internals::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HEADER};
-use kraft::internals::schema::{APIS, Api, header};
+use kraft_protocol::bytes::{ByteReader, FieldValue, Tape, TapeEvent};
+use kraft_protocol::decode::decode;
+use kraft_protocol::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HEADER};
+use kraft_protocol::schema::{APIS, Api, header};
+use kraft_state::net::{SenderRole, is_kafka_connection};
 
 use crate::support::captured::CapturedPdu;
 use crate::support::corpus::{captures, is_well_formed, name};

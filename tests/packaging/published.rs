@@ -3,10 +3,11 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use object::{Object, ObjectSection, ObjectSymbol};
 
-use crate::support::tshark::{Tshark, minor_version, plugin, tshark};
+use crate::support::tshark::{Tshark, minor_version, plugin, stdout_and_stderr, tshark};
 
 /// The exported symbols that hold the Wireshark version for which the plugin was compiled.
 const VERSION_SYMBOLS: [&str; 2] = ["plugin_want_major", "plugin_want_minor"];
@@ -54,21 +55,26 @@ fn the_plugin_imports_no_function_of_the_gui() {
 
 #[test]
 fn the_package_names_the_authors_of_all_libraries() {
-    let manifest = read("Cargo.toml");
     let copyright = read("packaging/debian/copyright");
-    let (_, rest) = manifest
-        .split_once("\n[dependencies]\n")
-        .expect("a manifest has dependencies");
-    let names = rest
+    let tree = Command::new(env!("CARGO"))
+        .args([
+            "tree",
+            "--frozen",
+            "--edges=normal",
+            "--depth=1",
+            "--prefix=none",
+            "--no-dedupe",
+        ])
+        .output()
+        .expect("cargo should start");
+    let (packages, _) = stdout_and_stderr(tree, &["cargo", "tree"]);
+    // Our own crates are listed with their paths.
+    let libraries = packages
         .lines()
-        .take_while(|line| !line.starts_with('['))
-        .filter_map(|line| line.split_once(" = "));
-    // The libraries of the benchmarks are not in the plugin.
-    let bench_feature = manifest
-        .lines()
-        .find(|line| line.starts_with("bench = "))
-        .expect("the manifest should have a bench feature");
-    for (name, _) in names.filter(|(name, _)| !bench_feature.contains(&format!("\"dep:{name}\""))) {
+        .filter(|line| !line.contains(env!("CARGO_MANIFEST_DIR")));
+    let names: Vec<&str> = libraries.filter_map(|line| line.split_whitespace().next()).collect();
+    assert!(names.contains(&"pcap-file") && names.contains(&"clap"), "{packages}");
+    for name in names {
         assert!(
             copyright.lines().any(|line| line == format!("Files: {name}")),
             "packaging/debian/copyright lacks {name}"

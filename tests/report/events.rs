@@ -1,4 +1,4 @@
-//! Tests `src/report/events.rs`.
+//! Tests `kraft_report::events`.
 
 use crate::support::batches::{fence, unfence};
 use crate::support::recordings::report_of_recording;

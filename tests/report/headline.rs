@@ -1,4 +1,4 @@
-//! Tests `src/report/headline.rs`.
+//! Tests `kraft_report::headline`.
 
 use std::fs;
 use std::time::Duration;

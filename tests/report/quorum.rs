@@ -1,6 +1,6 @@
 //! Tests the state of the quorum at the end of a recording.
 
-use kraft::internals::state::cluster::quorum::QuorumRole;
+use kraft_state::QuorumRole;
 
 use crate::support::batches::{batch_at_time, fence, record};
 use crate::support::corpus::{captures, name};

@@ -9,11 +9,11 @@ use kafka_protocol::messages::{
     ProduceRequest, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
-use kraft::internals::analysis::Analysis;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::report::taps::{REPORT_TAP, Tap};
-use kraft::internals::state::timeline::changes::Change;
-use kraft::internals::util::pdu::PduId;
+use kraft_analysis::Analysis;
+use kraft_protocol::util::PduId;
+use kraft_report::{REPORT_TAP, Tap};
+use kraft_state::Change;
+use kraft_state::net::Side;
 use uuid::Uuid;
 
 use crate::support::batches::{METADATA_TOPIC, batch, fetch_response, record, register};

@@ -12,10 +12,7 @@ type ModulePath = Vec<String>;
 /// The crates with several layers, and those layers from the lowest. All other modules of a crate are at the place of `*`.
 const LAYERS: [(&str, &[&str]); 3] = [
     ("kraft-protocol", &["util", "bytes", "schema", "decode", "*"]),
-    (
-        "kraft-state",
-        &["util", "bytes", "schema", "decode", "thresholds", "net", "facts", "*"],
-    ),
+    ("kraft-state", &["thresholds", "net", "facts", "*"]),
     ("kraft-diagnosis", &["*", "checks"]),
 ];
 

@@ -1,4 +1,4 @@
-//! Tests that topics and groups belong to their cluster: `src/state/endpoint/clusters.rs` and `src/util/name/namespace.rs`.
+//! Tests that topics and groups belong to their cluster: `kraft_state::endpoint::clusters` and `kraft_protocol::util::name::namespace`.
 
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};

@@ -1,7 +1,7 @@
-//! Tests `src/state/eviction.rs`.
+//! Tests `kraft_state::eviction`.
 
-use kraft::internals::state::State;
-use kraft::internals::util::name::NameKind;
+use kraft_protocol::util::NameKind;
+use kraft_state::State;
 
 use crate::support::findings::{all_findings, assert_no_failures, finding_texts};
 use crate::support::scenario::Scenario;

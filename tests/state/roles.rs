@@ -1,4 +1,4 @@
-//! Tests `src/state/connection/update_role.rs`.
+//! Tests `kraft_state::connection::update_role`.
 
 use kafka_protocol::messages::{AlterPartitionRequest, ApiVersionsRequest, FetchRequest, MetadataRequest};
 use kafka_protocol::protocol::Request;

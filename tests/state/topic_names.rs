@@ -1,4 +1,4 @@
-//! Tests `src/state/topic_names.rs`.
+//! Tests `kraft_state::topic_names`.
 
 use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};

@@ -1,4 +1,4 @@
-//! Tests `src/summary/registration.rs`.
+//! Tests `kraft_protocol::summary::registration`.
 
 use crate::support::scenario::{Scenario, SentMessage};
 use crate::support::scenes::broker::{

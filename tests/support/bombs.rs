@@ -2,9 +2,9 @@
 
 use std::io::Write;
 
-use super::batches::{batch_with_payload, record};
+use kraft_protocol::decode::Codec;
 
-use kraft::internals::decode::compression::Codec;
+use super::batches::{batch_with_payload, record};
 
 /// A codec together with the framing of its blocks in a payload.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,15 +1,14 @@
-//! The PDUs of a capture, as `src/offline` finds them.
+//! The PDUs of a capture, as `kraft_capture` finds them.
 
 use std::net::SocketAddr;
 
-use kraft::internals::analysis::{Analysis, Pdu, Summary};
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::offline::dissect::PduObserver;
-use kraft::internals::util::pdu::{ConnectionId, FrameRef, PduId};
-use kraft::internals::util::time::Timestamp;
 use kraft::{ReadStep, Reader};
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_capture::PduObserver;
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
+use kraft_state::net::Side;
 
 /// A PDU that owns its bytes.
 #[derive(Clone, Debug)]

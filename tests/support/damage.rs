@@ -1,7 +1,7 @@
 //! Creates damaged copies of PDUs. They are the same in every run.
 
-use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
-use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
+use kraft_protocol::bytes::{FieldId, FieldValue, Tape, TapeEvent};
+use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS};
 
 use super::random::Random;
 

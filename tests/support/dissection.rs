@@ -7,12 +7,10 @@ use std::path::Path;
 
 use etherparse::{NetSlice, SlicedPacket, TransportSlice};
 use kraft::Reader;
-use kraft::internals::analysis::{Analysis, Pass, Summary};
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::{IpHeader, TcpHeader};
-use kraft::internals::util::pdu::{ConnectionId, FrameRef, PduId};
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::{Analysis, Pass, Summary};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
+use kraft_state::net::{IpHeader, Side, TcpHeader};
 
 use super::captured::{CapturedPdu, as_pdu, first_pass, side_of};
 use super::corpus::{PerCapture, name};

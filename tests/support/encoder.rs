@@ -1,6 +1,6 @@
 //! Encodes any message of the schema, in any version, with values that a test chooses.
 
-use kraft::internals::schema::{FieldSpec, FieldType, MessageSpec};
+use kraft_protocol::schema::{FieldSpec, FieldType, MessageSpec};
 
 /// Chooses the encoded value of a field; for strings and bytes without the length prefix. `None` selects zeros, an
 /// empty string or empty bytes.

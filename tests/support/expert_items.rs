@@ -2,12 +2,10 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use kraft::internals::analysis::Analysis;
-use kraft::internals::bytes::expert::ExpertInfo;
-use kraft::internals::bytes::tape::ByteRange;
-use kraft::internals::diagnosis::log::{self, Site};
-use kraft::internals::diagnosis::rule::{Evidence, Rule};
-use kraft::internals::util::pdu::PduId;
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{Evidence, ExpertItem as LoggedItem, Rule, Site};
+use kraft_protocol::bytes::{ByteRange, ExpertInfo};
+use kraft_protocol::util::PduId;
 
 /// One expert item of a PDU or connection.
 pub struct ExpertItem {
@@ -38,7 +36,7 @@ pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
 /// The expert items about connections, each with its frame number.
 #[allow(dead_code, reason = "not all tests look at connections")]
 pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
-    let with_frame = |finding: &log::ExpertItem| match finding.site() {
+    let with_frame = |finding: &LoggedItem| match finding.site() {
         Site::Frame(frame) => Some((frame, expert_item(analysis, finding))),
         Site::Pdu(_) => None,
     };
@@ -55,11 +53,11 @@ pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
 #[allow(dead_code, reason = "not all tests look at connections")]
 pub fn connection_rules() -> impl Iterator<Item = &'static Rule> {
     const ALSO_OVER_TLS: [&str; 2] = ["sasl_failed", "advertised_name"];
-    kraft::internals::checks::expert_rules()
+    kraft_diagnosis::checks::expert_rules()
         .filter(|rule| rule.is_about_connection || ALSO_OVER_TLS.contains(&rule.name))
 }
 
-fn expert_item(analysis: &Analysis, finding: &log::ExpertItem) -> ExpertItem {
+fn expert_item(analysis: &Analysis, finding: &LoggedItem) -> ExpertItem {
     let mut text = String::new();
     analysis.write_finding(finding, &mut text);
     let evidence = analysis

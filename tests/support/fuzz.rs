@@ -1,7 +1,5 @@
 //! The code of the fuzz targets, for tests with fixed inputs.
 
-#[path = "../../fuzz/src/avro.rs"]
-pub mod avro;
 #[allow(dead_code, reason = "fuzz targets use more of this module")]
 #[path = "../../fuzz/src/batches.rs"]
 pub mod batches;

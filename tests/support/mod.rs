@@ -41,6 +41,8 @@ pub mod recordings;
 pub mod registration;
 pub mod reports;
 pub mod rows;
+#[path = "../../crates/kraft-protocol/tests/protocol/samples.rs"]
+pub mod samples;
 pub mod scenario;
 pub mod scenes;
 pub mod secrets_capture;

@@ -1,11 +1,10 @@
 //! Reads the parts of tshark's XML output (PDML) that belong to this protocol.
 
-use kraft::internals::bytes::expert::ExpertGroup;
-use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::iter::successors;
 
+use kraft_protocol::bytes::{ExpertGroup, FAULT_EXPERT_INFOS};
 use roxmltree::{Document, Node};
 
 /// The tshark arguments that print PDML for this protocol only, which is a quarter of the full output.

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kraft::internals::report::Report;
-use kraft::internals::report::cell::{Cell, ColumnType};
-use kraft::internals::report::taps::{EVENTS_TAP, REPORT_TAP, Tap, TapId, Taps};
+use kraft_report::{Cell, ColumnType, EVENTS_TAP, REPORT_TAP, Report, Tap, TapId, Taps};
 
 use super::scenario::Scenario;
 

@@ -1,9 +1,9 @@
 //! Converts a tape to flat rows with the path of each field: `Listeners[0].Port`, `RequestHeader.ClientId`,
 //! `TaggedFields[1].Tag`.
 
-use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
-use kraft::internals::schema::messages::FRAME;
-use kraft::internals::schema::{self, FieldSpec, FieldType, header};
+use kraft_protocol::bytes::{FieldId, FieldValue, Tape, TapeEvent};
+use kraft_protocol::schema::messages::FRAME;
+use kraft_protocol::schema::{self, FieldSpec, FieldType, header};
 
 /// One value, or the start of an array, struct or tagged field section.
 #[derive(Clone, Debug, PartialEq)]

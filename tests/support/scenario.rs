@@ -6,17 +6,12 @@ use std::net::{Ipv6Addr, SocketAddr};
 use bytes::BytesMut;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
-use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::tape::{ByteRange, Tape, TapeEvent};
-use kraft::internals::net::framing::Segment;
-use kraft::internals::net::gaps::StreamGaps;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::net::sequence::SeqRange;
-use kraft::internals::net::tcp::{TcpEvent, TcpFrame, seen};
-use kraft::internals::report::selection::TappedPdu;
-use kraft::internals::state::connection::transport::Closing;
-use kraft::internals::util::pdu::{ConnectionId, FrameRef};
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_protocol::bytes::{ByteRange, Tape, TapeEvent};
+use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
+use kraft_report::TappedPdu;
+use kraft_state::Closing;
+use kraft_state::net::{Segment, SeqRange, Side, StreamGaps, TcpEvent, TcpFrame, seen};
 
 use super::expert_items::{ExpertItem, pdu_expert_items};
 
@@ -382,7 +377,7 @@ impl Scenario {
             sender,
             server: Some(Side::B),
             is_stray: false,
-            wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
+            wanted_records: || kraft_protocol::decode::RecordsWanted::All,
         }
     }
 

@@ -1,10 +1,9 @@
 //! PDUs that tests create without a capture.
 
-use kraft::internals::analysis::Pdu;
-use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::util::pdu::{ConnectionId, FrameRef};
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::Pdu;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
+use kraft_state::net::Side;
 
 /// A completely captured PDU from `sender`. The server is side B.
 pub fn pdu(captured: &[u8], connection: ConnectionId, sender: Side, frame: u32) -> Pdu<'_> {

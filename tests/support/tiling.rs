@@ -1,6 +1,6 @@
 //! Checks the structure of a tape.
 
-use kraft::internals::bytes::tape::TapeEvent;
+use kraft_protocol::bytes::TapeEvent;
 
 /// Checks that the values of a tape are contiguous, and returns the offset at which the tape ends.
 ///

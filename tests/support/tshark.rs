@@ -8,7 +8,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::OnceLock;
 use std::{env, process};
 
-use kraft::internals::report::taps::{EVENTS_TAP, Tap};
+use kraft_report::{EVENTS_TAP, Tap};
 use serde_json::{Value, json};
 
 /// The id of the user `nobody`. Debian's Wireshark, like others, does not load personal plugins for root.

@@ -1,7 +1,8 @@
 //! A capture in which all strings have the same value.
 
-use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::internals::schema::{APIS, Api, Direction, FieldContent, FieldSpec, FieldType, METADATA_RECORDS, header};
+use kraft_protocol::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
+use kraft_protocol::schema::{APIS, Api, FieldContent, FieldSpec, FieldType, METADATA_RECORDS, header};
+use kraft_protocol::util::Direction;
 
 use super::batches;
 use super::capture_writer::{CaptureWriter, End};

@@ -3,17 +3,13 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::reader::ByteReader;
-use kraft::internals::bytes::tape::Tape;
-use kraft::internals::decode::message::{DecodeContext, RecordsWanted, decode, decode_with_context};
-use kraft::internals::net::framing::Segment;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::net::sequence::SeqRange;
-use kraft::internals::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::internals::schema::{self, Direction};
-use kraft::internals::util::pdu::{ConnectionId, FrameRef};
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_protocol::bytes::{ByteReader, Tape};
+use kraft_protocol::decode::{DecodeContext, RecordsWanted, decode, decode_with_context};
+use kraft_protocol::schema;
+use kraft_protocol::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
+use kraft_protocol::util::{ConnectionId, Direction, FrameRef, Timestamp};
+use kraft_state::net::{Segment, SeqRange, Side};
 
 /// The version of the Fetch responses in [`decode_fetch_response`].
 pub const FETCH_VERSION: i16 = 12;

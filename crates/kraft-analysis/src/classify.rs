@@ -1,23 +1,20 @@
 //! Decides which protocol a TCP segment carries. Wireshark and the offline reader both ask, and then pass the data on
 //! accordingly.
 
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint};
+use kraft_state::net::ports::resembles_default_port;
+use kraft_state::net::{
+    ForeignProtocol, MAX_SIZE, RequestLikelihood, Route, Segment, SenderRole, Side, detect_foreign_protocol,
+    find_produce, is_kafka_connection, may_start_request, proxy, request_likelihood,
+};
+
 use super::Analysis;
 use super::conversation::is_expected_response;
-use crate::bytes::tape::Tape;
-use crate::net::framing::{ForeignProtocol, MAX_SIZE, Segment, detect_foreign_protocol, may_start_request};
-use crate::net::ports::resembles_default_port;
-use crate::net::proxy;
-use crate::net::recognize::{
-    RequestLikelihood, SenderRole, Side, find_produce, is_kafka_connection, request_likelihood,
-};
-use crate::net::route::Route;
-use crate::schema::Direction;
-use crate::util::name::Endpoint;
-use crate::util::pdu::ConnectionId;
 
 /// The protocol of the data in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SegmentProtocol {
+pub enum SegmentProtocol {
     /// Kafka. The data is split into PDUs.
     Kafka,
     /// TLS. The data is split into TLS records, like all that follows on its connection.
@@ -28,29 +25,30 @@ pub(crate) enum SegmentProtocol {
 
 /// A segment of a connection that is assumed to be Kafka.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct IncomingSegment<'a> {
+pub struct IncomingSegment<'a> {
     /// The payload.
-    pub(crate) segment: Segment<'a>,
-    pub(crate) connection: ConnectionId,
+    pub segment: Segment<'a>,
+    /// The connection that carries the segment.
+    pub connection: ConnectionId,
     /// The side that has sent the segment.
-    pub(crate) sender: Side,
+    pub sender: Side,
     /// The frame number.
-    pub(crate) frame: u32,
+    pub frame: u32,
     /// Whether the segment is seen for the first time.
-    pub(crate) is_first_pass: bool,
+    pub is_first_pass: bool,
     /// The port, if it is the only evidence that the connection is Kafka.
-    pub(crate) found_by_port: Option<u16>,
+    pub found_by_port: Option<u16>,
 }
 
 /// A quick check before [`Analysis::starts_kafka`]. Hardly any segment of another protocol passes it.
 #[inline]
-pub(crate) fn may_start_kafka(captured: &[u8]) -> bool {
+pub fn may_start_kafka(captured: &[u8]) -> bool {
     may_start_request(&captured[proxy::header_length(captured) as usize..])
 }
 
 impl Analysis {
     /// Adds a connection for the payload of the current frame.
-    pub(crate) fn add_connection(&mut self, route: &Route) -> ConnectionId {
+    pub fn add_connection(&mut self, route: &Route) -> ConnectionId {
         let tracked = self.tracked_route(route);
         let route = tracked.as_ref().unwrap_or(route);
         let id = self.state.add_connection(route.socket_addrs());
@@ -72,7 +70,7 @@ impl Analysis {
     /// [client](Analysis::set_client).
     ///
     /// Some responses look like requests, so data from the server never counts.
-    pub(crate) fn starts_kafka(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
+    pub fn starts_kafka(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
         let route = &self.tracked_route(route).unwrap_or(*route);
         if self.begins_with_request(route, segment, tape) {
             return true;
@@ -92,8 +90,7 @@ impl Analysis {
 
     /// Whether the current segment has the first request of a connection that began before the capture. Wireshark may
     /// have given such a connection to another dissector, because of a response or the middle of a message.
-    #[cfg(feature = "plugin")]
-    pub(crate) fn resumes_kafka(&self, payload: &Segment, tape: &mut Tape) -> bool {
+    pub fn resumes_kafka(&self, payload: &Segment, tape: &mut Tape) -> bool {
         let Some((stream, sender)) = self.current_stream() else {
             return false;
         };
@@ -145,13 +142,13 @@ impl Analysis {
     }
 
     /// Records which side is the client, after it has [started](Analysis::starts_kafka) a connection with a request.
-    pub(crate) fn set_client(&mut self, connection: ConnectionId, sender: Side) {
+    pub fn set_client(&mut self, connection: ConnectionId, sender: Side) {
         self.state.connection_mut(connection).client = Some(sender);
     }
 
     /// Tells requests from responses by their content, on a connection without addresses. `captured` starts with the
     /// size prefix, and `tape` is scratch space. Side A becomes the client. Call this only in the first pass.
-    pub(crate) fn infer_direction(&mut self, connection: ConnectionId, captured: &[u8], tape: &mut Tape) -> Direction {
+    pub fn infer_direction(&mut self, connection: ConnectionId, captured: &[u8], tape: &mut Tape) -> Direction {
         let connection = self.state.connection_mut(connection);
         connection.expected_client = Some(Side::A);
 
@@ -171,13 +168,13 @@ impl Analysis {
     }
 
     /// Whether requests were read on a connection without TLS. From then on, it is Kafka whatever its port is.
-    pub(crate) fn is_plaintext_kafka(&self, connection: ConnectionId) -> bool {
+    pub fn is_plaintext_kafka(&self, connection: ConnectionId) -> bool {
         self.state.connection(connection).is_plaintext()
     }
 
     /// Records whether a segment was truncated by the capture. Call this in the first pass, before any reassembly.
     #[inline]
-    pub(crate) fn on_segment(&mut self, connection: ConnectionId, segment: &Segment) {
+    pub fn on_segment(&mut self, connection: ConnectionId, segment: &Segment) {
         if segment.captured.len() < segment.length as usize {
             self.state.connection_mut(connection).transport.gaps.is_truncated = true;
             self.record_gap(connection);
@@ -195,7 +192,7 @@ impl Analysis {
     /// the segment. Returns `None` if the host has to pass the whole segment again, together with the next one.
     ///
     /// Call this only in the first pass; later passes use the recorded PDUs.
-    pub(crate) fn stray_bytes(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
+    pub fn stray_bytes(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
         if self.state.connection(connection).transport.flows[sender as usize].follows_gap(segment) {
             self.record_gap(connection);
         }
@@ -211,13 +208,13 @@ impl Analysis {
     }
 
     /// Whether the incomplete PDU in the last segment has to be passed again with the next one, whatever its size is.
-    pub(crate) fn has_candidate(&self, connection: ConnectionId, sender: Side) -> bool {
+    pub fn has_candidate(&self, connection: ConnectionId, sender: Side) -> bool {
         self.state.connection(connection).transport.flows[sender as usize].has_candidate()
     }
 
     /// Returns the length of the PROXY protocol header at the start of a segment, and the protocol of the data after it.
     #[inline]
-    pub(crate) fn classify_segment(&mut self, incoming: &IncomingSegment) -> (u32, SegmentProtocol) {
+    pub fn classify_segment(&mut self, incoming: &IncomingSegment) -> (u32, SegmentProtocol) {
         let header_length = proxy::header_length(incoming.segment.captured);
         (header_length, self.payload_protocol(incoming, header_length))
     }

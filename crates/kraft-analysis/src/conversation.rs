@@ -1,19 +1,17 @@
 //! Places a PDU in its conversation: finds its direction and its API, and matches a response with its request.
 
-use super::pdu::{Pass, Pdu, Summary};
-use crate::net::correlation::{CorrelationIdPrefix, Exchange};
-use crate::net::pdus::{PduHeader, PduKind};
-use crate::net::recognize::{
-    RequestLikelihood, direction, is_anonymous_request, is_kerberos_token, request_likelihood,
+use kraft_protocol::schema::messages::SASL_AUTHENTICATE_REQUEST;
+use kraft_protocol::schema::{self, header};
+use kraft_protocol::util::{Direction, PduId};
+use kraft_state::net::{
+    CorrelationIdPrefix, Exchange, PduHeader, PduKind, RequestLikelihood, direction, is_anonymous_request,
+    is_kerberos_token, request_likelihood,
 };
-use crate::schema::messages::SASL_AUTHENTICATE_REQUEST;
-use crate::schema::{self, Direction, header};
-use crate::state::State;
-use crate::state::connection::parties::SentClientId;
-use crate::state::connection::session::SaslTurn;
-use crate::state::connection::usage::{ReceivedResponse, is_regular_api, is_workload_api};
-use crate::state::connection::{Connection, PendingRequest};
-use crate::util::pdu::PduId;
+use kraft_state::{
+    Connection, PendingRequest, ReceivedResponse, SaslTurn, SentClientId, State, is_regular_api, is_workload_api,
+};
+
+use super::pdu::{Pass, Pdu, Summary};
 
 /// The byte offset of the API key and version in a request, after the size prefix.
 const REQUEST_API_AT: usize = 4;
@@ -285,7 +283,7 @@ fn detect_kind(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduK
 }
 
 /// Whether a PDU, if it is read as a response, has the correlation id of a request in flight.
-pub(super) fn is_expected_response(captured: &[u8], connection: &Connection) -> bool {
+pub(crate) fn is_expected_response(captured: &[u8], connection: &Connection) -> bool {
     i32_at(captured, RESPONSE_CORRELATION_ID_AT).is_some_and(|id| connection.exchanges.contains(id))
 }
 

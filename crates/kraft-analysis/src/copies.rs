@@ -1,24 +1,19 @@
 //! Decides whether a PDU is a copy of another one.
 //!
 //! The TCP headers show which connections are copies from the other side of a NAT. That a host is a TCP proxy, only a
-//! complete exchange can prove (see [`relay`](crate::net::relay)). Until then, what it forwards is merely suspected.
+//! complete exchange can prove (see [`RelayOutcome`]). Until then, what it forwards is merely suspected.
+
+use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint, PduId};
+use kraft_state::net::{Exchange, MessageHash, ProxyHost, RelayOutcome, Side, WatchedRequest};
+use kraft_state::{CopyStatus, PendingRequest, State, SuspectedPdu, is_workload_api};
 
 use super::conversation::NewPdu;
 use super::pdu::{Pdu, Summary};
-use crate::net::correlation::Exchange;
-use crate::net::recognize::Side;
-use crate::net::relay::{MessageHash, ProxyHost, RelayOutcome, WatchedRequest};
-use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
-use crate::state::State;
-use crate::state::connection::PendingRequest;
-use crate::state::connection::copies::{CopyStatus, SuspectedPdu};
-use crate::state::connection::usage::is_workload_api;
-use crate::util::name::Endpoint;
-use crate::util::pdu::{ConnectionId, Direction, PduId};
 
 /// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may
 /// forward the PDU, its hash is stored in `pending`.
-pub(super) fn classify(
+pub(crate) fn classify(
     summary: &Summary,
     new_pdu: &NewPdu,
     pdu: &Pdu,
@@ -130,7 +125,7 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
 
 /// Compares a ClientHello with those that were sent to a loopback address. Its random bytes (RFC 8446, section 4.1.2) prove
 /// a copy at once, also if the handshake fails or nothing is decrypted.
-pub(super) fn classify_client_hello(captured: &[u8], connection: ConnectionId, client: Side, state: &mut State) {
+pub(crate) fn classify_client_hello(captured: &[u8], connection: ConnectionId, client: Side, state: &mut State) {
     /// The offset at which the random bytes end in the record.
     const RANDOM_END: usize = 43;
 

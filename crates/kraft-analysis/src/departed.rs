@@ -1,12 +1,11 @@
 //! Decides when departed clients and empty groups are evicted, and keeps those that a diagnosis needs.
 
 use foldhash::HashSet;
+use kraft_diagnosis::{Concern, checks};
+use kraft_protocol::util::ConnectionId;
+use kraft_state::ClientsAndGroups;
 
 use super::Analysis;
-use crate::checks;
-use crate::diagnosis::eviction::Concern;
-use crate::state::departed::ClientsAndGroups;
-use crate::util::pdu::ConnectionId;
 
 /// The number of departed clients that are kept, and of empty groups.
 const MAX_DEPARTED: usize = 2_000;
@@ -14,7 +13,7 @@ const MAX_DEPARTED: usize = 2_000;
 impl Analysis {
     /// Evicts the departed clients and empty groups beyond the limit, if the state has grown since the last time.
     #[inline]
-    pub(super) fn limit_departed(&mut self) {
+    pub(crate) fn limit_departed(&mut self) {
         if self.evicts_departed && self.state.population() > MAX_DEPARTED.max(self.population_to_check) {
             self.evict_departed(MAX_DEPARTED);
             let population = self.state.population();
@@ -54,7 +53,7 @@ impl Analysis {
     }
 
     /// The connections that may show, even after their close, how a client has failed.
-    pub(crate) fn connections_with_evidence(&self) -> HashSet<ConnectionId> {
+    pub fn connections_with_evidence(&self) -> HashSet<ConnectionId> {
         if !self.engine.depth.prepares_report() {
             return HashSet::default();
         }

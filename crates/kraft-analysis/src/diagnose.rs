@@ -4,49 +4,30 @@
 
 use std::ops::Deref;
 
+use kraft_diagnosis::Engine;
+use kraft_diagnosis::checks::{self, BatchChecker, Context};
+use kraft_protocol::bytes::{ByteRange, FieldIndex, StructView, Tape};
+use kraft_protocol::decode::ForwardedMessage;
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::schema::{self, MessageSpec};
+use kraft_protocol::util::{Direction, PduRef, TimeDelta};
+use kraft_state::facts::{
+    ApiVersions, ClientKey, Facts, FetchConfig, FetchedPartition, ForwardedClient, GroupRequest, GroupResponse,
+    HeartbeatRequest, HeartbeatResponse, MessageContent, Registration, RequestInfo, ResponseErrors, SaslStep,
+    TopicIdFields, fetch, group, log, quorum, read_partitions,
+};
+use kraft_state::net::{Exchange, ForwardedHeader, PduKind, Side, detect_foreign_protocol, expects_no_response};
+use kraft_state::thresholds::STALE;
+use kraft_state::{
+    Connection, MessageTimes, PendingRequest, RoleEvidence, State, ThrottleDoubt, apply_message, count_with_example,
+    raft, update_accounts, update_latency, update_progress, update_role,
+};
+
 use super::conversation::{NewPdu, count_header};
 use super::pdu::{Pdu, Summary};
 use super::settle::{settle, settle_copy};
 use super::violations::DecodedPdu;
 use super::{copies, events};
-use crate::bytes::tape::{ByteRange, FieldIndex, StructView, Tape};
-use crate::checks;
-use crate::checks::context::Context;
-use crate::checks::protocol::batches::BatchChecker;
-use crate::decode::message::ForwardedMessage;
-use crate::diagnosis::engine::Engine;
-use crate::facts::client::{ClientKey, ForwardedClient};
-use crate::facts::errors::ResponseErrors;
-use crate::facts::fetch::{self, FetchConfig, FetchedPartition};
-use crate::facts::group::{self, GroupRequest, GroupResponse};
-use crate::facts::message::{Facts, MessageContent, RequestInfo};
-use crate::facts::metadata::TopicIdFields;
-use crate::facts::partitions::read_partitions;
-use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, Registration};
-use crate::facts::sasl::SaslStep;
-use crate::facts::versions::ApiVersions;
-use crate::facts::{log, quorum};
-use crate::net::correlation::Exchange;
-use crate::net::framing::detect_foreign_protocol;
-use crate::net::pdus::{ForwardedHeader, PduKind};
-use crate::net::recognize::{Side, expects_no_response};
-use crate::schema::messages::*;
-use crate::schema::{self, Direction, MessageSpec};
-use crate::state::State;
-use crate::state::capture::coverage::count_with_example;
-use crate::state::cluster::raft;
-use crate::state::connection::Connection;
-use crate::state::connection::PendingRequest;
-use crate::state::connection::update_role::{self, RoleEvidence};
-use crate::state::connection::validation::ThrottleDoubt;
-use crate::state::latency::tracker::MessageTimes;
-use crate::state::latency::update_latency;
-use crate::state::partition::update_accounts;
-use crate::state::partition::update_progress;
-use crate::state::update::apply_message;
-use crate::thresholds::STALE;
-use crate::util::pdu::PduRef;
-use crate::util::time::TimeDelta;
 
 /// Processes the message in a new PDU, and the message that it forwards if it is an Envelope. A request is then stored
 /// until its response arrives. A copy of another PDU changes nothing outside its own connection.

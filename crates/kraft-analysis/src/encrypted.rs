@@ -2,20 +2,11 @@
 
 use std::net::IpAddr;
 
-use crate::checks::context::NetworkEvent;
-use crate::checks::endpoint;
-use crate::checks::endpoint::addresses::on_name_resolved;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::finding::Occasion;
-use crate::diagnosis::recorder::Recorder;
-use crate::net::dns::{DnsKind, DnsMessage};
-use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
-use crate::state::State;
-use crate::state::client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
-use crate::state::latency::update_latency;
-use crate::util::name::{Endpoint, Name, NameKind};
-use crate::util::pdu::{ConnectionId, FrameRef};
+use kraft_diagnosis::checks::{NetworkEvent, endpoint, on_name_resolved};
+use kraft_diagnosis::{Component, Engine, Occasion, Recorder};
+use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, NameKind};
+use kraft_state::net::{DnsKind, DnsMessage, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
+use kraft_state::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, State, SuspectName, update_latency};
 
 /// The recorder for the connections from a host to a server.
 fn recorder<'a>(
@@ -33,7 +24,7 @@ fn recorder<'a>(
 }
 
 /// Processes an encrypted response of a server.
-pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, engine: &mut Engine) {
+pub(crate) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, engine: &mut Engine) {
     if let Some(session) = state.connection(id).undecrypted() {
         update_latency::on_encrypted_response(id, session.client, at, state);
     }
@@ -67,7 +58,7 @@ pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, eng
 
 /// Records that the client has abandoned an encrypted request, or that the request was lost on an idle connection: TCP
 /// retransmits it in vain, or gets a reset.
-pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, state: &mut State) {
+pub(crate) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, state: &mut State) {
     let connection = state.connection(id);
     let Some(session) = connection.undecrypted_without_gaps() else {
         return;
@@ -118,18 +109,18 @@ pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
 }
 
 /// A failed DNS lookup of a name that a broker may have advertised.
-pub(super) struct UnresolvedBroker {
+pub(crate) struct UnresolvedBroker {
     /// The event for the checks.
-    pub(super) event: NetworkEvent,
+    pub(crate) event: NetworkEvent,
     /// The host that has looked up the name.
-    pub(super) client: Endpoint,
+    pub(crate) client: Endpoint,
     /// The broker from which the client may have received the name.
-    pub(super) server: Endpoint,
+    pub(crate) server: Endpoint,
 }
 
 /// Processes a DNS response. `hosts` are its sender and its receiver. Returns `None` unless the name does not exist and a broker may
 /// have advertised it.
-pub(super) fn on_dns_response(
+pub(crate) fn on_dns_response(
     response: &DnsMessage,
     hosts: [IpAddr; 2],
     at: FrameRef,

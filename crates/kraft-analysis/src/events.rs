@@ -3,30 +3,25 @@
 use std::iter;
 use std::net::IpAddr;
 
+use kraft_diagnosis::Engine;
+use kraft_diagnosis::checks::{self, EventContext, NetworkEvent};
+use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, Timestamp};
+use kraft_state::facts::ClientKey;
+use kraft_state::net::tls::{TlsEvent, has_application_data};
+use kraft_state::net::{
+    DnsMessage, ForeignProtocol, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, Segment, Side, TcpEvent, TcpFrame, seen,
+};
+use kraft_state::{Closing, Connection, State};
+
 use super::pdu::Pdu;
 use super::{copies, encrypted};
-use crate::checks;
-use crate::checks::context::{EventContext, NetworkEvent};
-use crate::diagnosis::engine::Engine;
-use crate::facts::client::ClientKey;
-use crate::net::dns::DnsMessage;
-use crate::net::framing::{ForeignProtocol, Segment};
-use crate::net::recognize::Side;
-use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
-use crate::net::tls::{TlsEvent, has_application_data};
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::state::connection::transport::Closing;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{ConnectionId, FrameRef, PduId};
-use crate::util::time::Timestamp;
 
 /// A TCP segment that begins with a TLS record.
 #[derive(Clone, Copy, Debug)]
 pub struct TlsSegment<'a> {
     /// The payload.
     pub segment: Segment<'a>,
-    /// The id that [`State::add_connection`](crate::state::State::add_connection) has returned.
+    /// The id that [`State::add_connection`](kraft_state::State::add_connection) has returned.
     pub connection: ConnectionId,
     /// The frame that contains the segment.
     pub frame: FrameRef,

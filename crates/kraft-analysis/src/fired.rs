@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use kraft_diagnosis::{Certainty, LoggedFinding, without_hedge};
+use kraft_protocol::util::RedactableText;
+
 use super::Analysis;
-use crate::diagnosis::finding::LoggedFinding;
-use crate::diagnosis::sentence::{Certainty, without_hedge};
-use crate::util::name::RedactableText;
 
 /// The words of a rule about one place in a capture.
 #[derive(Clone, Debug, Default)]

@@ -1,18 +1,17 @@
 //! Writes the text of Wireshark's Info column.
 
+use kraft_diagnosis::ExpertItem;
+use kraft_protocol::bytes::{Fault, Severity, StructView, Tape, TapeEvent};
+use kraft_protocol::schema;
+use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
+use kraft_protocol::summary::{self, SentRecords, SummaryContext};
+use kraft_protocol::util::Direction;
+use kraft_protocol::util::text::write_number;
+use kraft_state::net::PduKind;
+use kraft_state::{RequestAppends, State};
+
 use super::Analysis;
 use super::pdu::Summary;
-use crate::bytes::expert::Severity;
-use crate::bytes::fault::Fault;
-use crate::bytes::tape::{StructView, Tape, TapeEvent};
-use crate::diagnosis::log::ExpertItem;
-use crate::net::pdus::PduKind;
-use crate::schema::messages::PRODUCE_RESPONSE;
-use crate::schema::{self, Direction};
-use crate::state::State;
-use crate::state::partition::appends::RequestAppends;
-use crate::summary::{self, SentRecords, SummaryContext};
-use crate::util::text::write_number;
 
 impl Summary {
     /// Writes the line for the Info column: [`Summary::write_info`], plus the cause of an error if the rest of the

@@ -1,7 +1,17 @@
 //! The single entry point of the analysis.
 //!
 //! The Wireshark plugin and the offline reader both pass in PDUs and TCP, TLS and DNS events. Both get the same tape and
-//! the same problems.
+//! the same problems. This crate owns the order of the steps: decode a message, read its facts, check them, and update
+//! the state.
+//!
+//! # Invariants
+//!
+//! - **Checks see the state before the message.** Where one message takes many steps, such as a response with metadata
+//!   records, the update lists them as `Transition`s, which are checked afterwards.
+//! - **Nobody reads a message that follows its receiver's close** (`Pdu::is_too_late`). It is no success, delivers no records,
+//!   and shows no current offset. A late Produce response still proves an append.
+
+#![forbid(unsafe_code)]
 
 mod classify;
 mod conversation;
@@ -10,8 +20,7 @@ mod departed;
 mod diagnose;
 mod encrypted;
 mod events;
-#[cfg(feature = "internals")]
-pub mod fired;
+mod fired;
 mod generated;
 mod info;
 mod pdu;
@@ -21,34 +30,24 @@ mod snapshot;
 mod tcp;
 mod violations;
 
+pub use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
+pub use events::TlsSegment;
+pub use fired::RuleWords;
+pub use generated::current_format_field;
+pub use pdu::{Pass, Pdu, Summary};
+
 use std::net::IpAddr;
 
 use foldhash::HashSet;
+use kraft_diagnosis::checks::{self, BatchChecker, outstanding_request};
+use kraft_diagnosis::{AnalysisDepth, Engine, Evidence, ExpertItem, JudgedCapture, Site};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::schema::messages::METADATA_REQUEST;
+use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, PduRef, TextSink, Timestamp};
+use kraft_state::net::{DnsKind, DnsMessage, RecentDnsMessages, SnapLength};
+use kraft_state::{Occurrences, State, may_be_sought_name};
 
 use self::tcp::CurrentSegment;
-use crate::bytes::tape::Tape;
-use crate::checks;
-use crate::checks::endpoint::unanswered::outstanding_request;
-use crate::checks::protocol::batches::BatchChecker;
-use crate::diagnosis::depth::AnalysisDepth;
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::log::{ExpertItem, Site};
-use crate::diagnosis::problems::JudgedCapture;
-use crate::diagnosis::rule::Evidence;
-use crate::net::dns::{DnsKind, DnsMessage, RecentDnsMessages};
-use crate::net::framing::SnapLength;
-use crate::schema::messages::METADATA_REQUEST;
-use crate::state::State;
-use crate::state::endpoint::unidentified::may_be_sought_name;
-use crate::state::occurrences::Occurrences;
-use crate::util::name::TextSink;
-use crate::util::pdu::{ConnectionId, Direction, FrameRef, PduId, PduRef};
-use crate::util::time::Timestamp;
-
-pub(crate) use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
-pub use events::TlsSegment;
-pub(crate) use generated::current_format_field;
-pub use pdu::{Pass, Pdu, Summary};
 
 /// Everything that is known about a capture. The first pass fills it.
 #[derive(Debug, Default)]
@@ -60,15 +59,15 @@ pub struct Analysis {
     /// The checker of record batches, whose violations only a report shows.
     batches: BatchChecker,
     /// Whether the user has turned off the reassembly of messages from TCP segments.
-    pub(crate) is_reassembly_off: bool,
+    pub is_reassembly_off: bool,
     /// The snap length, for a caller that cannot reassemble truncated segments.
-    pub(crate) snap: SnapLength,
+    pub snap: SnapLength,
     /// The TCP segment of the current frame, in the first pass.
     segment: Option<CurrentSegment>,
     /// The last DNS messages, to recognize their duplicates.
     recent_dns: RecentDnsMessages,
     /// Whether departed clients and empty groups are evicted. The plugin keeps them, because a later pass reads them.
-    pub(crate) evicts_departed: bool,
+    pub evicts_departed: bool,
     /// The [population](State::population) beyond which the departed are counted again.
     population_to_check: usize,
 }
@@ -85,7 +84,7 @@ impl Analysis {
     }
 
     /// Skips the report and the latency breakdown, which no export shows. The rules stay on: *Not read* depends on them.
-    pub(crate) fn limit_to_export(&mut self) {
+    pub fn limit_to_export(&mut self) {
         self.engine.depth = AnalysisDepth::MessageRules;
         self.state.latency.is_skipped = true;
     }
@@ -142,7 +141,7 @@ impl Analysis {
     }
 
     /// Returns to the time that the capture has reached, after data from earlier frames was dissected.
-    pub(crate) fn catch_up(&mut self) {
+    pub fn catch_up(&mut self) {
         self.state.now = self.state.capture.clock.now().unwrap_or(self.state.now);
     }
 
@@ -153,7 +152,7 @@ impl Analysis {
     }
 
     /// Processes a DNS message. `hosts` are its sender and its receiver; `None` if the network layer is not IP.
-    pub(crate) fn on_dns_message(&mut self, bytes: &[u8], hosts: Option<[IpAddr; 2]>, at: FrameRef) {
+    pub fn on_dns_message(&mut self, bytes: &[u8], hosts: Option<[IpAddr; 2]>, at: FrameRef) {
         let (Some(message), Some(hosts)) = (DnsMessage::parse(bytes), hosts) else {
             return;
         };
@@ -179,7 +178,7 @@ impl Analysis {
 
     /// Whether a request on the connection becomes a problem if it never gets a response. Evicting the connection now
     /// would lose that problem.
-    pub(crate) fn has_outstanding_request(&self, connection: ConnectionId) -> bool {
+    pub fn has_outstanding_request(&self, connection: ConnectionId) -> bool {
         outstanding_request(self.state.connection(connection)).is_some()
     }
 
@@ -187,7 +186,7 @@ impl Analysis {
     ///
     /// A caller that makes no later pass calls this now and then, between two frames. The predicate says which
     /// connections it still tracks.
-    pub(crate) fn evict_history(&mut self, is_connection_active: impl Fn(ConnectionId) -> bool) {
+    pub fn evict_history(&mut self, is_connection_active: impl Fn(ConnectionId) -> bool) {
         self.state.evict_connections(is_connection_active);
 
         let needed = self.needed_pdus();
@@ -220,12 +219,12 @@ impl Analysis {
     }
 
     /// Judges the episodes as if the capture ended now.
-    pub(crate) fn judge(&self) -> JudgedCapture<'_> {
+    pub fn judge(&self) -> JudgedCapture<'_> {
         JudgedCapture::new(checks::at_end(&self.engine, &self.state), &self.state)
     }
 
     /// An estimate of the work in [`judge`](Analysis::judge): the number of things that it looks at.
-    pub(crate) fn judgment_cost(&self) -> u64 {
+    pub fn judgment_cost(&self) -> u64 {
         /// An episode is copied, sorted and put into words.
         const EPISODE_WEIGHT: usize = 10;
 

@@ -1,19 +1,14 @@
 //! The input of dissection, and its result.
 
-use crate::bytes::fault::Fault;
-use crate::bytes::tape::{FieldId, LocatedFault, StructView, Tape};
-use crate::decode::message::{ForwardedMessage, RecordsWanted};
-use crate::net::pdus::PduKind;
-use crate::net::recognize::Side;
-use crate::schema::messages::{
+use kraft_protocol::bytes::{Fault, FieldId, LocatedFault, StructView, Tape};
+use kraft_protocol::decode::{ForwardedMessage, RecordsWanted};
+use kraft_protocol::schema::messages::{
     API_VERSIONS_RESPONSE, METADATA_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE,
 };
-use crate::schema::{self, Direction, MessageSpec, header};
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::state::connection::validation::ThrottleDoubt;
-use crate::util::pdu::{ConnectionId, FrameRef, PduId};
-use crate::util::time::TimeDelta;
+use kraft_protocol::schema::{self, MessageSpec, header};
+use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, TimeDelta};
+use kraft_state::net::{PduKind, Side};
+use kraft_state::{Connection, State, ThrottleDoubt};
 
 /// A PDU and its position in the capture.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +20,7 @@ pub struct Pdu<'a> {
     pub length: u32,
     /// The frame that completes the PDU.
     pub frame: FrameRef,
-    /// The id that [`State::add_connection`](crate::state::State::add_connection) has returned.
+    /// The id that [`State::add_connection`](kraft_state::State::add_connection) has returned.
     pub connection: ConnectionId,
     /// The side that sent the PDU.
     pub sender: Side,
@@ -42,7 +37,7 @@ impl Pdu<'_> {
     ///
     /// Such a request is never processed. Such a response does not reach the client, and may have been under way for
     /// long: it shows what the server has done, but not its current state.
-    pub(crate) fn is_too_late(&self, connection: &Connection) -> bool {
+    pub fn is_too_late(&self, connection: &Connection) -> bool {
         let closed_in = connection.closing_frame_of(self.sender.other());
         closed_in.is_some_and(|frame| frame < self.frame.frame)
     }
@@ -92,7 +87,7 @@ impl Summary {
     }
 
     /// The side of the client, given the side that has sent this PDU.
-    pub(crate) fn client_side(&self, sender: Side) -> Side {
+    pub fn client_side(&self, sender: Side) -> Side {
         match self.direction {
             Direction::Request => sender,
             Direction::Response => sender.other(),
@@ -116,7 +111,7 @@ impl Summary {
     /// The fields of the body that may be used as evidence. Returns `None` if the body is malformed or was not decoded.
     ///
     /// Servers disagree about the layout of an ApiVersions response with an error, so only its error code counts.
-    pub(crate) fn evidence<'a>(&self, pdu: &'a [u8], tape: &'a Tape) -> Option<StructView<'a>> {
+    pub fn evidence<'a>(&self, pdu: &'a [u8], tape: &'a Tape) -> Option<StructView<'a>> {
         const ERROR_CODE: u16 = API_VERSIONS_RESPONSE.ord("ErrorCode");
 
         let body = self.body?;
@@ -133,7 +128,7 @@ impl Summary {
 
     /// Whether the throttle time of this response may be used as evidence. If the response has trailing bytes, it may
     /// have been misread, so a client must have paused for an earlier one.
-    pub(crate) fn has_credible_throttle(&self, tape: &Tape, connection: &Connection) -> bool {
+    pub fn has_credible_throttle(&self, tape: &Tape, connection: &Connection) -> bool {
         if let ThrottleDoubt::ConfirmedBy(request) = connection.validation.throttle_doubt {
             if self.id > Some(request) {
                 return true;
@@ -171,6 +166,6 @@ impl Summary {
 
 /// The first fault that keeps a real peer from parsing the message on a tape. Faults inside of records do not.
 #[inline]
-pub(super) fn first_fatal_fault(tape: &Tape) -> Option<LocatedFault> {
+pub(crate) fn first_fatal_fault(tape: &Tape) -> Option<LocatedFault> {
     tape.find_fault(schema::holds_records, Fault::is_rejected)
 }

@@ -1,20 +1,18 @@
 //! Decodes the bytes of a PDU, with what the state knows about its conversation.
 
+use kraft_protocol::bytes::{ByteReader, Fault, StopReason, StructView, Tape};
+use kraft_protocol::decode::{
+    AssignedOffset, ChunkStart, DecodeContext, EchoedSecrets, add_undecoded, decode_header_and_body, decode_size_prefix,
+};
+use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
+use kraft_protocol::schema::{self, header};
+use kraft_protocol::util::Direction;
+use kraft_state::State;
+use kraft_state::net::{PduKind, detect_foreign_protocol};
 use smallvec::SmallVec;
 
 use super::pdu::{Pass, Pdu, Summary, first_fatal_fault};
 use super::snapshot;
-use crate::bytes::fault::{Fault, StopReason};
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::{StructView, Tape};
-use crate::decode::echoed_secrets::EchoedSecrets;
-use crate::decode::message::{AssignedOffset, ChunkStart, DecodeContext, add_undecoded};
-use crate::decode::pdu::{decode_header_and_body, decode_size_prefix};
-use crate::net::framing::detect_foreign_protocol;
-use crate::net::pdus::PduKind;
-use crate::schema::messages::{FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
-use crate::schema::{self, Direction, header};
-use crate::state::State;
 
 /// Decodes the bytes of a PDU onto the tape, and adds the decoded message types to `summary`.
 pub(crate) fn decode_pdu(

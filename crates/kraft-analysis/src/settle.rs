@@ -1,25 +1,24 @@
-//! Enters each PDU into the [account of bytes](crate::state::capture::coverage::ByteAccount).
+//! Enters each PDU into the [account of bytes](kraft_state::ByteAccount).
+
+use kraft_protocol::schema;
+use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
+use kraft_protocol::util::Direction;
+use kraft_state::net::{PduKind, detect_foreign_protocol};
+use kraft_state::thresholds::PATIENCE;
+use kraft_state::{Connection, State, UnreadExample, UnreadReason};
 
 use super::pdu::{Pdu, Summary};
 use super::violations::DecodedPdu;
-use crate::net::framing::detect_foreign_protocol;
-use crate::net::pdus::PduKind;
-use crate::schema::messages::API_VERSIONS_REQUEST;
-use crate::schema::{self, Direction};
-use crate::state::State;
-use crate::state::capture::coverage::{UnreadExample, UnreadReason};
-use crate::state::connection::Connection;
-use crate::thresholds::PATIENCE;
 
 /// Settles the bytes of a PDU that is a copy of another one.
-pub(super) fn settle_copy(pdu: &Pdu, state: &mut State) {
+pub(crate) fn settle_copy(pdu: &Pdu, state: &mut State) {
     let bytes = pdu.captured.len() as u64;
     state.connection_mut(pdu.connection).transport.read[pdu.sender as usize].settled += bytes;
     state.capture.coverage.settled.copies += bytes;
 }
 
 /// Settles the bytes of a PDU after its checks. If they are no known message, only the end of the capture tells why.
-pub(super) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
+pub(crate) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
     let DecodedPdu { summary, pdu, .. } = *decoded;
     let bytes = pdu.captured.len() as u64;
     let sender = pdu.sender as usize;

@@ -1,14 +1,14 @@
 //! Prepares the chunks of metadata snapshots for decoding. A chunk can be cut anywhere, even inside a batch, so decoding
 //! depends on the previous chunks.
 
+use kraft_protocol::bytes::{BatchPart, FieldValue, StructView, Tape};
+use kraft_protocol::decode::ChunkStart;
+use kraft_protocol::schema::messages::FETCH_SNAPSHOT_RESPONSE as RESPONSE;
+use kraft_protocol::util::PduId;
+use kraft_state::State;
+use kraft_state::net::{ChunkBeginning, SnapshotChunk, SnapshotKey, bytes_to_complete_batch};
+
 use super::pdu::{Pass, Pdu};
-use crate::bytes::fault::BatchPart;
-use crate::bytes::tape::{FieldValue, StructView, Tape};
-use crate::decode::message::ChunkStart;
-use crate::net::snapshots::{ChunkBeginning, SnapshotChunk, SnapshotKey, bytes_to_complete_batch};
-use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE as RESPONSE;
-use crate::state::State;
-use crate::util::pdu::PduId;
 
 /// Finds the chunk in a FetchSnapshot response. Kafka requests only one partition at a time.
 ///

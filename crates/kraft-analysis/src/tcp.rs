@@ -4,21 +4,15 @@
 //! with [`Analysis::on_frame`].
 //! The checks for TCP events run at that end, so that they see the messages of the same segment.
 
+use kraft_protocol::util::{ConnectionId, FrameRef};
+use kraft_state::net::{DecryptionOutcome, Route, Side, TcpFrame, TcpHeader, TcpStream, TimedSegment, TrackedSegment};
+use kraft_state::{State, SurveyedSegment, update_latency};
+
 use super::{Analysis, events};
-use crate::net::decryption::DecryptionOutcome;
-use crate::net::recognize::Side;
-use crate::net::route::Route;
-use crate::net::streams::{TcpStream, TrackedSegment};
-use crate::net::tcp::{TcpFrame, TcpHeader};
-use crate::net::tcp_timing::TimedSegment;
-use crate::state::State;
-use crate::state::endpoint::survey::SurveyedSegment;
-use crate::state::latency::update_latency;
-use crate::util::pdu::{ConnectionId, FrameRef};
 
 /// The segment whose payload is being dissected.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct CurrentSegment {
+pub(crate) struct CurrentSegment {
     header: TcpHeader,
     tracked: TrackedSegment,
 }
@@ -29,13 +23,13 @@ impl CurrentSegment {
         self.tracked.duplicate.is_some()
     }
 
-    pub(super) const fn frame(&self) -> FrameRef {
+    pub(crate) const fn frame(&self) -> FrameRef {
         self.tracked.frame
     }
 
     /// Whether the time of the frame shows how far the capture has come. A duplicate from another machine has another
     /// clock.
-    pub(super) const fn tells_time(&self) -> bool {
+    pub(crate) const fn tells_time(&self) -> bool {
         !self.is_duplicate() && self.tracked.translated_duplicate.is_none() && !self.tracked.analysis.is_old
     }
 }
@@ -68,7 +62,7 @@ impl Analysis {
     }
 
     /// Passes the current segment to the survey, unless its stream is dissected. `captured` is its payload.
-    pub(crate) fn survey_segment(&mut self, captured: &[u8]) {
+    pub fn survey_segment(&mut self, captured: &[u8]) {
         let Some(CurrentSegment { header, tracked }) = &self.segment else {
             return;
         };
@@ -90,7 +84,7 @@ impl Analysis {
     }
 
     /// Stops following the TLS of a stream, because its plaintext is not Kafka.
-    pub(crate) fn release_tls(&mut self, index: u32) {
+    pub fn release_tls(&mut self, index: u32) {
         let stream = self.state.connections.streams.stream_mut(index);
         stream.is_surveyed = true;
         self.state.endpoints.survey.on_dissected(index, stream);
@@ -100,7 +94,7 @@ impl Analysis {
     }
 
     /// Records what the offline reader could not decrypt of a stream, up to this frame. A record that fails is a gap.
-    pub(crate) fn on_decryption(&mut self, stream: u32, outcome: DecryptionOutcome, frame: FrameRef) {
+    pub fn on_decryption(&mut self, stream: u32, outcome: DecryptionOutcome, frame: FrameRef) {
         let stream = self.state.connections.streams.stream_mut(stream);
         let previous = stream.decryption.replace(outcome).unwrap_or_default();
         if let (Some(id), true) = (stream.connection, outcome.failed_records > previous.failed_records) {
@@ -142,21 +136,21 @@ impl Analysis {
     }
 
     /// Whether the current segment belongs to the stream with this index.
-    pub(crate) fn is_in_stream(&self, index: u32) -> bool {
+    pub fn is_in_stream(&self, index: u32) -> bool {
         self.segment
             .as_ref()
             .is_some_and(|segment| segment.tracked.stream == index)
     }
 
     /// The stream and the sender of the current segment. Returns `None` if the frame has no TCP header.
-    pub(super) fn current_stream(&self) -> Option<(&TcpStream, Side)> {
+    pub(crate) fn current_stream(&self) -> Option<(&TcpStream, Side)> {
         let tracked = &self.segment.as_ref()?.tracked;
         Some((self.state.connections.streams.get(tracked.stream)?, tracked.sender))
     }
 
     /// The route of the current segment, which knows about the handshake. Returns `None` if a payload with this `route`
     /// did not come in that segment, as in a file of exported PDUs.
-    pub(super) fn tracked_route(&self, route: &Route) -> Option<Route> {
+    pub(crate) fn tracked_route(&self, route: &Route) -> Option<Route> {
         let (stream, _) = self.current_stream()?;
         let of_segment = stream.route(route.sender);
         if of_segment.hosts == route.hosts && of_segment.ports == route.ports {
@@ -170,8 +164,7 @@ impl Analysis {
     ///
     /// Wireshark does that if its TCP analysis or its reassembly is off. Such bytes get a connection of their own, where
     /// they are decoded without being counted, and cannot disturb the framing of `connection`.
-    #[cfg(feature = "plugin")]
-    pub(crate) fn connection_of_payload(&mut self, connection: ConnectionId) -> ConnectionId {
+    pub fn connection_of_payload(&mut self, connection: ConnectionId) -> ConnectionId {
         let segment = self.segment.as_ref();
         if segment.is_some_and(|segment| segment.tracked.is_repeated()) {
             self.state.connection_for_repeats(connection)
@@ -181,7 +174,7 @@ impl Analysis {
     }
 
     /// Applies the checks to the TCP event of the current segment, if there is one, and forgets the segment.
-    pub(super) fn finish_tcp_segment(&mut self) {
+    pub(crate) fn finish_tcp_segment(&mut self) {
         let Some(segment) = self.segment.take() else { return };
         let tracked = &segment.tracked;
         let Some(stream) = self.state.connections.streams.get(tracked.stream) else {

@@ -1,42 +1,35 @@
 //! Applies the protocol checks to a new PDU, and reports their violations.
 
-use super::conversation::NewPdu;
-use super::pdu::{Pdu, Summary, first_fatal_fault};
-use crate::bytes::fault::{Fault, StopReason};
-use crate::bytes::tape::{DecodeStop, StructView, Tape};
-use crate::checks::protocol::batches::BatchChecker;
-use crate::checks::protocol::context::CheckedPdu;
-use crate::checks::protocol::versions;
-use crate::checks::protocol::{self, encoding, metadata, order, partitions, values};
-use crate::decode::records::{BatchOrigin, RecordSample};
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::PeerReaction;
-use crate::facts::partitions::PartitionEntry;
-use crate::net::pdus::PduKind;
-use crate::schema::Direction;
-use crate::schema::messages::{
+use kraft_diagnosis::checks::protocol::{self, encoding, metadata, order, partitions, values, versions};
+use kraft_diagnosis::checks::{BatchChecker, CheckedPdu};
+use kraft_diagnosis::{Engine, Finding, PeerReaction};
+use kraft_protocol::bytes::{DecodeStop, Fault, StopReason, StructView, Tape};
+use kraft_protocol::decode::records::{BatchOrigin, RecordSample};
+use kraft_protocol::schema::messages::{
     FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SASL_AUTHENTICATE_REQUEST,
 };
-use crate::state::State;
-use crate::state::connection::validation::LastViolation;
-use crate::state::connection::{PendingRequest, RequestedPartitions};
-use crate::util::pdu::{FindingId, PduRef};
+use kraft_protocol::util::{Direction, FindingId, PduRef};
+use kraft_state::facts::PartitionEntry;
+use kraft_state::net::PduKind;
+use kraft_state::{LastViolation, PendingRequest, RequestedPartitions, State};
+
+use super::conversation::NewPdu;
+use super::pdu::{Pdu, Summary, first_fatal_fault};
 
 /// A PDU that the first pass has just decoded.
 #[derive(Clone, Copy)]
-pub(super) struct DecodedPdu<'a> {
-    pub(super) summary: &'a Summary,
-    pub(super) new_pdu: &'a NewPdu,
-    pub(super) pdu: &'a Pdu<'a>,
-    pub(super) tape: &'a Tape,
+pub(crate) struct DecodedPdu<'a> {
+    pub(crate) summary: &'a Summary,
+    pub(crate) new_pdu: &'a NewPdu,
+    pub(crate) pdu: &'a Pdu<'a>,
+    pub(crate) tape: &'a Tape,
     /// The partitions in a Produce or Fetch message, which are read once for all checks and updates.
-    pub(super) partitions: &'a [PartitionEntry<'a>],
+    pub(crate) partitions: &'a [PartitionEntry<'a>],
 }
 
 impl DecodedPdu<'_> {
     /// Checks everything but the batches. For a request, fills in what the check of its response needs.
-    pub(super) fn check(&self, pending: &mut PendingRequest, state: &mut State, engine: &mut Engine) {
+    pub(crate) fn check(&self, pending: &mut PendingRequest, state: &mut State, engine: &mut Engine) {
         if self.summary.kind == PduKind::Stray {
             return self.check_stray_bytes(state, engine);
         }
@@ -193,7 +186,7 @@ impl DecodedPdu<'_> {
 
     /// Checks the batches in the message, if it has any. Only a report needs this. Returns whether records that should
     /// have been checked exceed the budget of the message.
-    pub(super) fn check_batches(
+    pub(crate) fn check_batches(
         &self,
         checker: &mut BatchChecker,
         pending: &mut PendingRequest,
@@ -248,7 +241,7 @@ impl DecodedPdu<'_> {
     }
 
     /// Whether a limit has kept fields or metadata records from being decoded, which the analysis would have read.
-    pub(super) fn exceeds_limits(&self) -> bool {
+    pub(crate) fn exceeds_limits(&self) -> bool {
         let is_limit = |stop: DecodeStop| matches!(stop.reason, StopReason::Fault(fault) if fault.is_limit());
         self.tape.lacks_metadata_records || self.tape.stop().is_some_and(is_limit)
     }

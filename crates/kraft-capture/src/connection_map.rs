@@ -4,18 +4,16 @@
 use std::net::{IpAddr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
+use kraft_analysis::{Pdu, Summary};
+use kraft_protocol::bytes::{FieldValue, Tape, payload};
+use kraft_protocol::schema::values::ValueNames;
+use kraft_protocol::schema::{self, subject};
+use kraft_protocol::util::{Cache, Endpoint, Name, NameTable};
+use kraft_report::TappedPdu;
+use kraft_state::State;
+use kraft_state::facts::{ClientKey, TopicIdFields};
 
 use super::dissect::FrameContent;
-use crate::analysis::{Pdu, Summary};
-use crate::bytes::tape::{FieldValue, Tape, payload};
-use crate::facts::client::ClientKey;
-use crate::facts::metadata::TopicIdFields;
-use crate::report::selection::TappedPdu;
-use crate::schema::values::ValueNames;
-use crate::schema::{self, subject};
-use crate::state::State;
-use crate::util::bounded::Cache;
-use crate::util::name::{Endpoint, Name, NameTable};
 
 /// Stands for the connection of a frame that has none.
 const NO_STREAM: u32 = u32::MAX;
@@ -30,31 +28,31 @@ type TopicId = [u8; 16];
 
 /// Some connections, by the indexes that the TCP tracker has given to them.
 #[derive(Debug, Default)]
-pub(super) struct StreamSet(HashSet<u32>);
+pub(crate) struct StreamSet(HashSet<u32>);
 
 impl StreamSet {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(super) fn contains(&self, stream: u32) -> bool {
+    pub(crate) fn contains(&self, stream: u32) -> bool {
         self.0.contains(&stream)
     }
 
     /// Adds all DNS messages.
-    pub(super) fn add_dns(&mut self) {
+    pub(crate) fn add_dns(&mut self) {
         self.0.insert(DNS_STREAM);
     }
 
     /// The number of TCP connections.
-    pub(super) fn connections(&self) -> usize {
+    pub(crate) fn connections(&self) -> usize {
         self.0.len() - usize::from(self.0.contains(&DNS_STREAM))
     }
 }
 
 /// The connections of a capture.
 #[derive(Debug, Default)]
-pub(super) struct ConnectionMap {
+pub(crate) struct ConnectionMap {
     /// The connection of each frame, from frame 1.
     frames: Vec<u32>,
     /// The frames that are fragments, each with the later frame that completes its datagram.
@@ -77,7 +75,7 @@ pub(super) struct ConnectionMap {
 
 impl ConnectionMap {
     /// Notes what a frame contains.
-    pub(super) fn add_frame(&mut self, frame: u32, content: FrameContent) {
+    pub(crate) fn add_frame(&mut self, frame: u32, content: FrameContent) {
         let stream = match content {
             FrameContent::Tcp { stream, client, server } => {
                 if self.newest < Some(stream) {
@@ -104,7 +102,7 @@ impl ConnectionMap {
     }
 
     /// Notes the client of a PDU, and the topic ids in it.
-    pub(super) fn add_pdu(&mut self, tapped: &TappedPdu, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
+    pub(crate) fn add_pdu(&mut self, tapped: &TappedPdu, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
         let (Some(stream), Some(_)) = (self.stream_of(pdu.frame.frame), tapped.api) else {
             return;
         };
@@ -140,19 +138,19 @@ impl ConnectionMap {
     }
 
     /// Selects all connections of some clients.
-    pub(super) fn add_clients(&self, selected: &mut StreamSet, is_wanted: impl Fn(ClientKey) -> bool) {
+    pub(crate) fn add_clients(&self, selected: &mut StreamSet, is_wanted: impl Fn(ClientKey) -> bool) {
         let users = self.users().filter(|(_, client)| is_wanted(*client));
         selected.0.extend(users.map(|(stream, _)| stream));
     }
 
     /// Selects all connections between brokers and controllers.
-    pub(super) fn add_nodes(&self, selected: &mut StreamSet) {
+    pub(crate) fn add_nodes(&self, selected: &mut StreamSet) {
         selected.0.extend(&self.nodes);
     }
 
     /// Selects the connections from a host to a server, and those between the nodes if that host is one. Does nothing
     /// unless both are IP addresses.
-    pub(super) fn add_path(&self, selected: &mut StreamSet, client_name: Name, server: Endpoint, names: &NameTable) {
+    pub(crate) fn add_path(&self, selected: &mut StreamSet, client_name: Name, server: Endpoint, names: &NameTable) {
         let parse = |host| String::from_utf8_lossy(&names.bytes(host)).parse::<IpAddr>().ok();
         if let (Some(client), Some(host)) = (parse(client_name), parse(server.host)) {
             let path = (client, SocketAddr::new(host, server.port));
@@ -164,7 +162,7 @@ impl ConnectionMap {
     }
 
     /// Selects the connections of some frames, and all other connections of their clients.
-    pub(super) fn add_senders(&self, selected: &mut StreamSet, frames: &[u32]) {
+    pub(crate) fn add_senders(&self, selected: &mut StreamSet, frames: &[u32]) {
         let streams = frames.iter().filter_map(|frame| self.stream_of(*frame));
         self.add_with_siblings(selected, streams.collect());
     }
@@ -176,7 +174,7 @@ impl ConnectionMap {
     }
 
     /// Selects the connections that name the topic ids of the selected clients, unless one of those has learned the name.
-    pub(super) fn add_topic_namers(&self, selected: &mut StreamSet) {
+    pub(crate) fn add_topic_namers(&self, selected: &mut StreamSet) {
         let clients = self.clients_of(&selected.0);
         let mut is_named: HashMap<TopicId, bool> = HashMap::default();
         for ((client, id), has_name) in self.topic_ids.iter() {
@@ -189,7 +187,7 @@ impl ConnectionMap {
     }
 
     /// Whether each frame belongs to a selected connection, from frame 1 to the last one that does.
-    pub(super) fn frames_of(&self, selected: &StreamSet) -> Vec<bool> {
+    pub(crate) fn frames_of(&self, selected: &StreamSet) -> Vec<bool> {
         let mut is_kept: Vec<bool> = self.frames.iter().map(|stream| selected.0.contains(stream)).collect();
         // In a tunnel, the frame that completes a datagram may be a fragment of another one.
         for &(fragment, completed_by) in self.fragments.iter().rev() {

@@ -2,24 +2,18 @@
 
 use std::io::{self, ErrorKind};
 
+use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_diagnosis::{AnalysisDepth, Engine};
+use kraft_export::{Decoded, DecodedKind, DecodedMessage, Diagnostic, find_api};
+use kraft_protocol::bytes::{ByteRange, FieldValue, Severity, Tape, TapeEvent, payload};
+use kraft_protocol::decode::{RecordsWanted, sasl};
+use kraft_protocol::object_tree::TREE_BUDGET;
+use kraft_protocol::schema::{self, header};
+use kraft_protocol::util::text::is_plausible_name;
+use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, NameKind, Timestamp};
+use kraft_state::net::{MAX_SIZE, Side};
+
 use super::guess::{self, PREFIX_LENGTH};
-use crate::analysis::{Analysis, Pass, Pdu, Summary};
-use crate::bytes::expert::Severity;
-use crate::bytes::tape::{ByteRange, FieldValue, Tape, TapeEvent, payload};
-use crate::decode::message::RecordsWanted;
-use crate::decode::sasl;
-use crate::diagnosis::depth::AnalysisDepth;
-use crate::diagnosis::engine::Engine;
-use crate::export::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic};
-use crate::export::message_json::find_api;
-use crate::export::object_tree::TREE_BUDGET;
-use crate::net::framing::MAX_SIZE;
-use crate::net::recognize::Side;
-use crate::schema::{self, header};
-use crate::util::name::{Endpoint, NameKind};
-use crate::util::pdu::{ConnectionId, FrameRef};
-use crate::util::text::is_plausible_name;
-use crate::util::time::Timestamp;
 
 const CLIENT: Side = Side::A;
 const SERVER: Side = Side::B;
@@ -100,7 +94,7 @@ impl Decoder {
     /// Decodes and checks all messages in `bytes`, including the checksums and the records of their batches.
     ///
     /// The trees have at most about 100,000 fields for each megabyte of the input, and a million in total. Messages after
-    /// that limit are not decoded, and the result is then [`Incomplete`](crate::Validity::Incomplete).
+    /// that limit are not decoded, and the result is then [`Incomplete`](kraft_export::Validity::Incomplete).
     pub fn decode(&self, bytes: &[u8]) -> Decoded {
         let mut conversation = PastedConversation::new(*self, bytes);
         let mut messages = Vec::new();

@@ -3,20 +3,20 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use kraft_analysis::{Analysis, IncomingSegment, Pass, Pdu, SegmentProtocol, Summary, TlsSegment};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::ConnectionId;
+use kraft_state::net::tls::{record_length, record_or_junk_length};
+use kraft_state::net::{
+    HEADER_TO_CLIENT_ID, PduLength, Route, Segment, Side, pdu_length, proxy, starts_with_http_request,
+};
+
 use super::reassembly::{PartialPdu, Reassembler};
 use super::reorder::{ReorderBuffer, StreamChunk};
 use super::tls::SecretsId;
 use super::tls::secrets::TlsSecrets;
 use super::tls::stream::TlsStream;
-use crate::analysis::{Analysis, IncomingSegment, Pass, Pdu, SegmentProtocol, Summary, TlsSegment};
-use crate::bytes::tape::Tape;
-use crate::decode::message::RecordsWanted;
-use crate::net::framing::{PduLength, Segment, pdu_length, starts_with_http_request};
-use crate::net::proxy;
-use crate::net::recognize::{HEADER_TO_CLIENT_ID, Side};
-use crate::net::route::Route;
-use crate::net::tls::{record_length, record_or_junk_length};
-use crate::util::pdu::ConnectionId;
 
 /// TLS on an unknown port is another protocol if its sides have taken this many turns without a Kafka request.
 const MAX_UNRECOGNIZED_TURNS: u32 = 64;

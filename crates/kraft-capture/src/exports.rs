@@ -2,13 +2,13 @@
 
 use std::io::Write;
 
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_export::{BaselineBuilder, MessageExport};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_report::NotRead;
+
 use super::dissect::PduObserver;
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::Tape;
-use crate::decode::message::RecordsWanted;
-use crate::export::baseline::BaselineBuilder;
-use crate::export::message_json::MessageExport;
-use crate::report::NotRead;
 
 /// The result of [`Reader::write_messages`](crate::Reader::write_messages).
 #[derive(Clone, Debug, PartialEq)]

@@ -11,6 +11,12 @@ use std::task::Poll;
 use std::time::Duration;
 
 use foldhash::{HashMap, HashSet};
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_diagnosis::{Argument, Component, Diagnosed, Diagnosis, EntryGroup, JudgedCapture};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_report::{Entry, Labels, Narrowing, Report, Scope, TappedPdu, UnfilteredTap};
+use kraft_state::State;
 use pcap_file::pcapng::PcapNgWriter;
 use pcap_file::pcapng::blocks::enhanced_packet::EnhancedPacketBlock;
 use pcap_file::pcapng::blocks::interface_description::{InterfaceDescriptionBlock, InterfaceDescriptionOption};
@@ -24,19 +30,6 @@ use super::packet::Packet;
 use super::pcapng::{DECRYPTION_SECRETS_BLOCK, TLS_KEY_LOG};
 use super::pipeline::{Pipeline, ProgressHandler, ReaderProgress};
 use super::tls::SecretsId;
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::Tape;
-use crate::decode::message::RecordsWanted;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::fold::{Diagnosis, EntryGroup};
-use crate::diagnosis::problems::{Diagnosed, JudgedCapture};
-use crate::diagnosis::sentence::Argument;
-use crate::report::Report;
-use crate::report::entry::Entry;
-use crate::report::scope::{Labels, Narrowing, Scope};
-use crate::report::selection::TappedPdu;
-use crate::report::taps::UnfilteredTap;
-use crate::state::State;
 
 /// The part of a capture that [`Reader::extract`](crate::Reader::extract) keeps.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,7 +112,7 @@ fn has_entry(list: &[Entry], wanted: &Entry) -> bool {
 
 /// The observer of the first pass.
 #[derive(Default)]
-pub(super) struct ExtractPlanner {
+pub(crate) struct ExtractPlanner {
     tap: UnfilteredTap,
     map: ConnectionMap,
     /// The TLS secrets, by the index of their TCP connection.
@@ -147,7 +140,7 @@ impl PduObserver for ExtractPlanner {
 }
 
 /// Runs both passes. `again` are the same captures as those of `pipeline`.
-pub(super) fn run(
+pub(crate) fn run(
     mut pipeline: Pipeline<ExtractPlanner>,
     again: Vec<CaptureSource>,
     target: &ExtractTarget,

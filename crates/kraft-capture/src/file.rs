@@ -5,12 +5,12 @@ use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
 
 use flate2::read::MultiGzDecoder;
+use kraft_protocol::util::Timestamp;
 use pcap_file::pcap::PcapParser;
 use pcap_file::{DataLink, PcapError, TsResolution};
 
 use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
 use super::pcapng::{self, PcapNgSection};
-use crate::util::time::Timestamp;
 
 /// The initial size of the read buffer in bytes. This fits into a CPU cache, and is tcpdump's largest snap length.
 const BUFFER_SIZE: usize = 256 << 10;

@@ -34,7 +34,7 @@ struct DatagramKey {
 
 /// The payload of an IP datagram that was fragmented.
 #[derive(Debug)]
-pub(super) struct Datagram {
+pub(crate) struct Datagram {
     key: DatagramKey,
     /// The bytes before the first one that is not in the capture.
     captured: Vec<u8>,
@@ -43,7 +43,7 @@ pub(super) struct Datagram {
 }
 
 impl Datagram {
-    pub(super) fn payload(&self) -> IpPayload<'_> {
+    pub(crate) fn payload(&self) -> IpPayload<'_> {
         IpPayload {
             source: self.key.source,
             destination: self.key.destination,
@@ -59,7 +59,7 @@ impl Datagram {
     }
 
     /// The number of bytes at the end that are not in the capture.
-    pub(super) fn truncated_bytes(&self) -> usize {
+    pub(crate) fn truncated_bytes(&self) -> usize {
         self.length - self.captured.len()
     }
 }
@@ -140,18 +140,18 @@ impl FragmentSet {
 
 /// The most recent fragmented datagrams.
 #[derive(Debug, Default)]
-pub(super) struct FragmentTable {
+pub(crate) struct FragmentTable {
     /// Oldest first. Complete datagrams stay, so that a copy of one of their fragments does not start a new one.
     datagrams: LinkedHashMap<DatagramKey, FragmentSet>,
     /// The datagrams that were given up although they were incomplete. The caller removes them.
-    pub(super) incomplete: Vec<Datagram>,
+    pub(crate) incomplete: Vec<Datagram>,
     /// The earlier frames of the datagrams that were completed. The caller removes them.
-    pub(super) joined_frames: Vec<u32>,
+    pub(crate) joined_frames: Vec<u32>,
 }
 
 impl FragmentTable {
     /// Adds a fragment. Returns the datagram if this fragment completes it; Wireshark shows it in the same frame.
-    pub(super) fn add(&mut self, fragment: &IpFragment, frame: u32) -> Option<Datagram> {
+    pub(crate) fn add(&mut self, fragment: &IpFragment, frame: u32) -> Option<Datagram> {
         let key = DatagramKey {
             source: fragment.payload.source,
             destination: fragment.payload.destination,
@@ -190,7 +190,7 @@ impl FragmentTable {
     }
 
     /// Gives up all datagrams at the end of the capture.
-    pub(super) fn finish(&mut self, last_frame: u32) {
+    pub(crate) fn finish(&mut self, last_frame: u32) {
         while let Some((&key, fragments)) = self.datagrams.front() {
             let continues_after_capture =
                 fragments.buffer.end().is_none() && last_frame - fragments.last_frame < EDGE_FRAMES;

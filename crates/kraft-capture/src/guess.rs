@@ -1,32 +1,31 @@
 //! Finds out what bytes without a connection are: whether they have size prefixes, where a message ends, and whether it
 //! is a request. Unless stated otherwise, the bytes that are passed here start at the header, after any size prefix.
 
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::{FieldId, Tape, TapeEvent, is_sound};
-use crate::decode::message::decode;
-use crate::net::framing::{MAX_SIZE, may_start_request};
-use crate::net::recognize::{RequestLikelihood, client_id_likelihood};
-use crate::schema::messages::{PRODUCE_REQUEST, REQUEST_HEADER, RESPONSE_HEADER};
-use crate::schema::{self, Direction, error_codes, header};
+use kraft_protocol::bytes::{ByteReader, FieldId, Tape, TapeEvent, is_sound};
+use kraft_protocol::decode::decode;
+use kraft_protocol::schema::messages::{PRODUCE_REQUEST, REQUEST_HEADER, RESPONSE_HEADER};
+use kraft_protocol::schema::{self, error_codes, header};
+use kraft_protocol::util::Direction;
+use kraft_state::net::{MAX_SIZE, RequestLikelihood, client_id_likelihood, may_start_request};
 
 /// The length of a size prefix in bytes.
-pub(super) const PREFIX_LENGTH: usize = 4;
+pub(crate) const PREFIX_LENGTH: usize = 4;
 /// The offset of the client id in a request header.
 const CLIENT_ID_AT: usize = 8;
 
 /// The big-endian int32 at the start of `bytes`: a size prefix or the correlation id of a response.
-pub(super) fn first_i32(bytes: &[u8]) -> Option<i32> {
+pub(crate) fn first_i32(bytes: &[u8]) -> Option<i32> {
     Some(i32::from_be_bytes(*bytes.first_chunk()?))
 }
 
 /// The size prefix at the start of `bytes`, unless it is incomplete, negative, or larger than Kafka allows.
-pub(super) fn plausible_size(bytes: &[u8]) -> Option<usize> {
+pub(crate) fn plausible_size(bytes: &[u8]) -> Option<usize> {
     let size = first_i32(bytes)? as u32;
     if size <= MAX_SIZE { Some(size as usize) } else { None }
 }
 
 /// The API key and version, if `bytes` are a request.
-pub(super) fn request_api(bytes: &[u8]) -> Option<(i16, i16)> {
+pub(crate) fn request_api(bytes: &[u8]) -> Option<(i16, i16)> {
     let both = first_i32(bytes)?;
     Some(((both >> 16) as i16, both as i16))
 }
@@ -53,7 +52,7 @@ fn decode_trial(bytes: &[u8], direction: Direction, (key, version): (i16, i16), 
 }
 
 /// The length of the well-formed request at the start of `bytes`, if there is one.
-pub(super) fn request_length(bytes: &[u8]) -> Option<usize> {
+pub(crate) fn request_length(bytes: &[u8]) -> Option<usize> {
     if !looks_like_request(bytes) {
         return None;
     }
@@ -61,7 +60,7 @@ pub(super) fn request_length(bytes: &[u8]) -> Option<usize> {
 }
 
 /// The length of the well-formed response to `api` at the start of `bytes`, if there is one.
-pub(super) fn response_length(bytes: &[u8], api: (i16, i16)) -> Option<usize> {
+pub(crate) fn response_length(bytes: &[u8], api: (i16, i16)) -> Option<usize> {
     const UNSUPPORTED_VERSION: [u8; 2] = (error_codes::code("UNSUPPORTED_VERSION") as i16).to_be_bytes();
     let (key, _) = api;
     // The error code follows the correlation id.
@@ -71,13 +70,13 @@ pub(super) fn response_length(bytes: &[u8], api: (i16, i16)) -> Option<usize> {
 }
 
 /// Whether `bytes` have a printable client id where a request has it.
-pub(super) fn has_client_id(bytes: &[u8]) -> bool {
+pub(crate) fn has_client_id(bytes: &[u8]) -> bool {
     let client_id = bytes.get(CLIENT_ID_AT..).unwrap_or_default();
     client_id_likelihood(client_id, client_id.len()) == RequestLikelihood::Strong
 }
 
 /// Whether `bytes` start like a request, which may be malformed or of an unknown API.
-pub(super) fn looks_like_request(bytes: &[u8]) -> bool {
+pub(crate) fn looks_like_request(bytes: &[u8]) -> bool {
     let Some(api) = request_api(bytes) else {
         return false;
     };
@@ -102,7 +101,7 @@ fn has_produced_partition(bytes: &[u8], api: (i16, i16)) -> bool {
 
 /// Guesses whether the whole `input` has size prefixes. `response_api` is the API of its responses, if the user has
 /// named one. The strongest evidence is tried first.
-pub(super) fn has_size_prefixes(input: &[u8], response_api: Option<(i16, i16)>) -> bool {
+pub(crate) fn has_size_prefixes(input: &[u8], response_api: Option<(i16, i16)>) -> bool {
     let Some(after_prefix) = input.get(PREFIX_LENGTH..) else {
         return true;
     };

@@ -7,21 +7,21 @@ use pcap_file::DataLink;
 
 /// The values of `EtherType`, which GRE and Geneve use, too.
 mod ether_type {
-    pub(super) const IPV4: u16 = 0x0800;
-    pub(super) const ERSPAN_III: u16 = 0x22eb;
-    pub(super) const TRANSPARENT_ETHERNET_BRIDGING: u16 = 0x6558;
-    pub(super) const VLAN: u16 = 0x8100;
-    pub(super) const IPV6: u16 = 0x86dd;
-    pub(super) const PPP: u16 = 0x880b;
-    pub(super) const MPLS: u16 = 0x8847;
-    pub(super) const PPPOE_SESSION: u16 = 0x8864;
-    pub(super) const SERVICE_VLAN: u16 = 0x88a8;
-    pub(super) const ERSPAN_I_OR_II: u16 = 0x88be;
-    pub(super) const MACSEC: u16 = 0x88e5;
+    pub(crate) const IPV4: u16 = 0x0800;
+    pub(crate) const ERSPAN_III: u16 = 0x22eb;
+    pub(crate) const TRANSPARENT_ETHERNET_BRIDGING: u16 = 0x6558;
+    pub(crate) const VLAN: u16 = 0x8100;
+    pub(crate) const IPV6: u16 = 0x86dd;
+    pub(crate) const PPP: u16 = 0x880b;
+    pub(crate) const MPLS: u16 = 0x8847;
+    pub(crate) const PPPOE_SESSION: u16 = 0x8864;
+    pub(crate) const SERVICE_VLAN: u16 = 0x88a8;
+    pub(crate) const ERSPAN_I_OR_II: u16 = 0x88be;
+    pub(crate) const MACSEC: u16 = 0x88e5;
     /// Cisco's fabric extenders add this tag, and a mirror keeps it.
-    pub(super) const VN_TAG: u16 = 0x8926;
+    pub(crate) const VN_TAG: u16 = 0x8926;
     /// The outer tag of two VLANs, before IEEE 802.1ad.
-    pub(super) const OLD_SERVICE_VLAN: u16 = 0x9100;
+    pub(crate) const OLD_SERVICE_VLAN: u16 = 0x9100;
 }
 
 const DNS_PORT: u16 = 53;
@@ -41,7 +41,7 @@ const MAX_LAYERS: usize = 48;
 
 /// The rest of a packet, with the kind of its first header.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Layer<'a> {
+pub(crate) enum Layer<'a> {
     /// A frame of this link type.
     Link(DataLink, &'a [u8]),
     /// The bytes after this `EtherType`.
@@ -53,30 +53,30 @@ pub(super) enum Layer<'a> {
 
 /// The bytes after an IP header or an extension header.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct IpPayload<'a> {
-    pub(super) source: IpAddr,
-    pub(super) destination: IpAddr,
+pub(crate) struct IpPayload<'a> {
+    pub(crate) source: IpAddr,
+    pub(crate) destination: IpAddr,
     /// The identification of an IPv4 packet; 0 for IPv6.
-    pub(super) id: u16,
-    pub(super) protocol: IpNumber,
-    pub(super) captured: &'a [u8],
+    pub(crate) id: u16,
+    pub(crate) protocol: IpNumber,
+    pub(crate) captured: &'a [u8],
     /// The length on the wire, in bytes.
-    pub(super) length: usize,
+    pub(crate) length: usize,
 }
 
 /// A fragment of an IPv4 or IPv6 datagram.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct IpFragment<'a> {
-    pub(super) payload: IpPayload<'a>,
+pub(crate) struct IpFragment<'a> {
+    pub(crate) payload: IpPayload<'a>,
     /// The identification, which all fragments of a datagram share.
-    pub(super) id: u32,
-    pub(super) offset: IpFragOffset,
-    pub(super) is_last: bool,
+    pub(crate) id: u32,
+    pub(crate) offset: IpFragOffset,
+    pub(crate) is_last: bool,
 }
 
 /// The place at which no further header can be removed.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Innermost<'a> {
+pub(crate) enum Innermost<'a> {
     /// A TCP segment, whose header is not checked yet.
     Tcp(IpPayload<'a>),
     /// The payload of a UDP datagram to or from a DNS server.
@@ -96,7 +96,7 @@ type NextLayer<'a> = Result<Layer<'a>, Innermost<'a>>;
 
 impl<'a> Layer<'a> {
     /// Removes all known headers. `truncated_bytes` at the end of the packet were not captured.
-    pub(super) fn innermost(mut self, truncated_bytes: usize) -> Innermost<'a> {
+    pub(crate) fn innermost(mut self, truncated_bytes: usize) -> Innermost<'a> {
         for _ in 0..MAX_LAYERS {
             let next = match self {
                 Layer::Link(link, bytes) => after_link(link, bytes),

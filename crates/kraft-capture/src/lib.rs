@@ -13,11 +13,13 @@
 //! The public API starts in `reader.rs`, and its iterators are in `messages.rs` and `records.rs`. `pipeline.rs` runs the
 //! steps above for all of them. `extract.rs` reads them twice. `decoder.rs` is the API for bytes without a capture.
 
+#![forbid(unsafe_code)]
+
 mod connection_map;
-pub(crate) mod decoder;
-pub mod dissect;
-pub(crate) mod exports;
-pub(crate) mod extract;
+mod decoder;
+mod dissect;
+mod exports;
+mod extract;
 mod file;
 mod fragments;
 mod guess;
@@ -25,15 +27,24 @@ mod layers;
 mod link;
 mod lookahead;
 mod merge;
-pub(crate) mod messages;
+mod messages;
 mod packet;
 mod pcapng;
-pub(crate) mod pipeline;
+mod pipeline;
 mod processor;
-pub(crate) mod reader;
+mod reader;
 mod reassembly;
-pub(crate) mod records;
+mod records;
 mod reorder;
 mod ring;
 mod streams;
 mod tls;
+
+pub use decoder::{Decoder, decode};
+pub use dissect::PduObserver;
+pub use exports::WrittenMessages;
+pub use extract::{Extract, ExtractTarget};
+pub use messages::Messages;
+pub use pipeline::{ReadStep, ReaderProgress};
+pub use reader::{IncrementalReader, Reader, baseline, messages, records, report, report_from};
+pub use records::{RecordReader, Records};

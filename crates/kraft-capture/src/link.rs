@@ -4,16 +4,14 @@
 use std::net::IpAddr;
 
 use etherparse::{IpNumber, TcpSlice};
+use kraft_protocol::bytes::Tape;
+use kraft_state::net::ports::{Ports, resembles_default_port};
+use kraft_state::net::{IpHeader, MAX_SIZE, SenderRole, TcpHeader, is_kafka_connection, may_start_request};
 use pcap_file::DataLink;
 
 use super::fragments::{Datagram, FragmentTable};
 use super::layers::{Innermost, IpFragment, IpPayload, Layer};
 use super::packet::Packet;
-use crate::bytes::tape::Tape;
-use crate::net::framing::{MAX_SIZE, may_start_request};
-use crate::net::ports::{Ports, resembles_default_port};
-use crate::net::recognize::{SenderRole, is_kafka_connection};
-use crate::net::tcp::{IpHeader, TcpHeader};
 
 /// A TCP payload of this many bytes or more is implausible, even with segmentation offload.
 const PAYLOAD_LIMIT: usize = 1 << 24;
@@ -24,7 +22,7 @@ const MAX_TUNNEL_OVERHEAD: usize = 192;
 
 /// The protocol of the innermost payload of a packet.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Transport {
+pub(crate) enum Transport {
     /// A TCP segment with this header.
     Tcp(TcpHeader),
     /// A UDP datagram to or from a DNS server, with its sender and its receiver.
@@ -35,10 +33,10 @@ pub(super) enum Transport {
 
 /// The innermost payload of a packet.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PacketPayload<'a> {
-    pub(super) transport: Transport,
+pub(crate) struct PacketPayload<'a> {
+    pub(crate) transport: Transport,
     /// The captured bytes after the TCP or UDP header.
-    pub(super) captured: &'a [u8],
+    pub(crate) captured: &'a [u8],
 }
 
 impl PacketPayload<'_> {
@@ -64,7 +62,7 @@ pub(crate) struct SkippedPackets {
 /// Parses the link, network and transport layers of the packets of a capture.
 #[derive(Debug, Default)]
 pub(crate) struct PacketParser {
-    pub(super) fragments: FragmentTable,
+    pub(crate) fragments: FragmentTable,
     /// The datagram that was reassembled last.
     reassembled: Option<Datagram>,
     /// Whether a reassembled UDP datagram has contained TCP.
@@ -75,7 +73,7 @@ pub(crate) struct PacketParser {
 
 impl PacketParser {
     /// Parses the packet of a frame. `ports` only decide whether a packet that cannot be read is counted.
-    pub(super) fn parse<'a>(&'a mut self, packet: &Packet<'a>, frame: u32, ports: &Ports) -> PacketPayload<'a> {
+    pub(crate) fn parse<'a>(&'a mut self, packet: &Packet<'a>, frame: u32, ports: &Ports) -> PacketPayload<'a> {
         let mut bytes = packet.captured;
         let mut truncated_bytes = (packet.length as usize).saturating_sub(bytes.len());
         let mut innermost = Layer::Link(packet.link, bytes).innermost(truncated_bytes);

@@ -7,15 +7,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use foldhash::HashMap;
+use kraft_protocol::util::{FrameRef, TimeDelta};
+use kraft_state::net::{MAX_DISORDER, Side, StreamKey, TcpHeader, TcpStreams, seq_distance};
 
 use super::link::{PacketPayload, Transport};
-use crate::net::clock::MAX_DISORDER;
-use crate::net::recognize::Side;
-use crate::net::sequence::seq_distance;
-use crate::net::streams::{StreamKey, TcpStreams};
-use crate::net::tcp::TcpHeader;
-use crate::util::pdu::FrameRef;
-use crate::util::time::TimeDelta;
 
 /// The maximum size of the queue in bytes.
 const MAX_QUEUED_BYTES: usize = 8 << 20;
@@ -27,14 +22,14 @@ const MAX_CLOCK_OFFSET: TimeDelta = TimeDelta::from_millis(250);
 
 /// A frame with its own copy of the payload.
 #[derive(Debug)]
-pub(super) struct QueuedFrame {
-    pub(super) frame: FrameRef,
+pub(crate) struct QueuedFrame {
+    pub(crate) frame: FrameRef,
     transport: Transport,
     payload: Box<[u8]>,
 }
 
 impl QueuedFrame {
-    pub(super) fn payload(&self) -> PacketPayload<'_> {
+    pub(crate) fn payload(&self) -> PacketPayload<'_> {
         PacketPayload {
             transport: self.transport,
             captured: &self.payload,
@@ -44,7 +39,7 @@ impl QueuedFrame {
 
 /// The frames that have been read, but not processed yet.
 #[derive(Debug, Default)]
-pub(super) struct Lookahead {
+pub(crate) struct Lookahead {
     /// By frame number.
     frames: BTreeMap<u32, QueuedFrame>,
     /// The numbers of the queued TCP segments of each sender, in ascending order.
@@ -54,12 +49,12 @@ pub(super) struct Lookahead {
 
 impl Lookahead {
     /// Whether a frame has to be queued, because it may have to wait or others are waiting before it.
-    pub(super) fn must_queue(&self, transport: &Transport, streams: &TcpStreams) -> bool {
+    pub(crate) fn must_queue(&self, transport: &Transport, streams: &TcpStreams) -> bool {
         !self.frames.is_empty() || matches!(transport, Transport::Tcp(header) if streams.acks_unseen(header))
     }
 
     /// Adds a frame to the queue.
-    pub(super) fn push(&mut self, frame: FrameRef, payload: PacketPayload) {
+    pub(crate) fn push(&mut self, frame: FrameRef, payload: PacketPayload) {
         let PacketPayload { transport, captured } = payload;
         if let Transport::Tcp(header) = &transport {
             let numbers = self.by_sender.entry(StreamKey::of(header)).or_default();
@@ -76,7 +71,7 @@ impl Lookahead {
 
     /// Removes the frame to process next. Returns `None` if the queue is empty, or if its first frame has to wait for
     /// more frames. Nothing waits `at_end` of the capture.
-    pub(super) fn pop(&mut self, streams: &TcpStreams, at_end: bool) -> Option<QueuedFrame> {
+    pub(crate) fn pop(&mut self, streams: &TcpStreams, at_end: bool) -> Option<QueuedFrame> {
         let (_, first) = self.frames.first_key_value()?;
         let mut next = first.frame.frame;
         if let Transport::Tcp(header) = &first.transport {

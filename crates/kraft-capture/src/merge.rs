@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::task::Poll;
 
+use kraft_protocol::util::Timestamp;
+
 use super::file::{CaptureFile, SecretsHandler};
 use super::packet::Packet;
 use super::ring::{FileStart, RingGap, RingWatcher};
-use crate::util::time::Timestamp;
 
 /// Where a capture comes from.
 pub(crate) enum CaptureSource<'a> {
@@ -34,7 +35,7 @@ impl CaptureSource<'_> {
     ///
     /// # Errors
     /// Fails if the source is a stream or a pipe.
-    pub(super) fn again(&self) -> io::Result<CaptureSource<'static>> {
+    pub(crate) fn again(&self) -> io::Result<CaptureSource<'static>> {
         match self {
             CaptureSource::Path(path) if self.size().is_some() || !path.exists() || path.is_dir() => {
                 Ok(CaptureSource::Path(path.clone()))
@@ -50,7 +51,7 @@ impl CaptureSource<'_> {
     }
 
     /// The size in bytes. Returns `None` unless the source is a regular file.
-    pub(super) fn size(&self) -> Option<u64> {
+    pub(crate) fn size(&self) -> Option<u64> {
         let CaptureSource::Path(path) = self else {
             return None;
         };

@@ -4,20 +4,18 @@ use std::collections::VecDeque;
 use std::io;
 
 use foldhash::HashMap;
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_export::Message;
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::{ConnectionId, Direction, PduId};
+use kraft_report::NotRead;
+use kraft_report::not_read::describe_oversized_messages;
+use kraft_state::net::expects_no_response;
+use kraft_state::{OriginalsOnly, State, count_with_example};
 
 use super::dissect::PduObserver;
 use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::Tape;
-use crate::decode::message::RecordsWanted;
-use crate::export::message::Message;
-use crate::net::recognize::expects_no_response;
-use crate::report::NotRead;
-use crate::report::not_read::describe_oversized_messages;
-use crate::state::State;
-use crate::state::capture::coverage::count_with_example;
-use crate::state::connection::copies::OriginalsOnly;
-use crate::util::pdu::{ConnectionId, Direction, PduId};
 
 /// The memory in bytes that the messages behind a request may take while it waits for its response.
 const MAX_QUEUED_BYTES: usize = 256 << 20;
@@ -40,7 +38,7 @@ pub struct Messages<'a> {
 
 impl<'a> Messages<'a> {
     /// Reads up to the first message.
-    pub(super) fn new(pipeline: Pipeline<'a, MessageQueue>, allows_incomplete: bool) -> io::Result<Messages<'a>> {
+    pub(crate) fn new(pipeline: Pipeline<'a, MessageQueue>, allows_incomplete: bool) -> io::Result<Messages<'a>> {
         let mut messages = Messages {
             pipeline,
             is_finished: false,
@@ -112,7 +110,7 @@ struct OpenRequest {
 
 /// The messages that were dissected, but not returned yet.
 #[derive(Default)]
-pub(super) struct MessageQueue {
+pub(crate) struct MessageQueue {
     originals: OriginalsOnly<QueuedMessage>,
     queued: VecDeque<QueuedMessage>,
     /// The memory that the messages in `queued` take.

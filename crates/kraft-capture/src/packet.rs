@@ -1,10 +1,9 @@
 //! The contents of a capture file, independent of its format.
 
+use kraft_protocol::util::Timestamp;
 use pcap_file::DataLink;
 
-use crate::util::time::Timestamp;
-
-pub(super) const NANOS_PER_SECOND: u32 = 1_000_000_000;
+pub(crate) const NANOS_PER_SECOND: u32 = 1_000_000_000;
 
 /// A packet as it is stored in a capture file.
 #[derive(Clone, Copy, Debug)]
@@ -20,7 +19,7 @@ pub(crate) struct Packet<'a> {
 }
 
 /// A header, record or block of a capture file.
-pub(super) enum FileBlock<'a> {
+pub(crate) enum FileBlock<'a> {
     Packet(Packet<'a>),
     /// The TLS key log in a pcapng Decryption Secrets Block.
     Secrets(&'a [u8]),

@@ -3,16 +3,16 @@
 //! The parser in `pcap-file` rejects files because of options that are not needed here: a name in Latin-1, a time zone,
 //! an option list without its end marker. Wireshark reads such files, so they must not count as corrupt.
 
+use kraft_protocol::util::Timestamp;
 use pcap_file::pcapng::blocks::{
     ENHANCED_PACKET_BLOCK, INTERFACE_DESCRIPTION_BLOCK, PACKET_BLOCK, SECTION_HEADER_BLOCK, SIMPLE_PACKET_BLOCK,
 };
 use pcap_file::{DataLink, PcapError};
 
 use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
-use crate::util::time::Timestamp;
 
 /// The first bytes of a pcapng file, which are the same in either byte order.
-pub(super) const MAGIC: [u8; 4] = SECTION_HEADER_BLOCK.to_be_bytes();
+pub(crate) const MAGIC: [u8; 4] = SECTION_HEADER_BLOCK.to_be_bytes();
 /// The value in a Section Header Block that shows the byte order.
 const BYTE_ORDER_MAGIC: u32 = 0x1a2b_3c4d;
 
@@ -20,9 +20,9 @@ const BYTE_ORDER_MAGIC: u32 = 0x1a2b_3c4d;
 const MIN_BLOCK_LENGTH: usize = 12;
 
 /// The type of the block that contains a key log.
-pub(super) const DECRYPTION_SECRETS_BLOCK: u32 = 10;
+pub(crate) const DECRYPTION_SECRETS_BLOCK: u32 = 10;
 /// The secrets type of TLS keys.
-pub(super) const TLS_KEY_LOG: u32 = u32::from_be_bytes(*b"TLSK");
+pub(crate) const TLS_KEY_LOG: u32 = u32::from_be_bytes(*b"TLSK");
 
 /// Option codes.
 const OPT_ENDOFOPT: u16 = 0;
@@ -34,7 +34,7 @@ const MAX_INTERFACES: usize = 1 << 16;
 
 /// The byte order and the interfaces of the current section of a file.
 #[derive(Debug, Default)]
-pub(super) struct PcapNgSection {
+pub(crate) struct PcapNgSection {
     is_big_endian: bool,
     interfaces: Vec<Interface>,
 }
@@ -64,7 +64,7 @@ impl PcapNgSection {
     ///
     /// # Errors
     /// Fails with `IncompleteBuffer` if `bytes` end inside the block, and with `InvalidField` if it is corrupt.
-    pub(super) fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
+    pub(crate) fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
         let start = bytes.get(..MIN_BLOCK_LENGTH).ok_or(PcapError::IncompleteBuffer)?;
         if start.starts_with(&MAGIC) {
             let is_big_endian = start[8..] == BYTE_ORDER_MAGIC.to_be_bytes();

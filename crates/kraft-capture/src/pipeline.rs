@@ -4,16 +4,16 @@ use std::io;
 use std::ops::ControlFlow;
 use std::task::Poll;
 
+use kraft_analysis::Analysis;
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::{NameKind, RedactableText, TextSink, Timestamp};
+use kraft_report::{NotRead, NotReadReason, Report, not_read};
+
 use super::dissect::PduObserver;
 use super::link::SkippedPackets;
 use super::merge::{DamagedFile, MergedCaptures, MergedPacket};
 use super::processor::FrameProcessor;
 use super::ring::RingGap;
-use crate::analysis::Analysis;
-use crate::bytes::tape::Tape;
-use crate::report::{NotRead, NotReadReason, Report, not_read};
-use crate::util::name::{NameKind, RedactableText, TextSink};
-use crate::util::time::Timestamp;
 
 /// The result of an attempt to read a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct ReaderProgress {
 }
 
 impl ReaderProgress {
-    pub(super) fn of(captures: &MergedCaptures, is_waiting: bool) -> ReaderProgress {
+    pub(crate) fn of(captures: &MergedCaptures, is_waiting: bool) -> ReaderProgress {
         ReaderProgress {
             position: captures.position(),
             size: captures.size,
@@ -48,7 +48,7 @@ impl ReaderProgress {
     }
 
     /// Converts the progress in one of two passes, which count from 0, into that of both.
-    pub(super) fn as_pass(self, pass: u64) -> ReaderProgress {
+    pub(crate) fn as_pass(self, pass: u64) -> ReaderProgress {
         ReaderProgress {
             position: self.position + pass * self.size.unwrap_or(0),
             size: self.size.map(|size| 2 * size),
@@ -58,11 +58,11 @@ impl ReaderProgress {
 }
 
 /// A function that is called after each frame, and can stop the reading.
-pub(super) type ProgressHandler<'a> = dyn FnMut(ReaderProgress) -> ControlFlow<()> + 'a;
+pub(crate) type ProgressHandler<'a> = dyn FnMut(ReaderProgress) -> ControlFlow<()> + 'a;
 
 /// Connects the merged captures to the analysis.
 pub struct Pipeline<'a, O> {
-    pub(super) captures: MergedCaptures<'a>,
+    pub(crate) captures: MergedCaptures<'a>,
     /// The consumer of the packets.
     pub processor: FrameProcessor<O>,
 }
@@ -91,7 +91,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
     }
 
     /// Reads all frames, or those until `on_progress` breaks. That function also sees the observer.
-    pub(super) fn run(
+    pub(crate) fn run(
         &mut self,
         mut on_progress: impl FnMut(ReaderProgress, &O) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
@@ -109,7 +109,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
     }
 
     /// Lets the observer make its report after the last frame, and adds what only the reader of the files knows.
-    pub(super) fn report(&mut self, make: impl FnOnce(&mut O, &Analysis) -> Report) -> Report {
+    pub(crate) fn report(&mut self, make: impl FnOnce(&mut O, &Analysis) -> Report) -> Report {
         let sink = &mut self.processor.sink;
         // The report can use the memory of the last message.
         sink.tape = Tape::new();
@@ -121,7 +121,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
     }
 
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
-    pub(super) fn progress(&self) -> (u64, Option<u64>) {
+    pub(crate) fn progress(&self) -> (u64, Option<u64>) {
         (self.captures.position(), self.captures.size)
     }
 
@@ -136,7 +136,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
     }
 
     /// Describes all that could not be read, for a reader that makes no report.
-    pub(super) fn not_read(&self) -> Vec<NotRead> {
+    pub(crate) fn not_read(&self) -> Vec<NotRead> {
         not_read::without_report(&self.processor.sink.analysis, self.unread_packets())
     }
 }
@@ -145,7 +145,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
 ///
 /// # Errors
 /// [`io::ErrorKind::InvalidData`], with all parts and their remedies in the message.
-pub(super) fn require_complete(not_read: &[NotRead]) -> io::Result<()> {
+pub(crate) fn require_complete(not_read: &[NotRead]) -> io::Result<()> {
     if not_read.is_empty() {
         return Ok(());
     }
@@ -158,7 +158,7 @@ pub(super) fn require_complete(not_read: &[NotRead]) -> io::Result<()> {
 }
 
 /// Panics where [`require_complete`] fails. An iterator calls this at its end, where it cannot return an error.
-pub(super) fn assert_complete(not_read: &[NotRead]) {
+pub(crate) fn assert_complete(not_read: &[NotRead]) {
     if let Err(error) = require_complete(not_read) {
         panic!("{error}");
     }

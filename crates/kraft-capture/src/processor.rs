@@ -1,15 +1,15 @@
 //! Numbers the frames of a capture, dispatches them by protocol, and evicts old state at intervals.
 
+use kraft_analysis::Analysis;
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::{FrameRef, Timestamp};
+
 use super::dissect::{FrameContent, PduObserver, PduSink};
 use super::link::{PacketParser, PacketPayload, Transport};
 use super::lookahead::Lookahead;
 use super::packet::Packet;
 use super::streams::StreamTable;
 use super::tls::secrets::TlsSecrets;
-use crate::analysis::Analysis;
-use crate::bytes::tape::Tape;
-use crate::util::pdu::FrameRef;
-use crate::util::time::Timestamp;
 
 /// Old state is evicted whenever this many bytes were processed. New PDUs and connections count with their memory.
 const EVICTION_INTERVAL_BYTES: u64 = 16 << 20;

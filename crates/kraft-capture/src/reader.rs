@@ -5,6 +5,15 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_export::{
+    Baseline, BaselineBuilder, BaselineOptions, MessageExport, RecordDirection, RecordExport, RecordFilter, find_api,
+};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::util::TimeDelta;
+use kraft_report::{NameMasker, Narrowing, ProblemTracker, ProblemUpdate, Report, Scope, TappedPdu, UnfilteredTap};
+
 use super::dissect::PduObserver;
 use super::exports::WrittenMessages;
 use super::extract::{self, Extract, ExtractPlanner, ExtractTarget};
@@ -14,27 +23,12 @@ use super::pipeline::{Pipeline, ProgressHandler, ReadStep, ReaderProgress, requi
 use super::processor::FrameProcessor;
 use super::records::{RecordReader, Records};
 use super::tls::secrets::TlsSecrets;
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::Tape;
-use crate::decode::message::RecordsWanted;
-use crate::export::baseline::{Baseline, BaselineBuilder, BaselineOptions};
-use crate::export::message_json::{MessageExport, find_api};
-use crate::export::records::export::RecordExport;
-use crate::export::records::record::RecordDirection;
-use crate::export::records::transfer::RecordFilter;
-use crate::report::Report;
-use crate::report::mask::NameMasker;
-use crate::report::scope::{Narrowing, Scope};
-use crate::report::selection::TappedPdu;
-use crate::report::taps::UnfilteredTap;
-use crate::report::updates::{ProblemTracker, ProblemUpdate};
-use crate::util::time::TimeDelta;
 
 /// Analyzes a capture file: pcap or pcapng, optionally compressed with gzip.
 ///
 /// # Errors
 /// Fails if the file cannot be opened or is not a capture. A truncated or corrupt file is not an error: the report
-/// covers everything before the damage, and lists [`NotReadReason::FileDamaged`](crate::NotReadReason::FileDamaged).
+/// covers everything before the damage, and lists [`NotReadReason::FileDamaged`](kraft_report::NotReadReason::FileDamaged).
 pub fn report(path: impl AsRef<Path>) -> io::Result<Report> {
     Reader::new().file(path).report()
 }
@@ -77,6 +71,7 @@ pub fn baseline(path: impl AsRef<Path>) -> io::Result<Baseline> {
 /// A builder for reading several captures as one, or for reading with other than the default settings.
 ///
 /// ```
+/// # std::env::set_current_dir("../..")?;
 /// let reader = kraft::Reader::new().file("captures/healthy/v4-kafka-3.9.pcap").port(19092);
 /// assert_eq!(reader.report()?.capture.brokers, 2);
 /// # Ok::<(), std::io::Error>(())
@@ -202,6 +197,7 @@ impl<'a> Reader<'a> {
     /// A key or value that has a schema id, but cannot be decoded, counts as [not read](Records#panics).
     ///
     /// ```
+    /// # std::env::set_current_dir("../..")?;
     /// let reader = kraft::Reader::new().file("captures/records/avro.pcap");
     /// let order = reader.schemas("captures/records/avro.schemas").records()?.next().expect("a record");
     /// assert_eq!(order.payload_decoded.expect("it is Avro")["customer"]["name"], "Ann");

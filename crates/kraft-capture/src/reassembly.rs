@@ -3,9 +3,10 @@
 //! As in Wireshark's desegmentation, the dissector of a segment reports the incomplete PDU at its end, and is called
 //! again once that PDU is complete.
 
+use kraft_protocol::util::FrameRef;
+use kraft_state::net::seq_distance;
+
 use super::reorder::StreamChunk;
-use crate::net::sequence::seq_distance;
-use crate::util::pdu::FrameRef;
 
 /// How many bytes of a PDU are kept when memory is short. They hold its header and its first fields.
 const TRUNCATED_LENGTH: usize = 256;
@@ -219,8 +220,9 @@ impl Reassembler {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::Timestamp;
+
     use super::*;
-    use crate::util::time::Timestamp;
 
     const FRAME: FrameRef = FrameRef {
         frame: 1,

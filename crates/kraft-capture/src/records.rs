@@ -2,14 +2,14 @@
 
 use std::io;
 
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_export::{Record, RecordExport};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::RecordsWanted;
+use kraft_report::NotRead;
+
 use super::dissect::PduObserver;
 use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::Tape;
-use crate::decode::message::RecordsWanted;
-use crate::export::records::export::RecordExport;
-use crate::export::records::record::Record;
-use crate::report::NotRead;
 
 impl PduObserver for RecordExport {
     // The export reads batches by itself.
@@ -32,7 +32,7 @@ pub struct RecordReader<'a> {
 }
 
 impl<'a> RecordReader<'a> {
-    pub(super) fn new(pipeline: Pipeline<'a, RecordExport>) -> RecordReader<'a> {
+    pub(crate) fn new(pipeline: Pipeline<'a, RecordExport>) -> RecordReader<'a> {
         RecordReader {
             pipeline,
             is_finished: false,
@@ -122,7 +122,7 @@ impl<'a> RecordReader<'a> {
 /// A lazy iterator over the records that clients produce and consume, in bounded memory.
 ///
 /// A fetched record comes with its Fetch response, and a produced one with the response to its request, so each attempt
-/// of a producer is an item. Without a response, a record is [unacknowledged](crate::RecordStatus::Unacknowledged).
+/// of a producer is an item. Without a response, a record is [unacknowledged](kraft_export::RecordStatus::Unacknowledged).
 ///
 /// # Panics
 /// After the last record, if a part of the captures could not be read. Otherwise, a test that a record was never sent
@@ -137,7 +137,7 @@ pub struct Records<'a> {
 
 impl<'a> Records<'a> {
     /// Reads up to the first record.
-    pub(super) fn new(mut reader: RecordReader<'a>, allows_incomplete: bool) -> io::Result<Records<'a>> {
+    pub(crate) fn new(mut reader: RecordReader<'a>, allows_incomplete: bool) -> io::Result<Records<'a>> {
         let first = reader.read_record();
         if first.is_none() && !allows_incomplete {
             require_complete(&reader.not_read())?;

@@ -5,10 +5,8 @@
 
 use std::collections::VecDeque;
 
-use crate::net::framing::{MAX_SIZE, Segment};
-use crate::net::sequence::{MAX_RETRANSMISSION_DISTANCE, SeqRange, seq_distance};
-use crate::util::pdu::FrameRef;
-use crate::util::time::TimeDelta;
+use kraft_protocol::util::{FrameRef, TimeDelta};
+use kraft_state::net::{MAX_RETRANSMISSION_DISTANCE, MAX_SIZE, Segment, SeqRange, seq_distance};
 
 /// How many segments and bytes may wait behind a hole. Linux's receive window is at most 6 MB.
 const MAX_WAITING_SEGMENTS: usize = 8192;
@@ -223,8 +221,9 @@ impl ReorderBuffer {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::Timestamp;
+
     use super::*;
-    use crate::util::time::Timestamp;
 
     /// Adds segments one second apart, each with its offset, its text and the receiver's ACK. Returns the delivered
     /// chunks, each followed by its frame number.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_protocol::util::{TimeDelta, Timestamp};
 
 /// A shorter pause between two files is never taken for a missing file.
 const MIN_PAUSE: TimeDelta = TimeDelta::from_secs(1);
@@ -37,15 +37,15 @@ struct EndedFile {
 
 /// The first packet of a file.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct FileStart<'a> {
-    pub(super) name: &'a str,
+pub(crate) struct FileStart<'a> {
+    pub(crate) name: &'a str,
     /// Whether no other file is being read at that time.
-    pub(super) is_alone: bool,
+    pub(crate) is_alone: bool,
 }
 
 /// Follows the packets of files that continue each other.
 #[derive(Debug, Default)]
-pub(super) struct RingWatcher {
+pub(crate) struct RingWatcher {
     /// The numbered files that were given, including those without packets.
     given: BTreeSet<RingPosition>,
     /// The numbered files that have ended.
@@ -57,17 +57,17 @@ pub(super) struct RingWatcher {
     /// The longest time without a packet so far, apart from the gaps.
     longest_pause: TimeDelta,
     /// The gaps so far.
-    pub(super) gaps: Vec<RingGap>,
+    pub(crate) gaps: Vec<RingGap>,
 }
 
 impl RingWatcher {
     /// Records that a file is part of the input.
-    pub(super) fn add_file(&mut self, name: &str) {
+    pub(crate) fn add_file(&mut self, name: &str) {
         self.given.extend(RingPosition::of(name));
     }
 
     /// Records that the last packet was the last one of its file.
-    pub(super) fn on_file_end(&mut self, name: &str) {
+    pub(crate) fn on_file_end(&mut self, name: &str) {
         let Some(last_time) = self.last_time else { return };
         let file = EndedFile {
             name: name.to_owned(),
@@ -83,7 +83,7 @@ impl RingWatcher {
 
     /// Records a packet, and returns whether a file seems to be missing before it. `start` is `None` unless it is the
     /// first packet of its file.
-    pub(super) fn on_packet(&mut self, time: Timestamp, start: Option<FileStart>) -> bool {
+    pub(crate) fn on_packet(&mut self, time: Timestamp, start: Option<FileStart>) -> bool {
         let pause = time - self.last_time.replace(time).unwrap_or(time);
         let Some(gap) = start.and_then(|start| self.gap_before(start, time, pause)) else {
             self.longest_pause = self.longest_pause.max(pause);

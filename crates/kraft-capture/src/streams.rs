@@ -3,17 +3,13 @@
 use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
+use kraft_analysis::Analysis;
+use kraft_protocol::util::{ConnectionId, FrameRef, TimeDelta, Timestamp};
+use kraft_state::net::tls::{starts_with_application_data, starts_with_client_hello, starts_with_record};
+use kraft_state::net::{Route, Side, TcpHeader, proxy};
 
 use super::dissect::{DissectAs, FrameContent, PduObserver, PduSink, StreamDissector};
 use super::reorder::{OwnedChunk, StreamChunk};
-use crate::analysis::Analysis;
-use crate::net::proxy;
-use crate::net::recognize::Side;
-use crate::net::route::Route;
-use crate::net::tcp::TcpHeader;
-use crate::net::tls::{starts_with_application_data, starts_with_client_hello, starts_with_record};
-use crate::util::pdu::{ConnectionId, FrameRef};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// A connection is idle after this time without a segment. Working clients send something every few seconds.
 const IDLE_TIMEOUT: TimeDelta = TimeDelta::from_secs(60);

@@ -1,13 +1,11 @@
 //! The parts of a Kafka system whose health is judged.
 
-use super::sentence::{Argument, Sentence, api_name, say};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::state::State;
-use crate::state::cluster::key::{ClusterKey, NodeId};
-use crate::util::name::{Endpoint, Name, NameTable};
+use kraft_protocol::util::{Endpoint, Name, NameTable};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::{ClusterKey, NodeId, ReaderId, State};
 
-pub(crate) use crate::state::partition::reader_account::ReaderId;
+use super::sentence::{Argument, Sentence, api_name};
+use crate::say;
 
 /// The kinds of components. A failure spreads from earlier kinds to later ones, so the report has them in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
@@ -33,15 +31,20 @@ pub enum ComponentKind {
 
 /// Something that works or does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Component {
+pub enum Component {
+    /// The controller quorum of a cluster.
     Quorum(ClusterKey),
     /// A voter or an observer of a quorum.
     Node(NodeId),
+    /// A broker, across its restarts.
     Broker(NodeId),
+    /// A partition of a topic.
     Partition(TopicPartition),
     /// The connections from a host to a server.
     Endpoint {
+        /// The host that connects.
         client_host: Name,
+        /// The address to which the client connects.
         server: Endpoint,
     },
     /// The members of a group.
@@ -58,7 +61,7 @@ pub(crate) enum Component {
 
 impl Component {
     /// The broker or the node, if the component is one.
-    pub(crate) const fn node(self) -> Option<NodeId> {
+    pub const fn node(self) -> Option<NodeId> {
         match self {
             Component::Broker(node) | Component::Node(node) => Some(node),
             _ => None,
@@ -66,7 +69,7 @@ impl Component {
     }
 
     /// The `node.id` of a broker, a node or a replica.
-    pub(crate) const fn node_id(self) -> Option<i32> {
+    pub const fn node_id(self) -> Option<i32> {
         match self {
             Component::Broker(node) | Component::Node(node) => Some(node.id),
             Component::Reader(ReaderId::Replica(id), _) => Some(id),
@@ -75,7 +78,7 @@ impl Component {
     }
 
     /// The client that the component belongs to. That of an endpoint has no client id.
-    pub(crate) const fn client(self) -> Option<ClientKey> {
+    pub const fn client(self) -> Option<ClientKey> {
         match self {
             Component::Client(client, _)
             | Component::Producer(client, _)
@@ -89,12 +92,12 @@ impl Component {
     }
 
     /// A broker as the node with its id, and any other component as it is. A broker fetches the log before it registers.
-    pub(crate) fn as_node(self) -> Component {
+    pub fn as_node(self) -> Component {
         self.node().map_or(self, Component::Node)
     }
 
     /// The kind under which the report counts the component.
-    pub(crate) const fn kind(self) -> ComponentKind {
+    pub const fn kind(self) -> ComponentKind {
         match self {
             Component::Quorum(_) | Component::Node(_) => ComponentKind::Quorum,
             Component::Broker(_) => ComponentKind::Broker,
@@ -108,7 +111,7 @@ impl Component {
     }
 
     /// The component as the report counts it: a client is one with all its APIs, and a group with all its partitions.
-    pub(super) const fn as_counted(self) -> Component {
+    pub(crate) const fn as_counted(self) -> Component {
         match self {
             Component::Client(client, _) => Component::Client(client, None),
             Component::GroupPartition(group, _) => Component::Group(group),
@@ -117,7 +120,7 @@ impl Component {
     }
 
     /// The group to which the component belongs, if there is one.
-    pub(crate) const fn group(self) -> Option<Name> {
+    pub const fn group(self) -> Option<Name> {
         match self {
             Component::Group(group)
             | Component::GroupPartition(group, _)
@@ -132,7 +135,7 @@ impl Component {
     }
 
     /// The partition to which the component belongs, if there is one.
-    pub(crate) const fn target(self) -> Option<TopicPartition> {
+    pub const fn target(self) -> Option<TopicPartition> {
         match self {
             Component::Partition(target)
             | Component::GroupPartition(_, target)
@@ -143,7 +146,7 @@ impl Component {
     }
 
     /// The component under the name that its topic id has got, or else unchanged.
-    pub(super) fn named(mut self, names: &NameTable) -> Component {
+    pub(crate) fn named(mut self, names: &NameTable) -> Component {
         if let Component::Partition(target)
         | Component::GroupPartition(_, target)
         | Component::Producer(_, target)
@@ -155,7 +158,7 @@ impl Component {
     }
 
     /// The name in the report: `broker 3`, or `billing in orders-0`.
-    pub(crate) fn name(self) -> Sentence {
+    pub fn name(self) -> Sentence {
         match self {
             Component::Quorum(_) => say!("quorum"),
             Component::Node(NodeId { id, .. }) => say!("node {id}", id),
@@ -201,21 +204,21 @@ pub enum Status {
 
 /// The things that a failure or a finding involves, apart from its component.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Involved {
+pub struct Involved {
     /// The client that shows it, if the component does not name one.
-    pub(crate) client: Option<ClientKey>,
+    pub client: Option<ClientKey>,
     /// The cluster, if the component does not name it, and has no client whose host would tell.
     pub(crate) cluster: Option<ClusterKey>,
-    pub(crate) server: Option<Endpoint>,
+    pub server: Option<Endpoint>,
     /// The topic or partition.
-    pub(crate) target: Option<TopicPartition>,
+    pub target: Option<TopicPartition>,
     /// The error code.
-    pub(crate) error: Option<i64>,
+    pub error: Option<i64>,
 }
 
 impl Involved {
     /// Adds what a component names itself.
-    pub(crate) fn with(mut self, component: Component) -> Involved {
+    pub fn with(mut self, component: Component) -> Involved {
         self.target = self.target.or(component.target());
         match component {
             Component::Endpoint { server, .. } => self.server = Some(server),

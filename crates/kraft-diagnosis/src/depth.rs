@@ -2,7 +2,7 @@
 
 /// The last step of the analysis that runs. Each step needs those before it, and its results must not depend on later ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum AnalysisDepth {
+pub enum AnalysisDepth {
     /// A message only changes the state if the decoding of others depends on it.
     Decoding,
     /// All messages change the state, but no rule is applied.
@@ -18,22 +18,22 @@ pub(crate) enum AnalysisDepth {
 
 impl AnalysisDepth {
     /// Whether all messages change the state.
-    pub(crate) fn tracks_state(self) -> bool {
+    pub fn tracks_state(self) -> bool {
         self >= AnalysisDepth::State
     }
 
     /// Whether any rule is applied. Only the preference `kraft.analyze` turns off all of them.
-    pub(crate) fn diagnoses(self) -> bool {
+    pub fn diagnoses(self) -> bool {
         self >= AnalysisDepth::ConnectionRules
     }
 
     /// Whether somebody reads the expert items of messages.
-    pub(crate) fn checks_messages(self) -> bool {
+    pub fn checks_messages(self) -> bool {
         self >= AnalysisDepth::MessageRules
     }
 
     /// Whether somebody may ask for a report.
-    pub(crate) fn prepares_report(self) -> bool {
+    pub fn prepares_report(self) -> bool {
         self >= AnalysisDepth::Report
     }
 }

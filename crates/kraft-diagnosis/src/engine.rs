@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use foldhash::HashSet;
+use kraft_protocol::util::{Cache, FindingId, NameTable, PduId, TimeDelta};
+use kraft_state::net::CaptureClock;
+use kraft_state::thresholds::{LONG, WINDOW};
 
 use super::component::{Component, ComponentKind};
 use super::depth::AnalysisDepth;
@@ -12,26 +15,20 @@ use super::finding::{Location, LoggedFinding, hash_of};
 use super::log::ExpertLog;
 use super::rule::Rule;
 use super::store::EpisodeStore;
-use crate::net::clock::CaptureClock;
-use crate::thresholds::{LONG, WINDOW};
-use crate::util::bounded::Cache;
-use crate::util::name::NameTable;
-use crate::util::pdu::{FindingId, PduId};
-use crate::util::time::TimeDelta;
 
 /// The maximum number of components that are remembered as working.
 const MAX_WORKING: usize = 400_000;
 /// The maximum number of episodes. Those with one key that have ended count as one. With its finding, each takes about
 /// 4 kB while a report is made. This leaves room for a restart in which 10,000 partitions change their leader.
-pub(super) const MAX_EPISODES: usize = 10_400;
+pub(crate) const MAX_EPISODES: usize = 10_400;
 
 /// The numbers of evicted episodes or findings.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct EvictionCounts {
+pub struct EvictionCounts {
     /// The evictions that may hide a problem or a warning.
-    pub(crate) serious: u64,
+    pub serious: u64,
     /// The evictions of notes and resolved problems.
-    pub(crate) harmless: u64,
+    pub harmless: u64,
 }
 
 /// The episodes and the expert log of a capture.
@@ -40,26 +37,26 @@ pub struct Engine {
     /// The findings and their expert items.
     pub log: ExpertLog,
     /// How much of the analysis runs.
-    pub(crate) depth: AnalysisDepth,
+    pub depth: AnalysisDepth,
     /// Whether this is the copy for the end of the capture, which has no limits and no expert items.
-    pub(super) is_at_end: bool,
-    pub(super) open: EpisodeStore,
-    pub(super) past: EpisodeStore,
+    pub(crate) is_at_end: bool,
+    pub(crate) open: EpisodeStore,
+    pub(crate) past: EpisodeStore,
     /// The components that were seen working.
-    pub(super) working: Rc<Cache<Component, (), MAX_WORKING>>,
+    pub(crate) working: Rc<Cache<Component, (), MAX_WORKING>>,
     /// The hashes of further working components [as they are counted](Component::as_counted), whose owners were evicted.
-    pub(super) once_working: Rc<BTreeMap<ComponentKind, HashSet<u64>>>,
+    pub(crate) once_working: Rc<BTreeMap<ComponentKind, HashSet<u64>>>,
     /// The frames in which a connection has failed, in capture order.
-    pub(super) failed_frames: Vec<u32>,
+    pub(crate) failed_frames: Vec<u32>,
     /// For each component and symptom, the past episodes of all its topics and partitions, and the end of the latest.
     across_targets: Cache<(Component, &'static str), (EpisodeWindow, u32), MAX_EPISODES>,
     /// The memory of the latest episode that has ended, for the next one. Some symptoms have one for each message.
     spare: Option<Rc<Episode>>,
     next_number: u32,
     /// The episodes that were evicted, or were not opened for lack of room.
-    pub(crate) evicted_episodes: EvictionCounts,
+    pub evicted_episodes: EvictionCounts,
     /// The findings that were evicted.
-    pub(crate) evicted_findings: EvictionCounts,
+    pub evicted_findings: EvictionCounts,
 }
 
 impl Engine {
@@ -83,17 +80,17 @@ impl Engine {
     }
 
     /// The number of open and past episodes.
-    pub(crate) const fn episode_count(&self) -> usize {
+    pub const fn episode_count(&self) -> usize {
         self.open.len() + self.past.len()
     }
 
     /// All episodes, in no particular order.
-    pub(crate) fn episodes(&self) -> impl Iterator<Item = &Rc<Episode>> {
+    pub fn episodes(&self) -> impl Iterator<Item = &Rc<Episode>> {
         self.open.iter().chain(self.past.iter())
     }
 
     /// The frames in which components have worked again.
-    pub(crate) fn recovery_frames(&self) -> impl Iterator<Item = u32> {
+    pub fn recovery_frames(&self) -> impl Iterator<Item = u32> {
         self.past
             .iter()
             .filter_map(|episode| Some(episode.past.as_ref()?.recovered_at?.at.frame))
@@ -175,31 +172,31 @@ impl Engine {
     }
 
     /// Whether a component was counted as working when its client or group was evicted.
-    pub(super) fn has_once_worked(&self, component: Component) -> bool {
+    pub(crate) fn has_once_worked(&self, component: Component) -> bool {
         let of_kind = self.once_working.get(&component.kind());
         of_kind.is_some_and(|hashes| hashes.contains(&hash_of(component.as_counted())))
     }
 
     /// Records that a frame without a PDU may be the evidence of a failure, so that display filters can select it.
-    pub(crate) fn mark_evidence(&mut self, frame: u32) {
+    pub fn mark_evidence(&mut self, frame: u32) {
         if self.depth.prepares_report() {
             self.failed_frames.push(frame);
         }
     }
 
     /// Whether a connection has failed in this frame.
-    pub(crate) fn has_failure_in(&self, frame: u32) -> bool {
+    pub fn has_failure_in(&self, frame: u32) -> bool {
         self.failed_frames.binary_search(&frame).is_ok()
     }
 
     /// Evicts the data that only a later pass or a display filter needs, except for that of these PDUs.
-    pub(crate) fn evict_history(&mut self, needed: &HashSet<PduId>) {
+    pub fn evict_history(&mut self, needed: &HashSet<PduId>) {
         self.log.retain_pdus(needed);
         self.failed_frames.clear();
     }
 
     /// Adds a failure to its episode, or opens one. The episode is outside the store until it is [kept](Engine::keep).
-    pub(super) fn take_episode(&mut self, component: Component, failure: Failure, clock: &CaptureClock) -> Rc<Episode> {
+    pub(crate) fn take_episode(&mut self, component: Component, failure: Failure, clock: &CaptureClock) -> Rc<Episode> {
         if let Some(mut episode) = self.open.take(component, &failure) {
             // An episode without words only counts until it has its finding, which then holds.
             if episode.is_one_finding() || failure.first.at.time - episode.last.at.time <= episode.max_gap {
@@ -218,7 +215,7 @@ impl Engine {
     }
 
     /// Ends an episode. `recovery` is the place where the component works again, if it does.
-    pub(super) fn end(&mut self, episode: Rc<Episode>, recovery: Option<Location>, clock: &CaptureClock) {
+    pub(crate) fn end(&mut self, episode: Rc<Episode>, recovery: Option<Location>, clock: &CaptureClock) {
         self.open.remove(&episode);
         if let Some(length) = episode.final_length(recovery, clock) {
             self.close_past(&episode, length);
@@ -238,7 +235,7 @@ impl Engine {
 
     /// Keeps a much `later` episode of this length from adding to the past ones, if either has lasted. Their sum would give
     /// an outage the words, the cause and the time of a blip that is hours away.
-    pub(super) fn close_past(&mut self, later: &Episode, length: TimeDelta) {
+    pub(crate) fn close_past(&mut self, later: &Episode, length: TimeDelta) {
         let Some(earlier) = self.past.get(later.component, later) else {
             return;
         };
@@ -262,7 +259,7 @@ impl Engine {
     }
 
     /// Removes an episode, as if it had never been.
-    pub(super) fn discard(&mut self, episode: &Episode) {
+    pub(crate) fn discard(&mut self, episode: &Episode) {
         if episode.is_open() {
             self.open.remove(episode);
         } else {

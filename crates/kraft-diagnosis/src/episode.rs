@@ -4,6 +4,11 @@
 use std::hash::Hash;
 use std::ops::Deref;
 
+use kraft_protocol::util::{Endpoint, FindingId, Name, NameTable, PduRef, TimeDelta, Timestamp};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::net::CaptureClock;
+use kraft_state::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_BLIPS, PATIENCE, REPEATED, SAME_EVENT, STALE, WINDOW};
+use kraft_state::{ClusterKey, Occurrences, Senders, State};
 use smallvec::SmallVec;
 
 use super::component::{Component, ComponentKind, Involved};
@@ -12,20 +17,9 @@ use super::frames::FrameSet;
 use super::repeat::Repeat;
 use super::rule::Rule;
 use super::sentence::Sentence;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::net::clock::CaptureClock;
-use crate::state::State;
-use crate::state::capture::gaps::Senders;
-use crate::state::cluster::key::ClusterKey;
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_BLIPS, PATIENCE, REPEATED, SAME_EVENT, STALE, WINDOW};
-use crate::util::name::{Endpoint, Name, NameTable};
-use crate::util::pdu::{FindingId, PduRef};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of causes of an episode.
-pub(super) const MAX_CAUSES: usize = 1024;
+pub(crate) const MAX_CAUSES: usize = 1024;
 
 /// How long a failure speaks for its component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,32 +64,32 @@ pub(crate) enum Detail {
 /// Evidence that a component does not work: one failed attempt, or several in a row.
 #[derive(Clone, Debug)]
 #[must_use]
-pub(crate) struct Failure {
-    pub(crate) symptom: &'static Rule,
+pub struct Failure {
+    pub symptom: &'static Rule,
     /// The part of the component that fails.
     pub(crate) detail: Detail,
     /// Tells apart the episodes that the same success ends.
-    pub(super) variant: FindingKey,
+    pub(crate) variant: FindingKey,
     /// Tells apart the past episodes that later ones no longer add to: the number of the first of them.
-    pub(super) closed_as: Option<u32>,
+    pub(crate) closed_as: Option<u32>,
     /// The SASL user of a client, if it is known. A success of another one ends nothing.
     pub(crate) user: Option<Name>,
     /// The observation with its latest numbers, and where to look. Without them, only findings describe the episode.
     pub(crate) words: Option<(Sentence, &'static str)>,
     /// The things that the latest failure involves.
-    pub(crate) involved: Involved,
+    pub involved: Involved,
     /// For a connection that fails, how it ends: `refused`.
-    pub(crate) outcome: Option<&'static str>,
+    pub outcome: Option<&'static str>,
     /// After a longer time without a failure, the next one starts a new episode.
-    pub(super) max_gap: TimeDelta,
+    pub(crate) max_gap: TimeDelta,
     /// After a longer time without a failure, the next one starts a new [streak](Episode::streak).
     pub(crate) max_pause: TimeDelta,
     /// The start of the failure.
-    pub(crate) first: Location,
+    pub first: Location,
     /// The latest evidence of the failure.
-    pub(crate) last: Location,
+    pub last: Location,
     /// The packets that show a state. Without any, the first and the last evidence stand for it.
-    pub(crate) citations: Vec<Citation>,
+    pub citations: Vec<Citation>,
     /// The number of failed attempts.
     pub(crate) attempts: u32,
     /// How long the failure speaks for its component.
@@ -114,7 +108,7 @@ pub(crate) struct Failure {
     /// redirected, or its group has moved since.
     pub(crate) is_redirect: bool,
     /// Set if each attempt is a normal step, so that only a loop of them counts.
-    pub(super) repeat: Option<Box<Repeat>>,
+    pub(crate) repeat: Option<Box<Repeat>>,
 }
 
 impl AsRef<Rule> for Failure {
@@ -293,32 +287,32 @@ impl Failure {
     }
 
     /// Whether this is a stall that was recorded before the end of the capture.
-    pub(crate) fn is_snapshot(&self) -> bool {
+    pub fn is_snapshot(&self) -> bool {
         self.persistence == Persistence::Snapshot
     }
 
     /// Whether this is a past stall that may have been intended. It is no warning, however long it was.
-    pub(crate) fn is_pause(&self) -> bool {
+    pub fn is_pause(&self) -> bool {
         self.is_snapshot() && self.may_be_intended
     }
 
     /// Whether the attempts are repeats, but too few or too rare for a loop.
-    pub(super) fn is_routine(&self) -> bool {
+    pub(crate) fn is_routine(&self) -> bool {
         self.repeat.as_ref().is_some_and(|repeat| !repeat.is_loop(self.seen()))
     }
 
     /// Whether the attempts are redirects after which the client has not kept coming back. Some libraries retry first.
-    pub(super) fn is_followed_redirect(&self) -> bool {
+    pub(crate) fn is_followed_redirect(&self) -> bool {
         self.is_redirect && (self.attempts < REPEATED || self.seen().duration() < BRIEF)
     }
 
     /// Whether an episode of this length is no failure at all.
-    pub(super) fn is_normal_step(&self, length: TimeDelta) -> bool {
+    pub(crate) fn is_normal_step(&self, length: TimeDelta) -> bool {
         length < self.grace || self.is_routine()
     }
 
     /// Whether the episode is at most a warning: somebody may want it, or it is a loop with progress.
-    pub(super) fn is_tolerable(&self) -> bool {
+    pub(crate) fn is_tolerable(&self) -> bool {
         let has_progress = |repeat: &Repeat| repeat.has_progress(self.seen());
         self.may_be_intended || self.repeat.as_deref().is_some_and(has_progress)
     }
@@ -337,7 +331,7 @@ impl Failure {
     }
 
     /// Whether a failure that was found `later` has begun by the last evidence of this one.
-    pub(super) fn overlaps(&self, later: &Failure) -> bool {
+    pub(crate) fn overlaps(&self, later: &Failure) -> bool {
         later.first.at.frame <= self.last.at.frame
     }
 
@@ -369,7 +363,7 @@ impl Failure {
     }
 
     /// The length of the episode at the time `now`. A transient failure has only lasted until its latest evidence.
-    pub(super) fn length(&self, now: Timestamp, clock: &CaptureClock) -> TimeDelta {
+    pub(crate) fn length(&self, now: Timestamp, clock: &CaptureClock) -> TimeDelta {
         if self.is_followed_redirect() {
             return TimeDelta::ZERO;
         }
@@ -383,7 +377,7 @@ impl Failure {
     }
 
     /// The senders whose messages would show that `component` does not have this failure.
-    pub(super) fn senders(&self, component: Component, state: &State) -> Senders {
+    pub(crate) fn senders(&self, component: Component, state: &State) -> Senders {
         if let Some(client) = self.involved.client.or(component.client()) {
             return client.into();
         }
@@ -404,45 +398,46 @@ impl Failure {
 
 /// An open episode, or the sum of those with the same key that have ended.
 #[derive(Clone, Debug)]
-pub(crate) struct Episode {
-    pub(crate) component: Component,
+pub struct Episode {
+    /// The component that has failed.
+    pub component: Component,
     /// All failures as one: from the start of the first to the evidence of the last, with all attempts.
     pub(crate) failure: Failure,
     /// The number of the episode, in the order in which they have opened.
-    pub(super) number: u32,
+    pub(crate) number: u32,
     /// The frames in which the attempts have failed.
-    pub(super) frames: FrameSet,
+    pub(crate) frames: FrameSet,
     /// The findings that explain or describe the episode.
-    pub(crate) causes: SmallVec<[FindingId; 2]>,
+    pub causes: SmallVec<[FindingId; 2]>,
     /// The latest attempts that have failed with the same outcome and error code. A cause may wait for them to add up.
     pub(crate) streak: Occurrences,
     /// The clients of an endpoint in the first attempts of that streak, for a cause that is found late.
-    pub(super) earlier_clients: Vec<ClientKey>,
+    pub(crate) earlier_clients: Vec<ClientKey>,
     /// The number of attempts that have had an outcome.
-    pub(crate) failed_connections: u32,
+    pub failed_connections: u32,
     /// Whether earlier attempts have had another error code or another outcome than the latest.
-    pub(crate) has_mixed_failures: bool,
+    pub has_mixed_failures: bool,
     /// `None` while the episode is open.
-    pub(super) past: Option<Box<PastEpisodes>>,
+    pub(crate) past: Option<Box<PastEpisodes>>,
 }
 
 /// The numbers of the episodes with one key that have ended.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PastEpisodes {
+pub(crate) struct PastEpisodes {
     /// The number of episodes.
-    pub(super) count: u32,
+    pub(crate) count: u32,
     /// The length of the longest episode.
-    pub(super) longest: TimeDelta,
+    pub(crate) longest: TimeDelta,
     /// The place where the component worked again after the last episode. `None` if it just made no further attempt.
-    pub(super) recovered_at: Option<Location>,
+    pub(crate) recovered_at: Option<Location>,
     /// The longest time for which the sliding window has had too many episodes. `None` if it never had.
-    pub(super) recurring_for: Option<TimeDelta>,
+    pub(crate) recurring_for: Option<TimeDelta>,
     window: EpisodeWindow,
 }
 
 impl PastEpisodes {
     /// Whether one episode, or the warning for many short ones, has lasted so long that it never fades.
-    pub(super) fn has_lasted(&self) -> bool {
+    pub(crate) fn has_lasted(&self) -> bool {
         self.longest >= LONG || self.recurring_for >= Some(LONG)
     }
 }
@@ -463,7 +458,7 @@ impl Episode {
     }
 
     /// Opens an episode.
-    pub(super) fn new(component: Component, failure: Failure, number: u32) -> Episode {
+    pub(crate) fn new(component: Component, failure: Failure, number: u32) -> Episode {
         Episode {
             component,
             frames: failure.frames(),
@@ -479,7 +474,7 @@ impl Episode {
     }
 
     /// The server of the latest failure, if it is about one.
-    pub(crate) fn server(&self) -> Option<Endpoint> {
+    pub fn server(&self) -> Option<Endpoint> {
         self.involved.with(self.component).server
     }
 
@@ -509,28 +504,28 @@ impl Episode {
     }
 
     /// Whether the episode is that of a symptom which packets show, and has got its finding.
-    pub(super) fn is_one_finding(&self) -> bool {
+    pub(crate) fn is_one_finding(&self) -> bool {
         !self.symptom.is_only_in_report() && !self.causes.is_empty()
     }
 
     /// Whether the episode only counts attempts, which have not added up to a finding.
-    pub(super) fn is_tally(&self) -> bool {
+    pub(crate) fn is_tally(&self) -> bool {
         self.words.is_none() && self.causes.is_empty()
     }
 
     /// Whether a failure at `now` would be too late to continue the episode.
-    pub(super) fn has_expired(&self, now: Timestamp) -> bool {
+    pub(crate) fn has_expired(&self, now: Timestamp) -> bool {
         now - self.last.at.time > self.max_gap
     }
 
     /// Whether the state at the end of the capture may change what a report says about the episode.
-    pub(crate) fn may_be_revised(&self) -> bool {
+    pub fn may_be_revised(&self) -> bool {
         let is_final_note = self.symptom.is_note() && self.persistence == Persistence::Damage;
         !self.is_tally() && !self.is_routine() && !is_final_note && !self.symptom.needs_reaction
     }
 
     /// Adds a failure. Several failures in one message are one attempt.
-    pub(super) fn add(&mut self, failure: Failure) {
+    pub(crate) fn add(&mut self, failure: Failure) {
         // The finding has its own frames.
         if !self.is_one_finding() {
             self.frames.extend(&failure.frames());
@@ -560,7 +555,7 @@ impl Episode {
     }
 
     /// Replaces the topic ids that have got a name.
-    pub(super) fn name_topics(&mut self, names: &NameTable) {
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
         self.component = self.component.named(names);
         let failure = &mut self.failure;
         failure.variant = failure.variant.named(names);
@@ -577,7 +572,7 @@ impl Episode {
     }
 
     /// Adds an episode with `earlier` last evidence, which has turned out to have the same key.
-    pub(super) fn merge(&mut self, earlier: &Episode) {
+    pub(crate) fn merge(&mut self, earlier: &Episode) {
         self.failure.first = std::cmp::min_by_key(self.first, earlier.first, |first| first.at.frame);
         self.failure.attempts = self.attempts.saturating_add(earlier.attempts);
         self.has_mixed_failures |= earlier.has_mixed_failures || earlier.differs_from(self);
@@ -604,7 +599,7 @@ impl Episode {
 
     /// The length of the episode if it ends with this `recovery`, or without one. Returns `None` if nothing remains of it,
     /// because it was a normal step or a note.
-    pub(super) fn final_length(&self, recovery: Option<Location>, clock: &CaptureClock) -> Option<TimeDelta> {
+    pub(crate) fn final_length(&self, recovery: Option<Location>, clock: &CaptureClock) -> Option<TimeDelta> {
         let length = self.length(recovery.unwrap_or(self.last).at.time, clock);
         if self.is_normal_step(length) || self.symptom.is_note() {
             None
@@ -615,7 +610,7 @@ impl Episode {
 
     /// Makes this the sum of the past episodes, whose latest one has ended after its [final length](Episode::final_length).
     /// That is the `next` one, or else this one.
-    pub(super) fn end(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
+    pub(crate) fn end(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
         let latest = next.map_or(&self.failure, |next| &next.failure);
         let past = self.past.get_or_insert_default();
         past.recurring_for = past.recurring_for.max(past.window.add(latest, length));
@@ -641,7 +636,7 @@ impl Episode {
 
 /// The episodes in the sliding window.
 #[derive(Clone, Debug, Default)]
-pub(super) struct EpisodeWindow {
+pub(crate) struct EpisodeWindow {
     /// The start of each episode, and whether it was more than a blip.
     starts: SmallVec<[(Timestamp, bool); 1]>,
     /// The time since which there are too many.
@@ -650,7 +645,7 @@ pub(super) struct EpisodeWindow {
 
 impl EpisodeWindow {
     /// Adds an episode to the sliding window. If that now has too many, returns for how long it has had.
-    pub(super) fn add(&mut self, episode: &Failure, length: TimeDelta) -> Option<TimeDelta> {
+    pub(crate) fn add(&mut self, episode: &Failure, length: TimeDelta) -> Option<TimeDelta> {
         let start = episode.first.at.time;
         let is_serious = episode.is_setback || length >= BRIEF;
         self.starts.retain(|(earlier, _)| start - *earlier <= WINDOW);

@@ -3,16 +3,15 @@
 use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::util::FindingId;
+use kraft_state::{ClientsAndGroups, State};
 
 use super::component::{Component, Status};
 use super::engine::{Engine, EvictionCounts, MAX_EPISODES};
 use super::episode::Episode;
 use super::finding::hash_of;
 use super::status::judge;
-use crate::bytes::expert::Severity;
-use crate::state::State;
-use crate::state::departed::ClientsAndGroups;
-use crate::util::pdu::FindingId;
 
 /// The maximum number of findings.
 const MAX_FINDINGS: usize = MAX_EPISODES;
@@ -25,7 +24,7 @@ const LEADING: usize = 4;
 
 /// The loss to a report if an episode is evicted, from the least to the greatest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Concern {
+pub enum Concern {
     /// The episode has no entry: it is a tally, a normal step or a blip.
     #[default]
     Invisible,
@@ -59,7 +58,7 @@ impl EvictionCounts {
 
 impl Engine {
     /// Stores an open episode.
-    pub(super) fn keep(&mut self, episode: Rc<Episode>, state: &State) {
+    pub(crate) fn keep(&mut self, episode: Rc<Episode>, state: &State) {
         if !self.is_at_end && episode.is_tally() {
             self.drop_expired_tallies(&episode);
         }
@@ -83,7 +82,7 @@ impl Engine {
     }
 
     /// Evicts an eighth of the findings or the episodes if they are at their limit.
-    pub(super) fn make_room(&mut self, state: &State) {
+    pub(crate) fn make_room(&mut self, state: &State) {
         let has_max_findings = self.log.finding_count() >= MAX_FINDINGS;
         let has_max_episodes = self.episode_count() >= MAX_EPISODES;
         if self.is_at_end || !(has_max_findings || has_max_episodes) {
@@ -99,7 +98,7 @@ impl Engine {
     }
 
     /// The loss if an episode were evicted now. A violation that needs a reaction is nothing by itself.
-    pub(crate) fn concern(&self, episode: &Episode, state: &State) -> Concern {
+    pub fn concern(&self, episode: &Episode, state: &State) -> Concern {
         if episode.is_tally() || episode.is_routine() || episode.symptom.needs_reaction {
             return Concern::Invisible;
         }
@@ -191,7 +190,7 @@ impl Engine {
     }
 
     /// Keeps no more of the successes of departed clients and groups than it takes to count them.
-    pub(crate) fn evict_departed(&mut self, departed: &ClientsAndGroups) {
+    pub fn evict_departed(&mut self, departed: &ClientsAndGroups) {
         let hashes = Rc::make_mut(&mut self.once_working);
         Rc::make_mut(&mut self.working).retain(|component, ()| {
             // An endpoint belongs to all clients of its host.

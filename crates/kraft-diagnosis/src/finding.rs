@@ -4,27 +4,24 @@ use std::hash::{BuildHasher, Hash};
 use std::ops::Deref;
 
 use foldhash::quality::FixedState;
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::util::{ConnectionId, FindingId, FrameRef, NameTable, PduId, PduRef, TextSink};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::{Occurrences, State};
 use smallvec::{SmallVec, smallvec};
 
 use super::component::{Component, Involved};
 use super::frames::FrameSet;
 use super::rule::Rule;
 use super::sentence::{Certainty, Sentence};
-use crate::bytes::tape::ByteRange;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::state::State;
-use crate::state::occurrences::Occurrences;
-use crate::util::name::{NameTable, TextSink};
-use crate::util::pdu::{ConnectionId, FindingId, FrameRef, PduId, PduRef};
 
 /// The place in the capture that shows something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Location {
+pub struct Location {
     /// The frame and its time.
-    pub(crate) at: FrameRef,
+    pub at: FrameRef,
     /// The PDU. `None` for an event of TCP or TLS.
-    pub(crate) pdu: Option<PduId>,
+    pub pdu: Option<PduId>,
 }
 
 impl From<PduRef> for Location {
@@ -44,16 +41,16 @@ impl From<FrameRef> for Location {
 
 /// Packets that show a fault, and what each of them proves.
 #[derive(Clone, Debug)]
-pub(crate) struct Citation {
+pub struct Citation {
     /// The messages or frames, in capture order. Never empty.
-    pub(crate) places: SmallVec<[Location; 1]>,
+    pub places: SmallVec<[Location; 1]>,
     /// A few words that hold for each of them: `The group commits offset 3 of orders-0 again`.
-    pub(crate) reason: Sentence,
+    pub reason: Sentence,
 }
 
 impl Citation {
     /// Cites one message or frame.
-    pub(crate) fn new(at: impl Into<Location>, reason: impl Into<Sentence>) -> Citation {
+    pub fn new(at: impl Into<Location>, reason: impl Into<Sentence>) -> Citation {
         Citation {
             places: smallvec![at.into()],
             reason: reason.into(),
@@ -61,10 +58,7 @@ impl Citation {
     }
 
     /// Cites several messages or frames for the same reason. Returns `None` if there are none.
-    pub(crate) fn of_all(
-        places: impl IntoIterator<Item: Into<Location>>,
-        reason: impl Into<Sentence>,
-    ) -> Option<Citation> {
+    pub fn of_all(places: impl IntoIterator<Item: Into<Location>>, reason: impl Into<Sentence>) -> Option<Citation> {
         let mut places: SmallVec<[Location; 1]> = places.into_iter().map(Into::into).collect();
         if places.is_empty() {
             return None;
@@ -81,30 +75,31 @@ impl Citation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventLabel {
     /// The event in words: `TCP: refuses the connection`.
-    pub(crate) text: &'static str,
+    pub text: &'static str,
     /// Whether the client does it or the server, if that is known.
-    pub(crate) is_from_client: Option<bool>,
+    pub is_from_client: Option<bool>,
     /// The connection, if anything was read on it.
-    pub(crate) connection: Option<ConnectionId>,
+    pub connection: Option<ConnectionId>,
 }
 
-/// The result of a check. [`Rule::at`] and [`Rule::says`] create it, and a [`Recorder`](super::recorder::Recorder) takes it.
+/// The result of a check. `Rule::at` and `Rule::says` create it, and a [`Recorder`](super::recorder::Recorder) takes it.
 #[derive(Clone, Debug)]
 #[must_use]
-pub(crate) struct Finding {
-    pub(crate) rule: &'static Rule,
+pub struct Finding {
+    /// The rule that has fired.
+    pub rule: &'static Rule,
     /// The observation or the cause.
-    pub(crate) text: Sentence,
+    pub text: Sentence,
     /// The remedy. May be empty.
-    pub(crate) remedy: Sentence,
+    pub remedy: Sentence,
     /// The earlier message that is evidence.
-    pub(crate) evidence: Option<PduId>,
+    pub evidence: Option<PduId>,
     /// The packets that show a finding about many messages better than the first and the last of those.
-    pub(crate) citation: Option<Box<Citation>>,
-    pub(super) range: ByteRange,
-    pub(super) once_per: Option<u64>,
-    pub(super) component: Option<Component>,
-    pub(super) target: Option<TopicPartition>,
+    pub citation: Option<Box<Citation>>,
+    pub(crate) range: ByteRange,
+    pub(crate) once_per: Option<u64>,
+    pub(crate) component: Option<Component>,
+    pub(crate) target: Option<TopicPartition>,
 }
 
 impl Rule {
@@ -173,39 +168,39 @@ impl Finding {
     }
 
     /// How sure the finding is.
-    pub(crate) fn certainty(&self) -> Certainty {
+    pub fn certainty(&self) -> Certainty {
         self.rule.certainty.max(self.text.certainty())
     }
 
     /// Writes the text and the remedy.
-    pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
+    pub fn write(&self, names: &NameTable, out: &mut impl TextSink) {
         self.text.write(names, out);
         self.remedy.write_next(names, out);
     }
 }
 
 /// A hash that is the same in each run, so that the order of a report is, too.
-pub(crate) fn hash_of(key: impl Hash) -> u64 {
+pub fn hash_of(key: impl Hash) -> u64 {
     FixedState::default().hash_one(key)
 }
 
 /// Tells a finding or an episode from similar ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct FindingKey {
-    pub(super) hash: u64,
+    pub(crate) hash: u64,
     /// The topic or partition. It is no part of the hash, because a topic id can get its name.
-    pub(super) target: Option<TopicPartition>,
+    pub(crate) target: Option<TopicPartition>,
 }
 
 impl FindingKey {
     /// The key with a further distinction.
-    pub(super) fn and(self, more: impl Hash) -> FindingKey {
+    pub(crate) fn and(self, more: impl Hash) -> FindingKey {
         let hash = hash_of((self.hash, more));
         FindingKey { hash, ..self }
     }
 
     /// The key with the name that its topic id has got, or else unchanged.
-    pub(super) fn named(self, names: &NameTable) -> FindingKey {
+    pub(crate) fn named(self, names: &NameTable) -> FindingKey {
         let target = self.target.map(|target| target.named(names));
         FindingKey { target, ..self }
     }
@@ -213,20 +208,20 @@ impl FindingKey {
 
 /// The message or event at which something is recorded.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Occasion {
+pub struct Occasion {
     /// The frame and the PDU.
-    pub(crate) location: Location,
+    pub location: Location,
     /// The event of a connection, if it is one.
-    pub(crate) event: Option<EventLabel>,
+    pub event: Option<EventLabel>,
     /// The component that findings are about: the sender of the request, or the endpoint of an event.
-    pub(crate) component: Component,
+    pub component: Component,
     /// The other things that they involve.
-    pub(crate) involved: Involved,
+    pub involved: Involved,
 }
 
 impl Occasion {
     /// A frame that shows something about a component, without a message or an event.
-    pub(crate) fn in_frame(at: FrameRef, component: Component) -> Occasion {
+    pub fn in_frame(at: FrameRef, component: Component) -> Occasion {
         Occasion {
             location: at.into(),
             event: None,
@@ -236,7 +231,7 @@ impl Occasion {
     }
 
     /// The one who is affected: the client if there is one, and otherwise the component.
-    pub(crate) fn affected(&self) -> Component {
+    pub fn affected(&self) -> Component {
         let client = self.involved.client.or(self.component.client());
         client.map_or(self.component, |client| Component::Client(client, None))
     }
@@ -244,21 +239,21 @@ impl Occasion {
 
 /// A finding with all its occurrences.
 #[derive(Clone, Debug)]
-pub(crate) struct LoggedFinding {
+pub struct LoggedFinding {
     /// The number of the finding.
-    pub(crate) id: FindingId,
+    pub id: FindingId,
     /// The finding at its first occurrence.
-    pub(super) finding: Finding,
+    pub(crate) finding: Finding,
     /// A hash of the text, its topic or partition, and the remedy. It stays the same when a topic id gets its name.
-    pub(crate) text_hash: u64,
+    pub text_hash: u64,
     /// The occasion of its first expert item.
-    pub(crate) occasion: Occasion,
+    pub occasion: Occasion,
     /// The clients on one host whose connections fail in this way, as far as they have client ids.
-    pub(super) clients: Vec<ClientKey>,
+    pub(crate) clients: Vec<ClientKey>,
     /// How often it was found.
-    pub(crate) occurrences: Occurrences,
+    pub occurrences: Occurrences,
     /// The frames of those occurrences.
-    pub(crate) frames: FrameSet,
+    pub frames: FrameSet,
 }
 
 impl Deref for LoggedFinding {
@@ -277,7 +272,7 @@ impl AsRef<Rule> for LoggedFinding {
 
 impl LoggedFinding {
     /// The first occurrence of a finding. Its settings get the names that the library of the affected client has for them.
-    pub(super) fn new(id: FindingId, mut finding: Finding, occasion: Occasion, state: &State) -> LoggedFinding {
+    pub(crate) fn new(id: FindingId, mut finding: Finding, occasion: Occasion, state: &State) -> LoggedFinding {
         if let Some(client) = occasion.affected().client() {
             let library = state.library_of(client);
             finding.text = finding.text.for_library(library);
@@ -298,7 +293,7 @@ impl LoggedFinding {
     }
 
     /// Replaces the topic ids that have got a name.
-    pub(super) fn name_topics(&mut self, names: &NameTable) {
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
         self.finding.text.name_topics(names);
         self.finding.remedy.name_topics(names);
         self.finding.target = self.finding.target.map(|target| target.named(names));
@@ -307,21 +302,21 @@ impl LoggedFinding {
     }
 
     /// Adds an occurrence.
-    pub(super) fn repeat(&mut self, occasion: &Occasion) {
+    pub(crate) fn repeat(&mut self, occasion: &Occasion) {
         self.occurrences.record(occasion.location.at);
         self.frames.insert(occasion.location.at);
         add_client(&mut self.clients, occasion.involved.client);
     }
 
     /// All who are affected. One may come several times.
-    pub(crate) fn affected(&self) -> impl Iterator<Item = Component> {
+    pub fn affected(&self) -> impl Iterator<Item = Component> {
         let clients = self.clients.iter().map(|client| Component::Client(*client, None));
         clients.chain(self.clients.is_empty().then(|| self.occasion.affected()))
     }
 }
 
 /// Adds a client to those of an endpoint, if it has a client id. It is only compared with the latest ones.
-pub(super) fn add_client(clients: &mut Vec<ClientKey>, client: Option<ClientKey>) {
+pub(crate) fn add_client(clients: &mut Vec<ClientKey>, client: Option<ClientKey>) {
     const RECENT: usize = 16;
 
     let is_new = |client: &ClientKey| !clients.iter().rev().take(RECENT).any(|other| other == client);

@@ -4,45 +4,39 @@
 use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::bytes::ExpertGroup;
+use kraft_protocol::util::{Endpoint, FindingId, Name, NameKind, Timestamp, is_loopback};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::thresholds::{MAX_ISR_SHRINK_DELAY, STALE};
+use kraft_state::{ClientRole, ClusterKey, State};
 
 use super::component::{Component, ComponentKind, Status};
 use super::episode::Persistence;
 use super::finding::{LoggedFinding, Occasion};
 use super::problems::{Diagnosed, FailedConnections, JudgedCapture};
-use crate::bytes::expert::ExpertGroup;
-use crate::diagnosis::sentence::{Argument, Certainty};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::state::State;
-use crate::state::cluster::key::ClusterKey;
-use crate::state::connection::parties::ClientRole;
-use crate::thresholds::{MAX_ISR_SHRINK_DELAY, STALE};
-use crate::util::name::is_loopback;
-use crate::util::name::{Endpoint, Name, NameKind};
-use crate::util::pdu::FindingId;
-use crate::util::time::Timestamp;
+use crate::sentence::{Argument, Certainty};
 
 /// The maximum number of entries with the same entity that are tried as the culprit of another one.
 const MAX_CULPRITS: usize = 8;
 
 /// The entries of a report.
 #[derive(Debug, Default)]
-pub(crate) struct Diagnosis<'a> {
+pub struct Diagnosis<'a> {
     /// The components that are failing, worst first.
-    pub(crate) problems: Vec<EntryGroup<'a>>,
+    pub problems: Vec<EntryGroup<'a>>,
     /// The components that are degraded.
-    pub(crate) warnings: Vec<EntryGroup<'a>>,
+    pub warnings: Vec<EntryGroup<'a>>,
     /// The episodes that have ended.
-    pub(crate) resolved: Vec<EntryGroup<'a>>,
+    pub resolved: Vec<EntryGroup<'a>>,
     /// The facts that may explain a complaint, and the failures that cannot be judged.
     pub(crate) notes: Vec<EntryGroup<'a>>,
     /// The episodes in which connections have failed, whether or not they have an entry.
-    pub(crate) failed_connections: &'a [FailedConnections],
+    pub failed_connections: &'a [FailedConnections],
 }
 
 impl<'a> Diagnosis<'a> {
     /// Groups, folds and orders the problems of a [`JudgedCapture`].
-    pub(crate) fn new(judged: &'a JudgedCapture, state: &State) -> Diagnosis<'a> {
+    pub fn new(judged: &'a JudgedCapture, state: &State) -> Diagnosis<'a> {
         let (independent, consequences): (Vec<&Diagnosed>, Vec<&Diagnosed>) = judged
             .problems
             .iter()
@@ -107,7 +101,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Keeps the entries of which a problem is wanted, even if that is only a related one. They keep their numbers.
-    pub(crate) fn retain(&mut self, is_wanted: impl Fn(&Diagnosed) -> bool) {
+    pub fn retain(&mut self, is_wanted: impl Fn(&Diagnosed) -> bool) {
         for section in self.sections_mut() {
             section.retain(|group| group.all_members().any(&is_wanted));
         }
@@ -123,39 +117,39 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// The sections in the order of the report.
-    pub(crate) fn sections(&self) -> [&[EntryGroup<'a>]; 4] {
+    pub fn sections(&self) -> [&[EntryGroup<'a>]; 4] {
         [&self.problems, &self.warnings, &self.resolved, &self.notes]
     }
 }
 
 /// The problems that make one entry of the report.
 #[derive(Clone, Debug)]
-pub(crate) struct EntryGroup<'a> {
+pub struct EntryGroup<'a> {
     /// The problems with the same cause or symptom, in the order in which they began. Never empty.
-    pub(crate) members: Vec<&'a Diagnosed>,
+    pub members: Vec<&'a Diagnosed>,
     /// The entries that likely follow from this one.
-    pub(crate) related: Vec<EntryGroup<'a>>,
+    pub related: Vec<EntryGroup<'a>>,
     /// The position in its section of the whole report, from 1; `None` if it is in no section.
-    pub(crate) number: Option<u32>,
+    pub number: Option<u32>,
     /// Whether its server or node has had a later outage, and was not seen to recover from that.
-    pub(crate) has_later_outage: bool,
+    pub has_later_outage: bool,
 }
 
 impl<'a> EntryGroup<'a> {
     /// The problem that provides the wording.
-    pub(crate) fn main(&self) -> &'a Diagnosed {
+    pub fn main(&self) -> &'a Diagnosed {
         self.members[0]
     }
 
     /// The problems of this entry, and then those of the related ones.
-    pub(crate) fn all_members(&self) -> impl Iterator<Item = &'a Diagnosed> {
+    pub fn all_members(&self) -> impl Iterator<Item = &'a Diagnosed> {
         let related = self.related.iter().flat_map(|related| &related.members);
         self.members.iter().chain(related).copied()
     }
 
     /// The occurrences of a member that the text of the entry describes. Returns `None` if they are of another rule: two
     /// rules may find the same cause, in a request and in its error response, and that is one occurrence.
-    pub(crate) fn observation_of(&self, member: &'a Diagnosed) -> Option<&'a LoggedFinding> {
+    pub fn observation_of(&self, member: &'a Diagnosed) -> Option<&'a LoggedFinding> {
         let observed = match (self.main().explained_symptom(), &member.symptom) {
             (Some(_), Some(symptom)) => symptom,
             _ => &member.headline,
@@ -168,7 +162,7 @@ impl<'a> EntryGroup<'a> {
     }
 
     /// Whether all problems of the entry lie in the past.
-    pub(crate) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         self.members.iter().all(|member| member.is_over)
     }
 
@@ -211,7 +205,7 @@ impl<'a> EntryGroup<'a> {
 
 /// Joins the problems whose headlines say the same about different clients or partitions, and keeps their order.
 /// Different SASL users stay apart. A problem whose user is unknown joins the first user with the same words.
-pub(crate) fn group_by_cause<'a>(problems: impl Iterator<Item = &'a Diagnosed>) -> Vec<EntryGroup<'a>> {
+pub fn group_by_cause<'a>(problems: impl Iterator<Item = &'a Diagnosed>) -> Vec<EntryGroup<'a>> {
     let mut groups: Vec<EntryGroup> = Vec::new();
     let mut indexes = HashMap::default();
     let mut first_users = HashMap::default();

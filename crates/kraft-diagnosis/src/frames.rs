@@ -1,15 +1,14 @@
 //! The frames in which something has occurred. The count of an entry and its filter are both made from them, so they agree.
 
+use kraft_protocol::util::FrameRef;
 use smallvec::SmallVec;
-
-use crate::util::pdu::FrameRef;
 
 /// The maximum number of frames in a set. A filter with that many still fits on a command line.
 const MAX_FRAMES: usize = 1000;
 
 /// The frames in which something has occurred. Several occurrences in one frame count once.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct FrameSet {
+pub struct FrameSet {
     /// In ascending order. Empty if `is_unknown`.
     numbers: SmallVec<[u32; 4]>,
     /// The frame with the lowest number.
@@ -52,7 +51,7 @@ impl FrameSet {
     }
 
     /// Adds the frames of another set.
-    pub(crate) fn extend(&mut self, other: &FrameSet) {
+    pub fn extend(&mut self, other: &FrameSet) {
         if self.is_unknown || other.is_unknown {
             *self = FrameSet::unknown();
             return;
@@ -82,12 +81,12 @@ impl FrameSet {
     }
 
     /// The frame numbers in ascending order. Returns `None` if they are unknown.
-    pub(crate) fn numbers(&self) -> Option<&[u32]> {
+    pub fn numbers(&self) -> Option<&[u32]> {
         if self.is_unknown { None } else { Some(&self.numbers) }
     }
 
     /// The first frame. Returns `None` if the set is empty or unknown.
-    pub(crate) const fn first(&self) -> Option<FrameRef> {
+    pub const fn first(&self) -> Option<FrameRef> {
         self.first
     }
 
@@ -102,8 +101,9 @@ impl FrameSet {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::Timestamp;
+
     use super::*;
-    use crate::util::time::Timestamp;
 
     fn set_of(frames: impl IntoIterator<Item = u32>) -> FrameSet {
         let time = Timestamp::from_secs(0);

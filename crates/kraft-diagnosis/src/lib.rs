@@ -1,4 +1,5 @@
-//! The engine that turns what the [checks](crate::checks) record into the entries of a report. It names no rule.
+//! Finds the faults in Kafka traffic, and judges how serious they are. The [`checks`] have each rule with its words. All
+//! other modules are the [`Engine`], which turns what the checks record into the entries of a report, and names no rule.
 //!
 //! ```text
 //!                     ┌─► episodes, each with its causes ─► status ─► problems ─► fold ─► entries
@@ -6,23 +7,57 @@
 //!                     └─► log ─► expert items, events
 //! ```
 //!
-//! Only an [`episode`] opens and ends. The [`log`] has the words of each [`finding`], and only grows.
+//! # Invariants
+//!
+//! - **Only an [`Episode`] opens and ends.** Its key is component, symptom and detail. Only a success of the same detail ends
+//!   it. The [`ExpertLog`] only grows, so an item stays even if its episode turns out to be a normal step.
+//! - **A cause never changes a status.** A check attaches it to the episode; the report does not search for one. A symptom
+//!   states what was seen, and never guesses.
+//! - **A claim from absence needs complete evidence.** A check that infers from a message that was not seen says so
+//!   (`Recorder::absence`, `Failure::after_last_gap`), or asks `State::would_show`. The claim is dropped if the capture has a
+//!   gap in the connections concerned.
+//! - **A report changes nothing.** [`checks::at_end`] works on a copy, so a live capture can be judged again and again.
 
-pub mod component;
-pub(crate) mod depth;
-pub mod engine;
-pub(crate) mod episode;
-pub(crate) mod eviction;
-pub mod finding;
-pub(crate) mod fold;
-pub(crate) mod frames;
-pub mod log;
-pub(crate) mod problems;
-pub(crate) mod recorder;
-pub(crate) mod repeat;
-pub mod rule;
-pub mod sentence;
+#![forbid(unsafe_code)]
+
+pub mod checks;
+mod component;
+mod depth;
+mod engine;
+mod episode;
+mod eviction;
+mod finding;
+mod fold;
+mod frames;
+mod log;
+mod problems;
+mod recorder;
+mod repeat;
+mod rule;
+mod sentence;
 mod settings;
-pub mod status;
+mod status;
 mod store;
 mod tense;
+
+pub use component::{Component, ComponentKind, Status};
+pub use depth::AnalysisDepth;
+pub use engine::Engine;
+pub use episode::Episode;
+pub use eviction::Concern;
+pub use finding::{Citation, Finding, Location, LoggedFinding, Occasion, hash_of};
+pub use fold::{Diagnosis, EntryGroup, group_by_cause};
+pub use frames::FrameSet;
+pub use log::{ExpertItem, ExpertLog, Site};
+pub use problems::{ComponentCounts, Diagnosed, FailedConnections, JudgedCapture, ProblemKey};
+pub use recorder::Recorder;
+pub use rule::{Evidence, PeerReaction, Rule, RuleRole};
+pub use sentence::{Argument, Certainty, Sentence, Template, seconds, without_hedge};
+
+pub(crate) use component::Involved;
+pub(crate) use episode::{Detail, Failure, Persistence};
+pub(crate) use finding::EventLabel;
+pub(crate) use recorder::{OpenEpisode, any_of};
+pub(crate) use repeat::Repeat;
+pub(crate) use rule::rules;
+pub(crate) use sentence::{Extent, api_name, measured};

@@ -5,14 +5,11 @@
 use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::bytes::{ByteRange, ExpertGroup, Severity};
+use kraft_protocol::util::{FindingId, NameTable, PduId, SearchCursor};
 
 use super::finding::{Finding, FindingKey, Location, LoggedFinding, Occasion};
 use super::rule::Rule;
-use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::tape::ByteRange;
-use crate::util::cursor::SearchCursor;
-use crate::util::name::NameTable;
-use crate::util::pdu::{FindingId, PduId};
 
 /// Where a finding stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,11 +34,11 @@ pub struct ExpertItem {
     /// The rule that found it.
     pub rule: &'static Rule,
     /// The finding, which has the text.
-    pub(crate) finding: FindingId,
+    pub finding: FindingId,
     /// The bytes it is about.
     pub range: ByteRange,
     /// Whether it stands for the repetitions of its finding, too. Otherwise, each has its own item.
-    pub(crate) counts_repetitions: bool,
+    pub counts_repetitions: bool,
     is_in_pdu: bool,
     pdu_or_frame: u32,
     has_evidence: bool,
@@ -50,7 +47,7 @@ pub struct ExpertItem {
 
 impl ExpertItem {
     /// The item for one occurrence of a finding.
-    pub(super) fn new(id: FindingId, finding: &Finding, location: Location, counts_repetitions: bool) -> ExpertItem {
+    pub(crate) fn new(id: FindingId, finding: &Finding, location: Location, counts_repetitions: bool) -> ExpertItem {
         ExpertItem {
             rule: finding.rule,
             finding: id,
@@ -79,7 +76,7 @@ impl ExpertItem {
 
     /// Whether the finding explains the error of a response. A text that only repeats the error does not, and neither does a
     /// note without evidence.
-    pub(crate) fn is_reason(&self) -> bool {
+    pub fn is_reason(&self) -> bool {
         let counts = self.rule.severity > Severity::Note || self.has_evidence;
         self.rule.group == ExpertGroup::Response && counts && !self.rule.repeats_error
     }
@@ -88,31 +85,31 @@ impl ExpertItem {
 /// All findings and expert items.
 #[derive(Debug, Default)]
 pub struct ExpertLog {
-    pub(super) findings: HashMap<FindingId, Rc<LoggedFinding>>,
+    pub(crate) findings: HashMap<FindingId, Rc<LoggedFinding>>,
     by_key: HashMap<FindingKey, FindingId>,
     next_id: u32,
     /// The number of findings that had to make room.
-    pub(super) evictions: u64,
+    pub(crate) evictions: u64,
     /// The items in PDUs, in the order of the capture.
     in_pdus: Vec<ExpertItem>,
     /// The items about connections, in the same order.
     in_frames: Vec<ExpertItem>,
     /// The PDUs that repeat a finding without an item of their own, so that a filter can count them.
-    pub(super) repeats: Vec<(PduId, FindingId)>,
+    pub(crate) repeats: Vec<(PduId, FindingId)>,
     /// The PDUs in which a topic or partition works again, each with a finding about its errors.
-    pub(super) recoveries: Vec<(PduId, FindingId)>,
+    pub(crate) recoveries: Vec<(PduId, FindingId)>,
     /// Where the last searches in `in_pdus`, `repeats` and `recoveries` ended.
     places: [SearchCursor; 3],
 }
 
 impl ExpertLog {
     /// A finding, unless it had to make room.
-    pub(crate) fn get(&self, id: FindingId) -> Option<&Rc<LoggedFinding>> {
+    pub fn get(&self, id: FindingId) -> Option<&Rc<LoggedFinding>> {
         self.findings.get(&id)
     }
 
     /// All findings, in no particular order.
-    pub(crate) fn findings(&self) -> impl Iterator<Item = &Rc<LoggedFinding>> {
+    pub fn findings(&self) -> impl Iterator<Item = &Rc<LoggedFinding>> {
         self.findings.values()
     }
 
@@ -139,7 +136,7 @@ impl ExpertLog {
 
     /// The items about the connection in a frame.
     #[inline]
-    pub(crate) fn items_in(&self, frame: u32) -> &[ExpertItem] {
+    pub fn items_in(&self, frame: u32) -> &[ExpertItem] {
         let start = self
             .in_frames
             .partition_point(|item| matches!(item.site(), Site::Frame(of) if of < frame));
@@ -148,7 +145,7 @@ impl ExpertLog {
     }
 
     /// Each place at which a finding has occurred, with that finding. Repetitions on frames without a PDU are missing.
-    pub(crate) fn occurrences(&self) -> impl Iterator<Item = (Site, FindingId)> {
+    pub fn occurrences(&self) -> impl Iterator<Item = (Site, FindingId)> {
         let shown = self
             .in_pdus
             .iter()
@@ -158,17 +155,17 @@ impl ExpertLog {
     }
 
     /// The findings that a PDU repeats without an item of its own.
-    pub(crate) fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = FindingId> {
+    pub fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = FindingId> {
         of_pdu(pdu, &self.repeats, &self.places[1])
     }
 
     /// The findings about the errors of the topics and partitions that work again in a PDU.
-    pub(crate) fn recovered_in(&self, pdu: PduId) -> impl Iterator<Item = FindingId> {
+    pub fn recovered_in(&self, pdu: PduId) -> impl Iterator<Item = FindingId> {
         of_pdu(pdu, &self.recoveries, &self.places[2])
     }
 
     /// Forgets what was found in all other PDUs than these, and the items of findings that had to make room.
-    pub(super) fn retain_pdus(&mut self, needed: &HashSet<PduId>) {
+    pub(crate) fn retain_pdus(&mut self, needed: &HashSet<PduId>) {
         self.in_pdus
             .retain(|item| matches!(item.site(), Site::Pdu(pdu) if needed.contains(&pdu)));
         self.in_frames.retain(|item| self.findings.contains_key(&item.finding));
@@ -177,7 +174,7 @@ impl ExpertLog {
     }
 
     /// A log that shares the findings of this one, and has no items.
-    pub(super) fn copy_findings(&self) -> ExpertLog {
+    pub(crate) fn copy_findings(&self) -> ExpertLog {
         ExpertLog {
             findings: self.findings.clone(),
             next_id: self.next_id,
@@ -187,19 +184,19 @@ impl ExpertLog {
     }
 
     /// The number for a new finding.
-    pub(super) fn new_id(&mut self) -> FindingId {
+    pub(crate) fn new_id(&mut self) -> FindingId {
         self.next_id = self.next_id.wrapping_add(1);
         FindingId(self.next_id)
     }
 
     /// Adds a new finding.
-    pub(super) fn insert(&mut self, key: FindingKey, finding: LoggedFinding) {
+    pub(crate) fn insert(&mut self, key: FindingKey, finding: LoggedFinding) {
         self.by_key.insert(key, finding.id);
         self.findings.insert(finding.id, Rc::new(finding));
     }
 
     /// Replaces the topic ids that have got a name.
-    pub(super) fn name_topics(&mut self, names: &NameTable) {
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
         for finding in self.findings.values_mut() {
             Rc::make_mut(finding).name_topics(names);
         }
@@ -210,19 +207,19 @@ impl ExpertLog {
     }
 
     /// Whether a finding has this key.
-    pub(super) fn has_key(&self, key: FindingKey) -> bool {
+    pub(crate) fn has_key(&self, key: FindingKey) -> bool {
         self.by_key.contains_key(&key)
     }
 
     /// Counts another occurrence of the finding with this key. Returns `None` if there is no such finding.
-    pub(super) fn repeat(&mut self, key: FindingKey, occasion: &Occasion) -> Option<FindingId> {
+    pub(crate) fn repeat(&mut self, key: FindingKey, occasion: &Occasion) -> Option<FindingId> {
         let id = *self.by_key.get(&key)?;
         Rc::make_mut(self.findings.get_mut(&id)?).repeat(occasion);
         Some(id)
     }
 
     /// Adds an item about the newest PDU or frame.
-    pub(super) fn show(&mut self, item: ExpertItem) {
+    pub(crate) fn show(&mut self, item: ExpertItem) {
         match item.site() {
             Site::Pdu(_) => self.in_pdus.push(item),
             Site::Frame(_) => self.in_frames.push(item),
@@ -230,7 +227,7 @@ impl ExpertLog {
     }
 
     /// Removes findings for lack of room. Their expert items stay.
-    pub(super) fn evict(&mut self, ids: impl Iterator<Item = FindingId>) {
+    pub(crate) fn evict(&mut self, ids: impl Iterator<Item = FindingId>) {
         for id in ids {
             self.findings.remove(&id);
             self.evictions += 1;

@@ -6,6 +6,11 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::util::{Endpoint, FindingId};
+use kraft_state::facts::redirects::is_unavailable;
+use kraft_state::thresholds::PATIENCE;
+use kraft_state::{ClusterKey, State};
 
 use super::component::{Component, ComponentKind, Status};
 use super::engine::Engine;
@@ -15,37 +20,30 @@ use super::frames::FrameSet;
 use super::rule::RuleRole;
 use super::sentence::Certainty;
 use super::status::{Judgment, judge};
-use crate::bytes::expert::Severity;
-use crate::facts::redirects::is_unavailable;
-use crate::state::State;
-use crate::state::cluster::key::ClusterKey;
-use crate::thresholds::PATIENCE;
-use crate::util::name::Endpoint;
-use crate::util::pdu::FindingId;
 
 /// A problem of one component, with its cause if one is known.
 #[derive(Clone, Debug)]
-pub(crate) struct Diagnosed {
+pub struct Diagnosed {
     /// The component, under its latest name.
-    pub(crate) component: Component,
+    pub component: Component,
     /// The episode, or all episodes with its key.
-    pub(crate) episode: Rc<Episode>,
+    pub episode: Rc<Episode>,
     /// The status, which decides the section of the report.
-    pub(crate) status: Status,
+    pub status: Status,
     /// Whether the problem lasts until the end of the capture.
-    pub(crate) is_ongoing: bool,
+    pub is_ongoing: bool,
     /// Whether the problem lies in the past. Damage stays, but is over once no more is done.
     pub(crate) is_over: bool,
     /// The words of the symptom. `None` if the headline stands alone.
-    pub(crate) symptom: Option<Rc<LoggedFinding>>,
+    pub symptom: Option<Rc<LoggedFinding>>,
     /// The finding that explains or shows the problem, or else the symptom.
-    pub(crate) headline: Rc<LoggedFinding>,
+    pub headline: Rc<LoggedFinding>,
     /// The violation of the protocol from which the symptom follows, if there is one.
     pub(crate) follows_from: Option<FindingId>,
 }
 
 /// Identifies a problem while its numbers and its words change.
-pub(crate) type ProblemKey = (Component, &'static str, u64);
+pub type ProblemKey = (Component, &'static str, u64);
 
 impl Diagnosed {
     /// Whether the problem is a violation of the protocol.
@@ -54,17 +52,17 @@ impl Diagnosed {
     }
 
     /// Whether the problem has no cause of its own, and a symptom that [follows from other faults](super::rule::Rule::consequence).
-    pub(super) fn is_consequence(&self) -> bool {
+    pub(crate) fn is_consequence(&self) -> bool {
         self.episode.symptom.is_consequence && self.headline.certainty() == Certainty::Symptom && !self.is_outage()
     }
 
     /// Whether the problem shows that a node [is down or cannot be reached](super::rule::Rule::outage).
-    pub(super) fn is_outage(&self) -> bool {
+    pub(crate) fn is_outage(&self) -> bool {
         self.episode.symptom.is_outage || self.headline.rule.is_outage
     }
 
     /// Whether a server is late, silent or unavailable, and the capture shows no cause of that.
-    pub(super) fn is_unexplained_wait(&self) -> bool {
+    pub(crate) fn is_unexplained_wait(&self) -> bool {
         let is_wait = match self.episode.involved.error {
             Some(code) => is_unavailable(code),
             None => matches!(self.episode.detail, Detail::Server(_)) || self.is_consequence() || self.is_outage(),
@@ -73,25 +71,25 @@ impl Diagnosed {
     }
 
     /// Whether a server has rejected a client for another reason than being unavailable.
-    pub(super) fn is_rejection(&self) -> bool {
+    pub(crate) fn is_rejection(&self) -> bool {
         let is_rejected = self.episode.involved.error.is_some_and(|code| !is_unavailable(code));
         is_rejected && self.component.client().is_some()
     }
 
     /// The server at which the problem shows, if there is one.
-    pub(super) fn server(&self) -> Option<Endpoint> {
+    pub(crate) fn server(&self) -> Option<Endpoint> {
         self.episode.server().or(self.headline.occasion.involved.server)
     }
 
     /// The cluster in which the problem shows, if it involves a node or a host.
-    pub(crate) fn cluster(&self, state: &State) -> Option<ClusterKey> {
+    pub fn cluster(&self, state: &State) -> Option<ClusterKey> {
         let occasion = &self.headline.occasion;
         let of_finding = || occasion.involved.cluster_of(occasion.component, state);
         self.episode.cluster(state).or_else(of_finding)
     }
 
     /// The place where the component was seen working again. `None` if it was not.
-    pub(crate) fn recovery(&self) -> Option<Location> {
+    pub fn recovery(&self) -> Option<Location> {
         if self.is_ongoing {
             None
         } else {
@@ -101,7 +99,7 @@ impl Diagnosed {
 
     /// The keys by which the problem is recognized while a capture grows. As more is seen, a component may get another
     /// symptom with the same cause. Each violation of the protocol is a problem of its own.
-    pub(crate) fn keys(&self) -> [ProblemKey; 2] {
+    pub fn keys(&self) -> [ProblemKey; 2] {
         let variant = if self.is_violation() {
             self.episode.variant.hash
         } else {
@@ -119,12 +117,12 @@ impl Diagnosed {
     }
 
     /// The packets that the checks have chosen for the symptom and its cause.
-    pub(crate) fn citations(&self) -> impl Iterator<Item = &Citation> {
+    pub fn citations(&self) -> impl Iterator<Item = &Citation> {
         self.episode.citations.iter().chain(self.headline.citation.as_deref())
     }
 
     /// Whether the problem only says in other words what another one says about the same component.
-    pub(crate) fn restates(&self, other: &Diagnosed) -> bool {
+    pub fn restates(&self, other: &Diagnosed) -> bool {
         let names = [other.episode.symptom.name, other.headline.rule.name];
         let restated = [self.episode.symptom.restated, self.headline.rule.restated];
         self.component.as_node() == other.component.as_node()
@@ -132,12 +130,12 @@ impl Diagnosed {
     }
 
     /// The observation that the text of an entry describes: the symptom if it is shown, and otherwise the finding.
-    pub(crate) fn described(&self) -> &LoggedFinding {
+    pub fn described(&self) -> &LoggedFinding {
         self.explained_symptom().unwrap_or(&self.headline)
     }
 
     /// The symptom, if the headline is its cause. A finding that names no cause only describes it more precisely.
-    pub(crate) fn explained_symptom(&self) -> Option<&LoggedFinding> {
+    pub fn explained_symptom(&self) -> Option<&LoggedFinding> {
         let symptom = self.symptom.as_deref()?;
         // A proven cause stands alone if it covers other attempts than the symptom, such as those for another topic.
         let cause = &self.headline;
@@ -161,22 +159,23 @@ pub type ComponentCounts = BTreeMap<ComponentKind, BTreeMap<Status, u64>>;
 
 /// An episode of failed connections.
 #[derive(Debug)]
-pub(crate) struct FailedConnections {
-    pub(crate) server: Endpoint,
+pub struct FailedConnections {
+    /// The address to which the client connects.
+    pub server: Endpoint,
     /// The episode, which has an outcome.
-    pub(crate) episode: Rc<Episode>,
+    pub episode: Rc<Episode>,
     /// The best cause, or else the symptom.
-    pub(crate) headline: Rc<LoggedFinding>,
+    pub headline: Rc<LoggedFinding>,
     /// Whether the failures lie in the past, as their entry would say.
-    pub(crate) is_over: bool,
+    pub is_over: bool,
 }
 
 /// The episodes of a capture, judged as if it ended now.
-pub(crate) struct JudgedCapture<'a> {
+pub struct JudgedCapture<'a> {
     /// Each problem of each component, before anything is grouped or folded.
-    pub(crate) problems: Vec<Diagnosed>,
+    pub problems: Vec<Diagnosed>,
     /// The episodes in which connections have failed, however briefly.
-    pub(crate) failed_connections: Vec<FailedConnections>,
+    pub failed_connections: Vec<FailedConnections>,
     /// The status of each episode that has no entry.
     blips: Vec<(Component, Status)>,
     /// The findings that are symptoms themselves, and still hold.
@@ -186,8 +185,8 @@ pub(crate) struct JudgedCapture<'a> {
 }
 
 impl<'a> JudgedCapture<'a> {
-    /// Judges the episodes of a [copy for the end](Engine::copy_for_end).
-    pub(crate) fn new(engine: Engine, state: &'a State) -> JudgedCapture<'a> {
+    /// Judges the episodes of a copy for the end.
+    pub fn new(engine: Engine, state: &'a State) -> JudgedCapture<'a> {
         let mut episodes: Vec<Rc<Episode>> = engine.episodes().cloned().collect();
         episodes.sort_by_key(|episode| (episode.first.at.frame, episode.component, episode.number));
         let standing_alone = engine.open.iter().filter(|episode| episode.words.is_none());
@@ -418,11 +417,7 @@ impl<'a> JudgedCapture<'a> {
     }
 
     /// Counts some of the components by their worst status. Evicted ones cannot be selected, but only added as a whole.
-    pub(crate) fn count_components(
-        &self,
-        is_counted: impl Fn(Component) -> bool,
-        adds_evicted: bool,
-    ) -> ComponentCounts {
+    pub fn count_components(&self, is_counted: impl Fn(Component) -> bool, adds_evicted: bool) -> ComponentCounts {
         let working = self.engine.working().map(|component| (component, Status::Ok));
         let judged = self
             .problems

@@ -5,6 +5,9 @@
 use std::ops::Deref;
 use std::rc::Rc;
 
+use kraft_protocol::util::{FindingId, PduRef};
+use kraft_state::thresholds::{BRIEF, LONG};
+use kraft_state::{Occurrences, State};
 use smallvec::SmallVec;
 
 use super::component::Component;
@@ -13,16 +16,12 @@ use super::episode::{Detail, Episode, Failure, Persistence};
 use super::finding::{Finding, FindingKey, LoggedFinding, Occasion, add_client, hash_of};
 use super::log::ExpertItem;
 use super::rule::{Rule, RuleRole};
-use crate::state::State;
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{BRIEF, LONG};
-use crate::util::pdu::{FindingId, PduRef};
 
 /// The number of expert items in a PDU beyond which each rule only gets its first one. All are counted.
 const MAX_ITEMS: usize = 100;
 
 /// Records what the checks find in one message, in one event, or at the end of the capture.
-pub(crate) struct Recorder<'a> {
+pub struct Recorder<'a> {
     engine: &'a mut Engine,
     state: &'a State,
     /// At the end of the capture, this is the last evidence of the latest failure.
@@ -43,7 +42,7 @@ impl Deref for Recorder<'_> {
 
 impl<'a> Recorder<'a> {
     /// Creates the recorder for a message or an event.
-    pub(crate) fn new(engine: &'a mut Engine, state: &'a State, occasion: Occasion) -> Recorder<'a> {
+    pub fn new(engine: &'a mut Engine, state: &'a State, occasion: Occasion) -> Recorder<'a> {
         Recorder {
             engine,
             state,

@@ -3,10 +3,12 @@
 //! Each subject says what a repeat is, and when there was progress. The episode counts the repeats. Without progress, they
 //! are a problem. With progress, they are a warning if they last and come faster than deployments and cron jobs bring them.
 
-use super::sentence::{Argument, Sentence, api_name, measured, say};
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{LOOP_INTERVAL, MANY_REPEATS, PATIENCE, REPEATED, SAME_EVENT};
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_protocol::util::{TimeDelta, Timestamp};
+use kraft_state::Occurrences;
+use kraft_state::thresholds::{LOOP_INTERVAL, MANY_REPEATS, PATIENCE, REPEATED, SAME_EVENT};
+
+use super::sentence::{Argument, Sentence, api_name, measured};
+use crate::say;
 
 /// The properties of one repeat, or those that all repeats of an episode share.
 #[derive(Clone, Copy, Debug)]
@@ -74,7 +76,7 @@ impl Repeat {
     }
 
     /// Keeps only the properties that the `earlier` repeats have, too.
-    pub(super) fn intersect(&mut self, earlier: &Repeat) {
+    pub(crate) fn intersect(&mut self, earlier: &Repeat) {
         self.progress_at = self.progress_at.max(earlier.progress_at);
         self.api.take_if(|api| Some(*api) != earlier.api);
         self.response_size.take_if(|size| Some(*size) != earlier.response_size);
@@ -86,13 +88,13 @@ impl Repeat {
     }
 
     /// Whether the component has made progress between the latest of the repeats `seen`.
-    pub(super) fn has_progress(&self, seen: Occurrences) -> bool {
+    pub(crate) fn has_progress(&self, seen: Occurrences) -> bool {
         self.progress_at
             .is_some_and(|at| at > seen.first.time && seen.last.time - at < PATIENCE)
     }
 
     /// Whether the repeats `seen` are more than ordinary operation brings.
-    pub(super) fn is_loop(&self, seen: Occurrences) -> bool {
+    pub(crate) fn is_loop(&self, seen: Occurrences) -> bool {
         let has_pattern = self.response_size.is_some() || self.age.is_some_and(AgeRange::is_constant);
         if self.is_explained || (self.needs_pattern && !has_pattern) {
             return false;
@@ -102,7 +104,7 @@ impl Repeat {
     }
 
     /// `, each time at a Fetch response of 12167 bytes`. Returns `None` if the repeats have nothing in common.
-    pub(super) fn describe_common(&self) -> Option<Sentence> {
+    pub(crate) fn describe_common(&self) -> Option<Sentence> {
         let message = self.api.map(|key| match self.response_size {
             Some(size) => say!(
                 " at a {api} response of {size} bytes",

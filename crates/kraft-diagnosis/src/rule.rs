@@ -2,10 +2,11 @@
 
 use std::ops::Deref;
 
+use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
+use kraft_protocol::schema::generated;
+
 use super::component::Status;
 use super::sentence::Certainty;
-use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
-use crate::schema::generated;
 
 /// The relation between a message and the earlier one that a finding cites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +21,7 @@ pub enum Evidence {
 
 impl Evidence {
     /// The filter name of the link to its frame.
-    pub(crate) const fn filter_name(self) -> &'static str {
+    pub const fn filter_name(self) -> &'static str {
         match self {
             Evidence::Cause => generated::EVIDENCE,
             Evidence::RetryOf => generated::RETRY_OF,
@@ -41,12 +42,12 @@ macro_rules! rules {
         $(, $option:ident $(($($argument:expr),*))?)*;)*) => {
         $(
             #[doc = $summary]
-            pub(crate) static $rule: $crate::diagnosis::rule::Rule = $crate::diagnosis::rule::Rule::new($name, $summary)
-                $(.expert_item($crate::bytes::expert::Severity::$severity, $crate::bytes::expert::ExpertGroup::$group))?
+            pub static $rule: $crate::rule::Rule = $crate::rule::Rule::new($name, $summary)
+                $(.expert_item(kraft_protocol::bytes::Severity::$severity, kraft_protocol::bytes::ExpertGroup::$group))?
                 .$role()
                 $(.$option($($($argument),*)?))*;
         )*
-        pub(super) static RULES: &[&$crate::diagnosis::rule::Rule] = &[$(&$rule),*];
+        pub(super) static RULES: &[&$crate::rule::Rule] = &[$(&$rule),*];
     };
 }
 pub(crate) use rules;
@@ -91,17 +92,17 @@ pub struct Rule {
     /// The highest certainty that a finding can have.
     pub(crate) certainty: Certainty,
     /// Whether the list of events has the findings.
-    pub(crate) is_event: bool,
-    /// See [`Rule::repeats_error`].
-    pub(crate) repeats_error: bool,
-    /// See [`Rule::of_log`].
-    pub(crate) is_about_log: bool,
-    /// See [`Rule::if_peer_reacts`].
-    pub(crate) needs_reaction: bool,
+    pub is_event: bool,
+    /// See `Rule::repeats_error`.
+    pub repeats_error: bool,
+    /// See `Rule::of_log`.
+    pub is_about_log: bool,
+    /// See `Rule::if_peer_reacts`.
+    pub needs_reaction: bool,
     /// The name of a rule that describes the same fault better.
     pub restated: Option<&'static str>,
-    /// See [`Rule::pattern`].
-    pub(crate) is_pattern: bool,
+    /// See `Rule::pattern`.
+    pub is_pattern: bool,
     pub(super) is_state: bool,
     pub(super) can_end: bool,
     pub(super) blames_endpoint: bool,
@@ -295,12 +296,12 @@ impl Rule {
     }
 
     /// Whether no packet shows the findings. For a violation without an expert item, the decoder marks the bytes.
-    pub(crate) const fn is_only_in_report(&self) -> bool {
+    pub const fn is_only_in_report(&self) -> bool {
         !self.has_expert_item && self.violation.is_none()
     }
 
     /// Whether the rule is a symptom that is only a note.
-    pub(crate) fn is_note(&self) -> bool {
+    pub fn is_note(&self) -> bool {
         self.role == RuleRole::Symptom(Status::Unsure)
     }
 }

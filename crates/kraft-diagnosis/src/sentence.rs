@@ -10,33 +10,30 @@ use std::mem::discriminant;
 use std::rc::Rc;
 
 use foldhash::quality::FixedState;
+use kraft_protocol::bytes::Fault;
+use kraft_protocol::schema::values::{self, ValueNames};
+use kraft_protocol::schema::{self};
+use kraft_protocol::util::text::kafka_uuid;
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, RedactableText, TextSink, TimeDelta, Timestamp};
+use kraft_state::facts::{ClientKey, Library, TopicPartition};
 use smallvec::SmallVec;
 
 use super::{settings, tense};
-use crate::bytes::fault::Fault;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::library::Library;
-use crate::schema;
-use crate::schema::values::{self, ValueNames};
-use crate::util::name::{Endpoint, Name, NameKind, NameTable, RedactableText, TextSink};
-use crate::util::text::kafka_uuid;
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id, host = listener)`. The compiler checks that all values are listed.
+#[macro_export]
 macro_rules! say {
     ($text:literal $(, $name:ident $(= $value:expr)?)* $(,)?) => {{
         // `concat!` keeps the text from using variables that are not listed.
         let _ = format_args!(concat!($text) $(, $name = "")*);
-        $crate::diagnosis::sentence::Sentence::new(
-            &$crate::diagnosis::sentence::Template { text: $text, names: &[$(stringify!($name)),*] },
-            smallvec::smallvec![$($crate::diagnosis::sentence::Argument::from(say!(@value $name $($value)?))),*],
+        $crate::Sentence::new(
+            &$crate::Template { text: $text, names: &[$(stringify!($name)),*] },
+            smallvec::smallvec![$($crate::Argument::from($crate::say!(@value $name $($value)?))),*],
         )
     }};
     (@value $name:ident) => { $name };
     (@value $name:ident $value:expr) => { $value };
 }
-pub(crate) use say;
 
 /// How sure a finding is of its cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -57,7 +54,7 @@ const HEDGE: &str = "likely ";
 const HEDGE_PREFIX: &str = "Likely: ";
 
 /// The text of a likely sentence without the words that say so, for use after a label that does. Names stay as they are.
-pub(crate) fn without_hedge(sentence: &RedactableText) -> String {
+pub fn without_hedge(sentence: &RedactableText) -> String {
     let mut plain = String::with_capacity(sentence.len());
     let mut offset = 0;
     for word in sentence.split_inclusive(' ') {
@@ -72,7 +69,7 @@ pub(crate) fn without_hedge(sentence: &RedactableText) -> String {
 
 /// A value in a sentence.
 #[derive(Clone, Debug)]
-pub(crate) enum Argument {
+pub enum Argument {
     /// Words of the plugin or of Kafka's protocol.
     Term(&'static str),
     /// The id of a broker or a node.
@@ -122,7 +119,7 @@ pub(crate) enum Argument {
 
 /// A number of an episode that is only known when a report is made. It cannot stand in a part of a sentence.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Extent {
+pub enum Extent {
     /// `once`, or `9 times in 7 s`. Name the value `often`: an entry with another count replaces it.
     HowOften,
     /// `for 25 s`, or `3 times in 61 s, for up to 6 s`.
@@ -143,7 +140,7 @@ pub(crate) fn measured(number: impl TryInto<i64>) -> Argument {
 }
 
 /// A duration that was measured, in whole seconds.
-pub(crate) fn seconds(duration: TimeDelta) -> Argument {
+pub fn seconds(duration: TimeDelta) -> Argument {
     Argument::Measure(duration.as_secs_f64().round() as i64)
 }
 
@@ -152,12 +149,12 @@ const MOST_LISTED: usize = 5;
 
 impl Argument {
     /// The ids of nodes. Only the first ones of a long list are shown.
-    pub(crate) fn nodes(ids: impl Iterator<Item = i32>) -> Argument {
+    pub fn nodes(ids: impl Iterator<Item = i32>) -> Argument {
         Argument::Nodes(ids.take(MOST_LISTED + 1).collect())
     }
 
     /// Writes it for people.
-    pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
+    pub fn write(&self, names: &NameTable, out: &mut impl TextSink) {
         let _ = match self {
             Argument::Name(name) | Argument::Party(name) => return names.write(*name, out),
             Argument::User(None) => return,
@@ -281,15 +278,16 @@ values_from!(
 
 /// A text with `{name}` at the place of each value.
 #[derive(Debug)]
-pub(crate) struct Template {
-    pub(crate) text: &'static str,
+pub struct Template {
+    /// The words, with their placeholders.
+    pub text: &'static str,
     /// The names of its values.
-    pub(crate) names: &'static [&'static str],
+    pub names: &'static [&'static str],
 }
 
 /// A cause, a remedy or an event. Two that have the same hash say the same, whichever client they are about.
 #[derive(Clone, Debug)]
-pub(crate) struct Sentence {
+pub struct Sentence {
     template: &'static Template,
     values: SmallVec<[Argument; 3]>,
     certainty: Certainty,
@@ -302,7 +300,7 @@ pub(crate) struct Sentence {
 impl Sentence {
     /// A sentence with the values of its template. Use `say!`.
     #[inline]
-    pub(crate) const fn new(template: &'static Template, values: SmallVec<[Argument; 3]>) -> Sentence {
+    pub const fn new(template: &'static Template, values: SmallVec<[Argument; 3]>) -> Sentence {
         Sentence {
             template,
             values,
@@ -313,7 +311,7 @@ impl Sentence {
     }
 
     /// Says that this cause is only likely.
-    pub(crate) const fn likely(mut self) -> Sentence {
+    pub const fn likely(mut self) -> Sentence {
         self.certainty = Certainty::Likely;
         self
     }
@@ -331,7 +329,7 @@ impl Sentence {
     }
 
     /// Sets whether it is about something that is over, and so is written in the past tense.
-    pub(crate) const fn in_past(mut self, is_past: bool) -> Sentence {
+    pub const fn in_past(mut self, is_past: bool) -> Sentence {
         self.is_past = is_past;
         self
     }
@@ -350,12 +348,12 @@ impl Sentence {
 
     /// A hash of the words and values, without the client, the partition and the measured numbers. Sentences with the same
     /// wording can be printed as one. It never identifies a problem.
-    pub(crate) fn wording(&self) -> u64 {
+    pub fn wording(&self) -> u64 {
         FixedState::default().hash_one(self)
     }
 
     /// The values with their names, including those of the parts.
-    pub(crate) fn values(&self) -> Vec<(&'static str, &Argument)> {
+    pub fn values(&self) -> Vec<(&'static str, &Argument)> {
         let all = self
             .template
             .names
@@ -376,7 +374,7 @@ impl Sentence {
     }
 
     /// Replaces the value with this name, if the sentence has one.
-    pub(crate) fn with_value(mut self, name: &str, value: Argument) -> Sentence {
+    pub fn with_value(mut self, name: &str, value: Argument) -> Sentence {
         if let Some(index) = self.template.names.iter().position(|known| *known == name) {
             self.values[index] = value;
         }
@@ -384,7 +382,7 @@ impl Sentence {
     }
 
     /// Replaces each [`Extent`] with its value.
-    pub(super) fn with_extents(mut self, value_of: impl Fn(Extent) -> Argument) -> Sentence {
+    pub(crate) fn with_extents(mut self, value_of: impl Fn(Extent) -> Argument) -> Sentence {
         for value in &mut self.values {
             if let Argument::Extent(extent) = *value {
                 *value = value_of(extent);
@@ -394,7 +392,7 @@ impl Sentence {
     }
 
     /// Replaces the topic ids that have got a name.
-    pub(super) fn name_topics(&mut self, names: &NameTable) {
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
         for value in &mut self.values {
             match value {
                 Argument::Name(name) => *name = names.resolve_placeholder(*name),
@@ -406,7 +404,7 @@ impl Sentence {
     }
 
     /// The topic or partition that it names, if the same cause may hit others.
-    pub(crate) fn target(&self) -> Option<TopicPartition> {
+    pub fn target(&self) -> Option<TopicPartition> {
         if let Argument::Target(target) = self.find(&|value| matches!(value, Argument::Target(_)))? {
             Some(*target)
         } else {
@@ -415,7 +413,7 @@ impl Sentence {
     }
 
     /// The SASL user that it adds to the name of a client.
-    pub(crate) fn user(&self) -> Option<Name> {
+    pub fn user(&self) -> Option<Name> {
         match self.find(&|value| matches!(value, Argument::User(_)))? {
             Argument::User(user) => *user,
             _ => None,
@@ -423,13 +421,13 @@ impl Sentence {
     }
 
     /// Whether it names a broker or node.
-    pub(crate) fn names_node(&self, node: i32) -> bool {
+    pub fn names_node(&self, node: i32) -> bool {
         self.find(&|value| matches!(value, Argument::Node(id) if *id == node))
             .is_some()
     }
 
     /// Whether it names the client that has the problem.
-    pub(crate) fn names_party(&self) -> bool {
+    pub fn names_party(&self) -> bool {
         self.find(&|value| matches!(value, Argument::Party(_))).is_some()
     }
 
@@ -453,7 +451,7 @@ impl Sentence {
     }
 
     /// Writes it for people. A sentence that is only likely always says so.
-    pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
+    pub fn write(&self, names: &NameTable, out: &mut impl TextSink) {
         if self.certainty() == Certainty::Likely && !self.has_hedge() {
             out.text().push_str(HEDGE_PREFIX);
         }
@@ -489,7 +487,7 @@ impl Sentence {
     }
 
     /// Writes it behind another sentence. One without words adds nothing.
-    pub(crate) fn write_next(&self, names: &NameTable, out: &mut impl TextSink) {
+    pub fn write_next(&self, names: &NameTable, out: &mut impl TextSink) {
         let end = out.end_sentence();
         let start = out.text().len();
         self.write(names, out);

@@ -2,7 +2,7 @@
 //!
 //! A text has a setting of the client in backticks, with its name in Java. The reader gets the name in the client's own library.
 
-use crate::facts::library::Library;
+use kraft_state::facts::Library;
 
 /// The name in Java, and those in the other [libraries](Library), in their order. Where there is none, it is that of Java.
 #[rustfmt::skip]

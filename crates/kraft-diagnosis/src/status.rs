@@ -2,30 +2,32 @@
 
 use std::rc::Rc;
 
+use kraft_protocol::util::{TimeDelta, Timestamp};
+use kraft_state::net::CaptureClock;
+use kraft_state::thresholds::{BRIEF, LATE_RESPONSE, LONG, LONG_AGO, REPEATED};
+
 use super::component::Status;
 use super::episode::{Episode, Failure, PastEpisodes, Persistence};
 use super::repeat::Repeat;
 use super::rule::RuleRole;
-use super::sentence::{Argument, Extent, measured, say, seconds};
-use crate::net::clock::CaptureClock;
-use crate::thresholds::{BRIEF, LATE_RESPONSE, LONG, LONG_AGO, REPEATED};
-use crate::util::time::{TimeDelta, Timestamp};
+use super::sentence::{Argument, Extent, measured, seconds};
+use crate::say;
 
 /// The status of a component with regard to one symptom, and the numbers behind it.
 #[derive(Clone, Debug)]
-pub(super) struct Judgment {
-    pub(super) status: Status,
+pub(crate) struct Judgment {
+    pub(crate) status: Status,
     /// The episode that decides the status, or all episodes together.
-    pub(super) episode: Rc<Episode>,
+    pub(crate) episode: Rc<Episode>,
     /// The length of that episode, or of the longest one.
-    pub(super) length: TimeDelta,
+    pub(crate) length: TimeDelta,
     /// Whether the component has the symptom at the end of the capture.
-    pub(super) is_ongoing: bool,
+    pub(crate) is_ongoing: bool,
 }
 
 impl Judgment {
     /// Whether the symptom is worth an entry. A blip is not.
-    pub(super) fn is_notable(&self) -> bool {
+    pub(crate) fn is_notable(&self) -> bool {
         let min_length = if self.episode.is_setback { LATE_RESPONSE } else { BRIEF };
         self.status <= Status::Degraded
             || self.length >= min_length
@@ -33,7 +35,7 @@ impl Judgment {
     }
 
     /// The words or the number for a placeholder.
-    pub(super) fn extent(&self, extent: Extent) -> Argument {
+    pub(crate) fn extent(&self, extent: Extent) -> Argument {
         let attempts = self.episode.attempts;
         let span = seconds(self.episode.seen().duration());
         let length = seconds(self.length);
@@ -75,7 +77,7 @@ impl Judgment {
 }
 
 /// Judges the open and the past episodes with one key at the time `now`. Returns `None` if there has only been a normal step.
-pub(super) fn judge(
+pub(crate) fn judge(
     open: Option<&Rc<Episode>>,
     past: Option<&Rc<Episode>>,
     has_worked: bool,
@@ -173,16 +175,16 @@ fn has_faded(episode: &Failure, has_worked: bool, now: Timestamp) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::{FrameRef, Name};
+    use kraft_state::State;
+
     use super::*;
-    use crate::diagnosis::component::Component;
-    use crate::diagnosis::engine::Engine;
-    use crate::diagnosis::episode::Detail;
-    use crate::diagnosis::finding::{Location, Occasion};
-    use crate::diagnosis::recorder::{Recorder, any_of};
-    use crate::diagnosis::rule::Rule;
-    use crate::state::State;
-    use crate::util::name::Name;
-    use crate::util::pdu::FrameRef;
+    use crate::component::Component;
+    use crate::engine::Engine;
+    use crate::episode::Detail;
+    use crate::finding::{Location, Occasion};
+    use crate::recorder::{Recorder, any_of};
+    use crate::rule::Rule;
 
     static SYMPTOM: Rule = Rule::new("symptom", "").symptom();
     const GROUP: Component = Component::Group(Name::MIN);

@@ -3,14 +3,14 @@
 use std::rc::Rc;
 
 use foldhash::HashMap;
+use kraft_protocol::util::NameTable;
 
 use super::component::Component;
 use super::episode::{Detail, Episode, Failure};
-use crate::util::name::NameTable;
 
 /// The episodes of each component, sorted by detail and variant. A copy shares them until they change.
 #[derive(Clone, Debug, Default)]
-pub(super) struct EpisodeStore {
+pub(crate) struct EpisodeStore {
     by_component: HashMap<Component, Vec<Rc<Episode>>>,
     len: usize,
 }
@@ -30,42 +30,42 @@ fn search(episodes: &[Rc<Episode>], failure: &Failure) -> Result<usize, usize> {
 
 impl EpisodeStore {
     /// The number of episodes.
-    pub(super) const fn len(&self) -> usize {
+    pub(crate) const fn len(&self) -> usize {
         self.len
     }
 
     /// All episodes, in no particular order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Rc<Episode>> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Rc<Episode>> {
         self.by_component.values().flatten()
     }
 
     /// The episodes of a component.
     #[inline]
-    pub(super) fn of(&self, component: Component) -> &[Rc<Episode>] {
+    pub(crate) fn of(&self, component: Component) -> &[Rc<Episode>] {
         self.by_component.get(&component).map_or(&[], Vec::as_slice)
     }
 
     /// The episodes of a component. Their keys must not be changed.
-    pub(super) fn of_mut(&mut self, component: Component) -> &mut [Rc<Episode>] {
+    pub(crate) fn of_mut(&mut self, component: Component) -> &mut [Rc<Episode>] {
         self.by_component.get_mut(&component).map_or(&mut [], Vec::as_mut_slice)
     }
 
     /// The episodes of one detail of a component.
     #[inline]
-    pub(super) fn of_detail(&self, component: Component, detail: Detail) -> &[Rc<Episode>] {
+    pub(crate) fn of_detail(&self, component: Component, detail: Detail) -> &[Rc<Episode>] {
         let episodes = self.of(component);
         let rest = &episodes[episodes.partition_point(|episode| episode.detail < detail)..];
         &rest[..rest.partition_point(|episode| episode.detail == detail)]
     }
 
     /// The episode that a failure belongs to.
-    pub(super) fn get(&self, component: Component, failure: &Failure) -> Option<&Rc<Episode>> {
+    pub(crate) fn get(&self, component: Component, failure: &Failure) -> Option<&Rc<Episode>> {
         let episodes = self.of(component);
         Some(&episodes[search(episodes, failure).ok()?])
     }
 
     /// Removes the episode that a failure belongs to. The list of its component stays, because most episodes come back at once.
-    pub(super) fn take(&mut self, component: Component, failure: &Failure) -> Option<Rc<Episode>> {
+    pub(crate) fn take(&mut self, component: Component, failure: &Failure) -> Option<Rc<Episode>> {
         let episodes = self.by_component.get_mut(&component)?;
         let episode = episodes.remove(search(episodes, failure).ok()?);
         self.len -= 1;
@@ -73,7 +73,7 @@ impl EpisodeStore {
     }
 
     /// Removes an episode for good.
-    pub(super) fn remove(&mut self, episode: &Episode) {
+    pub(crate) fn remove(&mut self, episode: &Episode) {
         self.take(episode.component, episode);
         if self.of(episode.component).is_empty() {
             self.by_component.remove(&episode.component);
@@ -81,7 +81,7 @@ impl EpisodeStore {
     }
 
     /// Replaces the topic ids that have got a name.
-    pub(super) fn name_topics(&mut self, names: &NameTable) {
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
         let mut episodes: Vec<_> = std::mem::take(self).by_component.into_values().flatten().collect();
         episodes.sort_unstable_by_key(|episode| (episode.last.at.frame, episode.number));
         for mut episode in episodes {
@@ -95,7 +95,7 @@ impl EpisodeStore {
     }
 
     /// Adds an episode, or replaces the one with its key.
-    pub(super) fn insert(&mut self, episode: Rc<Episode>) {
+    pub(crate) fn insert(&mut self, episode: Rc<Episode>) {
         let episodes = self.by_component.entry(episode.component).or_default();
         match search(episodes, &episode) {
             Ok(index) => episodes[index] = episode,

@@ -122,7 +122,7 @@ const PAST_FORMS: &[(&str, &str)] = &[
 const BEFORE_INFINITIVE: [&str; 6] = ["could", "may", "not", "should", "to", "would"];
 
 /// Returns `text` in the past tense. `before` is the part of its sentence that is already written.
-pub(super) fn in_past(text: &str, before: &str) -> String {
+pub(crate) fn in_past(text: &str, before: &str) -> String {
     let mut past = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(word) = rest.split_inclusive(' ').next() {

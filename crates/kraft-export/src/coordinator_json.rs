@@ -3,15 +3,13 @@
 //!
 //! Sources: Kafka's `DumpLogSegments` and `JsonConverterGenerator`.
 
-use serde_json::{Map, Value, json};
-
-use crate::bytes::tape::{FieldValue, FoundValue, StructView, Tape, is_sound};
-use crate::decode::coordinator::{CoordinatorDecoder, reader_of};
-use crate::decode::message::{CONSUMER_PROTOCOL_TYPE, decode, decode_with_context};
-use crate::schema::{
+use kraft_protocol::bytes::{FieldValue, FoundValue, StructView, Tape, is_sound};
+use kraft_protocol::decode::{CONSUMER_PROTOCOL_TYPE, CoordinatorDecoder, decode, decode_with_context, reader_of};
+use kraft_protocol::schema::{
     self, CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldType, MessageSpec,
 };
-use crate::util::text::kafka_uuid;
+use kraft_protocol::util::text::kafka_uuid;
+use serde_json::{Map, Value, json};
 
 /// The maximum size in bytes of a value that is converted, because its JSON takes many times as much memory. This is
 /// twice Kafka's default for `message.max.bytes`.

@@ -4,20 +4,18 @@ use std::fmt::{self, Display};
 use std::io;
 use std::ops::Index;
 
+use kraft_analysis::{Pdu, Summary};
+use kraft_protocol::bytes::{ByteRange, ExpertGroup, Fault, Severity, Tape, TapeEvent};
+use kraft_protocol::object_tree::{
+    DecodedField, FIELD_COST, ObjectTreeBuilder, TREE_BUDGET, Value, field_name, is_field_name, write_fields,
+};
+use kraft_protocol::schema;
+use kraft_protocol::util::Direction;
+use kraft_report::RuleName;
+use kraft_state::net::PduKind;
 use serde::Serialize;
 
 use super::escape::write_pretty_json;
-use super::object_tree::{
-    DecodedField, FIELD_COST, ObjectTreeBuilder, TREE_BUDGET, field_name, is_field_name, write_fields,
-};
-use super::value::Value;
-use crate::analysis::{Pdu, Summary};
-use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::fault::Fault;
-use crate::bytes::tape::{ByteRange, Tape, TapeEvent};
-use crate::net::pdus::PduKind;
-use crate::report::rule_name::RuleName;
-use crate::schema::{self, Direction};
 
 /// The version of the JSON of [`Decoded`]. It changes only if a script could break.
 const DECODED_FORMAT: u32 = 1;
@@ -107,7 +105,8 @@ pub struct Diagnostic {
 
 impl Diagnostic {
     /// Creates a diagnostic for a range of the PDU, which always has a size prefix.
-    pub(crate) fn new(severity: Severity, rule: &'static str, range: ByteRange, text: String) -> Diagnostic {
+    #[doc(hidden)]
+    pub fn new(severity: Severity, rule: &'static str, range: ByteRange, text: String) -> Diagnostic {
         Diagnostic {
             severity,
             rule: RuleName::of_diagnostic(rule),
@@ -120,7 +119,8 @@ impl Diagnostic {
 }
 
 impl Decoded {
-    pub(crate) fn new(messages: Vec<DecodedMessage>) -> Decoded {
+    #[doc(hidden)]
+    pub fn new(messages: Vec<DecodedMessage>) -> Decoded {
         let worst = messages.iter().map(|message| message.validity).max();
         Decoded {
             format: DECODED_FORMAT,
@@ -152,7 +152,8 @@ impl DecodedMessage {
 
     /// Converts a PDU, and deducts the memory of the result from `budget`. Without `has_size_prefix`, the first four
     /// bytes of the PDU are not the user's, so they are left out.
-    pub(crate) fn with_budget(
+    #[doc(hidden)]
+    pub fn with_budget(
         summary: &Summary,
         pdu: &Pdu,
         tape: &Tape,
@@ -189,7 +190,8 @@ impl DecodedMessage {
     }
 
     /// Adds a diagnostic whose offset refers to the PDU. An error makes the message malformed.
-    pub(crate) fn add(&mut self, mut diagnostic: Diagnostic) {
+    #[doc(hidden)]
+    pub fn add(&mut self, mut diagnostic: Diagnostic) {
         if diagnostic.severity == Severity::Error {
             self.validity = Validity::Malformed;
         }
@@ -203,7 +205,8 @@ impl DecodedMessage {
     }
 
     /// Adds a diagnostic about bytes that could not be checked.
-    pub(crate) fn add_unchecked(&mut self, diagnostic: Diagnostic) {
+    #[doc(hidden)]
+    pub fn add_unchecked(&mut self, diagnostic: Diagnostic) {
         self.validity = self.validity.max(Validity::Incomplete);
         self.add(diagnostic);
     }

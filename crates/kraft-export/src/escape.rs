@@ -2,10 +2,9 @@
 
 use std::io::{self, Write};
 
+use kraft_protocol::util::text::{is_display_control, is_safe_to_print};
 use serde::Serialize;
 use serde_json::Serializer;
-
-use crate::util::text::{is_display_control, is_safe_to_print};
 
 /// The size in bytes from which a part of a line is passed on. A line can be many times as long as its message.
 const MAX_PENDING: usize = 64 << 10;
@@ -15,7 +14,7 @@ const MAX_PENDING: usize = 64 << 10;
 ///
 /// # Errors
 /// If `out` or `serialize` fails.
-pub(super) fn write_json_line<W: Write>(
+pub(crate) fn write_json_line<W: Write>(
     out: W,
     serialize: impl FnOnce(&mut Serializer<&mut EscapingWriter<W>>) -> serde_json::Result<()>,
 ) -> io::Result<()> {
@@ -29,7 +28,7 @@ pub(super) fn write_json_line<W: Write>(
 }
 
 /// Like [`write_json_line`], for a small value in indented lines.
-pub(super) fn write_pretty_json(value: &impl Serialize, out: &mut impl Write) -> io::Result<()> {
+pub(crate) fn write_pretty_json(value: &impl Serialize, out: &mut impl Write) -> io::Result<()> {
     for line in serde_json::to_string_pretty(value)?.lines() {
         write_escaped(line.as_bytes(), out)?;
         out.write_all(b"\n")?;
@@ -41,7 +40,7 @@ pub(super) fn write_pretty_json(value: &impl Serialize, out: &mut impl Write) ->
 ///
 /// The output is collected first: a payload that is itself JSON arrives in fragments of a few bytes, and one test of a whole
 /// line is much cheaper than a test of each.
-pub(super) struct EscapingWriter<W> {
+pub(crate) struct EscapingWriter<W> {
     out: W,
     pending: Vec<u8>,
 }

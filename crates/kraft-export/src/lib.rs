@@ -1,13 +1,23 @@
-//! Messages, object trees and records as data, for the library and the command. Nothing here judges them.
+//! The contents of a capture as data, for the library, the command and the plugin: each [`Message`], each [`Record`], and
+//! the [`Baseline`] of the clients' behavior. [`Decoded`] is the result for bytes without a capture. Nothing here makes a
+//! diagnosis.
 
-pub(crate) mod baseline;
-pub mod coordinator_json;
-pub(crate) mod decoded;
+#![forbid(unsafe_code)]
+
+mod baseline;
+mod coordinator_json;
+mod decoded;
 mod escape;
-pub mod message;
-pub(crate) mod message_json;
-#[path = "../../kraft-protocol/src/object_tree/mod.rs"]
-pub(crate) mod object_tree;
-pub(crate) mod records;
-#[path = "../../kraft-protocol/src/object_tree/value.rs"]
-pub mod value;
+mod message;
+mod message_json;
+mod records;
+
+pub use baseline::{Baseline, BaselineBuilder, BaselineOptions};
+pub use coordinator_json::{CoordinatorJson, coordinator_json};
+pub use decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, Validity};
+pub use message::Message;
+pub use message_json::{MessageExport, find_api};
+pub use records::export::RecordExport;
+pub use records::file::RecordFile;
+pub use records::record::{Record, RecordDirection, RecordHeader, RecordStatus, TimestampType};
+pub use records::transfer::{RecordFilter, Transfer};

@@ -6,24 +6,23 @@ use std::net::SocketAddr;
 use std::ops::Index;
 use std::sync::Arc;
 
-use super::object_tree::{DecodedField, ObjectTreeBuilder, TREE_BUDGET};
-use super::value::Value;
-use crate::analysis::{Analysis, Pdu, Summary, current_format_field};
-use crate::bytes::expert::ExpertInfo;
-use crate::bytes::fault;
-use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, contains_hidden, payload};
-use crate::checks::expert_rules;
-use crate::decode::avro::AVRO_EXPERT_INFOS;
-use crate::decode::sasl;
-use crate::diagnosis::log::ExpertItem;
-use crate::facts::partitions::HIGH_WATERMARK;
-use crate::net::pdus::PduKind;
-use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
-use crate::schema::values::ValueNames;
-use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, generated, header};
-use crate::util::pdu::FrameRef;
-use crate::util::text;
-use crate::util::time::Timestamp;
+use kraft_analysis::{Analysis, Pdu, Summary, current_format_field};
+use kraft_diagnosis::ExpertItem;
+use kraft_diagnosis::checks::expert_rules;
+use kraft_protocol::bytes::{
+    ExpertInfo, FAULT_EXPERT_INFOS, FieldId, FieldValue, Tape, TapeEvent, contains_hidden, payload,
+};
+use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
+use kraft_protocol::decode::sasl;
+use kraft_protocol::object_tree::{DecodedField, ObjectTreeBuilder, TREE_BUDGET, Value};
+use kraft_protocol::schema::subject::{self, subject_of};
+use kraft_protocol::schema::values::ValueNames;
+use kraft_protocol::schema::{
+    self, APIS, ErrorCodeSet, FILTER_NAMES, FieldSpec, FieldSubject, FieldType, generated, header,
+};
+use kraft_protocol::util::{Direction, FrameRef, Timestamp, text};
+use kraft_state::facts::HIGH_WATERMARK;
+use kraft_state::net::PduKind;
 
 /// A request or a response, with its fields by filter name.
 ///
@@ -51,7 +50,7 @@ use crate::util::time::Timestamp;
 /// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. Use
 ///   [`response`](Message::response) instead of the first.
 /// - `kraft.record.offset` in a Produce request, because only the response has the offsets.
-/// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](crate::report::Report)
+/// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](kraft_report::Report)
 ///   has these, and what `kraft.problem`, `kraft.warning` and `kraft.diagnosis` show.
 /// - `kraft.avro`, `kraft.avro.field` and the notes about Avro. Records have the decoded keys and values.
 /// - `kraft.request`. Use [`is_request`](Message::is_request).
@@ -153,17 +152,20 @@ impl Message {
     }
 
     /// Makes `other` the request or the response of this message.
-    pub(crate) fn link_to(&mut self, other: &Message) {
+    #[doc(hidden)]
+    pub fn link_to(&mut self, other: &Message) {
         self.counterpart = Counterpart::Found(Arc::clone(&other.content));
     }
 
     /// Records that it is unknown whether this request has a response.
-    pub(crate) fn give_up_response(&mut self) {
+    #[doc(hidden)]
+    pub fn give_up_response(&mut self) {
         self.counterpart = Counterpart::NotAwaited;
     }
 
     /// An estimate of the memory that the message takes without its counterpart, in bytes.
-    pub(crate) fn memory_usage(&self) -> usize {
+    #[doc(hidden)]
+    pub fn memory_usage(&self) -> usize {
         self.content.memory_usage
     }
 
@@ -205,6 +207,7 @@ impl Message {
     /// The body as nested values, with the names of Kafka's message definitions.
     ///
     /// ```
+    /// # std::env::set_current_dir("../..")?;
     /// let request = kraft::messages("captures/healthy/v4-kafka-4.4.pcap")?
     ///     .find(|message| message.is_request_of("BrokerRegistration"))
     ///     .expect("a broker registers");
@@ -419,7 +422,7 @@ fn assert_is_filter_name(name: &str) {
     let mut message_rules = expert_rules()
         .filter(|rule| !rule.is_about_connection)
         .map(|rule| &rule.info)
-        .chain(&fault::FAULT_EXPERT_INFOS);
+        .chain(&FAULT_EXPERT_INFOS);
     let is_known = match expert {
         Some(expert) => message_rules.any(|rule| rule.name == expert),
         None => GENERATED.contains(&name) || FILTER_NAMES.contains(&name),
@@ -687,6 +690,6 @@ fn lossy_text(bytes: &[u8]) -> Value {
 }
 
 /// Converts the bytes of a UUID on a tape.
-pub(super) fn to_uuid(bytes: &[u8]) -> [u8; 16] {
+pub(crate) fn to_uuid(bytes: &[u8]) -> [u8; 16] {
     bytes.try_into().expect("a UUID on a tape has 16 bytes")
 }

@@ -6,35 +6,30 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 
 use data_encoding::BASE64;
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_protocol::bytes::{ExpertGroup, FieldId, FieldValue, Severity, Tape, TapeEvent, node_events, payload};
+use kraft_protocol::object_tree::{field_name, spec_of};
+use kraft_protocol::schema::error_codes::ErrorCode;
+use kraft_protocol::schema::subject::{self, subject_of};
+use kraft_protocol::schema::values::ValueNames;
+use kraft_protocol::schema::{self, APIS, Api, ErrorCodeSet, FieldSubject, FieldType, header};
+use kraft_protocol::util::text::kafka_uuid;
+use kraft_protocol::util::{Direction, PduId};
+use kraft_report::not_read::describe_oversized_messages;
+use kraft_report::{ClientFilter, CountedItems, NotRead, NotReadReason};
+use kraft_state::facts::ClientKey;
+use kraft_state::net::{PduKind, Side};
+use kraft_state::{CopyStatus, OriginalsOnly, State, count_with_example};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use super::escape::write_json_line;
 use super::message::to_uuid;
-use super::object_tree::{field_name, spec_of};
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
-use crate::facts::client::ClientKey;
-use crate::net::pdus::PduKind;
-use crate::net::recognize::Side;
-use crate::report::not_read::{CountedItems, describe_oversized_messages};
-use crate::report::scope::ClientFilter;
-use crate::report::{NotRead, NotReadReason};
-use crate::schema::error_codes::ErrorCode;
-use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
-use crate::schema::values::ValueNames;
-use crate::schema::{self, APIS, Api, Direction, FieldType, header};
-use crate::state::State;
-use crate::state::capture::coverage::count_with_example;
-use crate::state::connection::copies::{CopyStatus, OriginalsOnly};
-use crate::util::pdu::PduId;
-use crate::util::text::kafka_uuid;
 
 /// Looks up an API that the user has named: `Metadata` in any case, or an API key in decimal.
 ///
 /// # Errors
 /// [`io::ErrorKind::InvalidInput`] if there is no such API. The error lists all.
-pub(crate) fn find_api(api: &str) -> io::Result<&'static Api> {
+pub fn find_api(api: &str) -> io::Result<&'static Api> {
     let name = api.to_ascii_lowercase().replace(['_', '-'], "");
     let name = name.strip_suffix("response").unwrap_or(&name);
     let by_name = APIS.iter().find(|known| known.name.eq_ignore_ascii_case(name));
@@ -46,12 +41,12 @@ pub(crate) fn find_api(api: &str) -> io::Result<&'static Api> {
 }
 
 /// Writes the messages of a capture to `W`, in the order in which TCP has completed them.
-pub(crate) struct MessageExport<W> {
+pub struct MessageExport<W> {
     out: W,
     /// The APIs whose messages are written; empty for all.
     apis: Vec<&'static Api>,
     /// The clients whose requests and responses are written.
-    pub(crate) clients: ClientFilter,
+    pub clients: ClientFilter,
     /// The lines of the messages that may be copies of others.
     suspects: OriginalsOnly<Vec<u8>>,
     /// The error that has ended the output.
@@ -61,12 +56,12 @@ pub(crate) struct MessageExport<W> {
     /// The number of messages that exceed the limits of the decoder, and the frame of the first one.
     oversized: Option<(u64, u32)>,
     /// The number of lines that were written.
-    pub(crate) count: u64,
+    pub count: u64,
 }
 
 impl<W: Write> MessageExport<W> {
     /// Creates an export of the messages of some APIs, or of all if `apis` is empty.
-    pub(crate) fn new(apis: Vec<&'static Api>, clients: ClientFilter, out: W) -> MessageExport<W> {
+    pub fn new(apis: Vec<&'static Api>, clients: ClientFilter, out: W) -> MessageExport<W> {
         MessageExport {
             out,
             apis,
@@ -80,26 +75,26 @@ impl<W: Write> MessageExport<W> {
     }
 
     /// Whether a selected API has records. If not, they need not be decompressed.
-    pub(crate) fn needs_records(&self) -> bool {
+    pub fn needs_records(&self) -> bool {
         let messages = self.apis.iter().flat_map(|api| [api.request, api.response]);
         let mut fields = messages.flat_map(|message| message.fields());
         self.apis.is_empty() || fields.any(|field| matches!(field.kind, FieldType::Records))
     }
 
     /// Whether the output has failed, so that reading on is useless.
-    pub(crate) const fn has_failed(&self) -> bool {
+    pub const fn has_failed(&self) -> bool {
         self.failure.is_some()
     }
 
     /// Writes the PDU that was dissected last, if it is selected.
-    pub(crate) fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+    pub fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if self.failure.is_none() {
             self.failure = self.write(summary, pdu, tape, analysis).err();
         }
     }
 
     /// Passes the lines so far on, for a host that prints lines of its own in between.
-    pub(crate) fn flush(&mut self) {
+    pub fn flush(&mut self) {
         if self.failure.is_none() {
             self.failure = self.out.flush().err();
         }
@@ -165,7 +160,7 @@ impl<W: Write> MessageExport<W> {
     ///
     /// # Errors
     /// If the output has failed at any time.
-    pub(crate) fn finish(&mut self, state: &State) -> io::Result<()> {
+    pub fn finish(&mut self, state: &State) -> io::Result<()> {
         if let Some(error) = self.failure.take() {
             return Err(error);
         }
@@ -177,14 +172,14 @@ impl<W: Write> MessageExport<W> {
     }
 
     /// Writes the messages that were held back, so that the export can go on with another [`State`].
-    pub(crate) fn end_session(&mut self, state: &State) {
+    pub fn end_session(&mut self, state: &State) {
         self.failure = self.finish(state).err();
         self.suspects = OriginalsOnly::default();
     }
 
     /// Everything that may hide messages or fields: the defects of the capture, which the host passes in, and the
     /// messages that were only written in part.
-    pub(crate) fn not_read(&self, mut entries: Vec<NotRead>) -> Vec<NotRead> {
+    pub fn not_read(&self, mut entries: Vec<NotRead>) -> Vec<NotRead> {
         let damaged = CountedItems {
             count_and_frame: self.damaged,
             nouns: ["A message", "messages"],

@@ -5,10 +5,9 @@ use std::ops::Index;
 use std::sync::Arc;
 
 use hashlink::LinkedHashMap;
+use kraft_protocol::schema::error_codes::ERROR_CODES;
+use kraft_protocol::util::{Name, NameTable, RedactableText};
 use serde::ser::{Serialize, Serializer};
-
-use crate::schema::error_codes::ERROR_CODES;
-use crate::util::name::{Name, NameTable, RedactableText};
 
 /// The kind of values in a column, which determines how its cells are formatted.
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +28,7 @@ pub enum ColumnType {
 
 impl ColumnType {
     /// Whether the cells are shown as words, as opposed to numbers.
-    pub(crate) const fn is_text(self) -> bool {
+    pub const fn is_text(self) -> bool {
         matches!(self, ColumnType::Text | ColumnType::List(_))
     }
 
@@ -57,7 +56,7 @@ fn format_duration(seconds: f64) -> String {
 }
 
 /// Joins the first five items of a list, and counts the others: `a, b, c, d, e and 3 more`.
-pub(super) fn abbreviate(items: &[Cell], format: fn(&Cell) -> String) -> String {
+pub(crate) fn abbreviate(items: &[Cell], format: fn(&Cell) -> String) -> String {
     const MAX_LISTED: usize = 5;
     let listed: Vec<String> = items.iter().take(MAX_LISTED).map(format).collect();
     match items.len() - listed.len() {
@@ -67,7 +66,7 @@ pub(super) fn abbreviate(items: &[Cell], format: fn(&Cell) -> String) -> String 
 }
 
 /// The type of a column with a list of names or numbers.
-pub(super) const PLAIN_LIST: ColumnType = ColumnType::List(|items| abbreviate(items, Cell::to_string));
+pub(crate) const PLAIN_LIST: ColumnType = ColumnType::List(|items| abbreviate(items, Cell::to_string));
 
 /// A table cell, or a named value of an entry. A cell can be compared with a number or a string.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -89,14 +88,14 @@ pub enum Cell {
 
 impl Cell {
     /// A name from the wire, which is masked on request.
-    pub(super) fn of_name(name: Name, names: &NameTable) -> Cell {
+    pub(crate) fn of_name(name: Name, names: &NameTable) -> Cell {
         let mut text = RedactableText::default();
         names.write(name, &mut text);
         text.compact().into()
     }
 
     /// An object with a value for each key.
-    pub(super) fn object<const N: usize>(keys: &Keys, values: [Cell; N]) -> Cell {
+    pub(crate) fn object<const N: usize>(keys: &Keys, values: [Cell; N]) -> Cell {
         debug_assert_eq!(keys.len(), N);
         Cell::Object(Box::new(Cells::new(keys, values.into())))
     }
@@ -110,7 +109,7 @@ impl Cell {
     }
 
     /// The value of an object with this key. It is unknown if there is none, as in a report that somebody has edited.
-    pub(super) fn member(&self, key: &str) -> &Cell {
+    pub(crate) fn member(&self, key: &str) -> &Cell {
         match self {
             Cell::Object(cells) => cells.get(key).unwrap_or(&Cell::Unknown),
             _ => &Cell::Unknown,
@@ -118,7 +117,7 @@ impl Cell {
     }
 
     /// The number of cells inside this one, at any depth.
-    pub(super) fn nested_cells(&self) -> usize {
+    pub(crate) fn nested_cells(&self) -> usize {
         let inner = match self {
             Cell::Object(object) => &object.cells,
             _ => self.items(),
@@ -197,10 +196,10 @@ impl Display for Cell {
 }
 
 /// The keys of [`Cells`], which all rows of a table or all items of a column share.
-pub(super) type Keys = Arc<[String]>;
+pub(crate) type Keys = Arc<[String]>;
 
 /// Creates the keys for the items of a column.
-pub(super) fn keys(names: &[&str]) -> Keys {
+pub(crate) fn keys(names: &[&str]) -> Keys {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
@@ -215,7 +214,7 @@ pub struct Cells {
 
 impl Cells {
     /// Pairs each key with the cell at its position.
-    pub(super) fn new(keys: &Keys, cells: Vec<Cell>) -> Cells {
+    pub(crate) fn new(keys: &Keys, cells: Vec<Cell>) -> Cells {
         Cells {
             keys: Arc::clone(keys),
             cells,

@@ -1,13 +1,12 @@
 //! The sentences that describe state changes in the list of events.
 
-use crate::checks::words::{change_subject, counted};
-use crate::diagnosis::sentence::{Argument, Sentence, say, seconds};
-use crate::facts::admin::{ChangeSubject, ChangeValue, ClusterChange, MAX_REQUESTED};
-use crate::facts::quorum::VoterChange;
-use crate::state::State;
-use crate::state::cluster::process::BrokerProcess;
-use crate::state::timeline::changes::{BrokerChange, Change, ElectionRound, GroupChange};
-use crate::state::timeline::cluster_changes::{Author, MAX_LISTED, RecordedChange};
+use kraft_diagnosis::checks::{change_subject, counted};
+use kraft_diagnosis::{Argument, Sentence, say, seconds};
+use kraft_state::facts::admin::MAX_REQUESTED;
+use kraft_state::facts::{ChangeSubject, ChangeValue, ClusterChange, VoterChange};
+use kraft_state::{
+    Author, BrokerChange, BrokerProcess, Change, ElectionRound, GroupChange, MAX_LISTED, RecordedChange, State,
+};
 
 /// The sentence for a change. Returns `None` if a rule reports the change instead, or if its process was evicted.
 pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {

@@ -5,26 +5,21 @@ use std::fmt::Write;
 use std::ops::Range;
 
 use foldhash::{HashMap, HashSet};
+use kraft_diagnosis::{
+    Argument, Certainty, Component, ComponentKind, Diagnosed, EntryGroup, FrameSet, LoggedFinding, Sentence, Status,
+    say,
+};
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::util::{FrameRef, Name, NameKind, NameTable, RedactableText, Timestamp};
+use kraft_state::facts::ClientKey;
+use kraft_state::thresholds::{LONG, STALE};
+use kraft_state::{ReaderId, State};
 
 use super::cell::{Cell, Cells};
 use super::filter;
 use super::rule_name::RuleName;
 use super::text::lines::TimeFormat;
-use crate::bytes::expert::Severity;
-use crate::diagnosis::component::ReaderId;
-use crate::diagnosis::component::{Component, ComponentKind, Status};
-use crate::diagnosis::finding::LoggedFinding;
-use crate::diagnosis::fold::EntryGroup;
-use crate::diagnosis::frames::FrameSet;
-use crate::diagnosis::problems::Diagnosed;
-use crate::diagnosis::sentence::{Argument, Certainty, Sentence, say};
-use crate::facts::client::ClientKey;
-use crate::report::scope::Labels;
-use crate::state::State;
-use crate::thresholds::{LONG, STALE};
-use crate::util::name::{Name, NameKind, NameTable, RedactableText};
-use crate::util::pdu::FrameRef;
-use crate::util::time::Timestamp;
+use crate::scope::Labels;
 
 /// The maximum number of parties or partitions that the text of an entry lists.
 const MAX_LISTED: usize = 3;
@@ -143,8 +138,8 @@ impl Entry {
 }
 
 /// The occurrences that an entry stands for. Its count, its filter and the number in its text all come from here.
-pub(super) struct Tally {
-    pub(super) frames: FrameSet,
+pub(crate) struct Tally {
+    pub(crate) frames: FrameSet,
     first: FrameRef,
     last: FrameRef,
     /// Whether all of them lie in the past.
@@ -153,7 +148,7 @@ pub(super) struct Tally {
 
 impl Tally {
     /// Adds up what the text of an entry describes.
-    pub(super) fn of(group: &EntryGroup) -> Tally {
+    pub(crate) fn of(group: &EntryGroup) -> Tally {
         let described = group.main().described();
         let mut tally = Tally {
             frames: FrameSet::default(),
@@ -190,21 +185,21 @@ impl Tally {
 }
 
 /// The maximum number of entries in a report, with those that are folded under others. Each takes some kilobytes.
-pub(super) const MAX_ENTRIES: usize = 1_000;
+pub(crate) const MAX_ENTRIES: usize = 1_000;
 
 /// Counts the entries of a report.
 pub(crate) struct EntryRoom {
     /// The number of entries that may still be written.
     left: usize,
     /// The number of problems and warnings for which there was no room, with the entries that are folded under them.
-    pub(super) omitted: u64,
+    pub(crate) omitted: u64,
     /// The number of notes and resolved problems for which there was no room.
-    pub(super) omitted_notes: u64,
+    pub(crate) omitted_notes: u64,
 }
 
 impl EntryRoom {
     /// The room of an empty report.
-    pub(super) const fn new() -> EntryRoom {
+    pub(crate) const fn new() -> EntryRoom {
         EntryRoom {
             left: MAX_ENTRIES,
             omitted: 0,
@@ -622,7 +617,7 @@ fn write_abbreviated_list<T>(items: &[T], out: &mut RedactableText, write_item: 
 }
 
 /// Removes the severity and the label from the start of a text: `Warning, broker 3: `.
-pub(super) fn strip_prefixes(text: &str) -> &str {
+pub(crate) fn strip_prefixes(text: &str) -> &str {
     let without_severity = strip_severity(text).unwrap_or(text);
     strip_label(without_severity).unwrap_or(without_severity)
 }
@@ -642,7 +637,7 @@ fn strip_label(text: &str) -> Option<&str> {
 }
 
 /// Puts `Warning: ` or `Error: ` before a text. A label continues in lower case: `Warning, broker 3: `.
-pub(super) fn with_severity_prefix(severity: Severity, text: &RedactableText) -> RedactableText {
+pub(crate) fn with_severity_prefix(severity: Severity, text: &RedactableText) -> RedactableText {
     let word = match severity {
         Severity::Chat | Severity::Note => return text.clone(),
         Severity::Warn => "Warning",

@@ -4,6 +4,17 @@
 use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashSet};
 use hashlink::LinkedHashSet;
+use kraft_analysis::Analysis;
+use kraft_diagnosis::checks::{BROKER_FENCED, BROKER_UNREGISTERED};
+use kraft_diagnosis::{
+    Component, ComponentKind, Evidence, ExpertItem, ExpertLog, LoggedFinding, Sentence, hash_of, say,
+};
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::util::{FindingId, FrameRef, PduId, RedactableText, Timestamp};
+use kraft_state::facts::redirects::REDIRECTS;
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::thresholds::STALE;
+use kraft_state::{BrokerChange, Change, ChangeId, MAX_CLUSTER_CHANGES, Occurrences, RecordedChange, State};
 use smallvec::{SmallVec, smallvec};
 
 use super::cell::{Cell, ColumnType};
@@ -13,28 +24,9 @@ use super::rows::Rows;
 use super::rows::TableSection;
 use super::scope::{LabelKind, LabelSet, Labels, Scope};
 use super::selection::{Selection, TappedPdu};
-use crate::analysis::Analysis;
-use crate::bytes::expert::Severity;
-use crate::checks::broker::metadata_log::{BROKER_FENCED, BROKER_UNREGISTERED};
-use crate::diagnosis::component::{Component, ComponentKind};
-use crate::diagnosis::finding::{LoggedFinding, hash_of};
-use crate::diagnosis::log::{ExpertItem, ExpertLog};
-use crate::diagnosis::rule::Evidence;
-use crate::diagnosis::sentence::{Sentence, say};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::redirects::REDIRECTS;
-use crate::state::State;
-use crate::state::occurrences::Occurrences;
-use crate::state::timeline::changes::{BrokerChange, Change, ChangeId};
-use crate::state::timeline::cluster_changes::{MAX_CLUSTER_CHANGES, RecordedChange};
-use crate::thresholds::STALE;
-use crate::util::name::RedactableText;
-use crate::util::pdu::{FindingId, FrameRef, PduId};
-use crate::util::time::Timestamp;
 
 /// The name under which the events count as a table.
-pub(super) const EVENTS_TABLE: &str = "events";
+pub(crate) const EVENTS_TABLE: &str = "events";
 
 /// The maximum number of events. Each tap with a timeline has its own.
 const MAX_EVENTS: usize = 5_000;
@@ -83,7 +75,7 @@ pub(crate) type ShownEvent<'a> = (&'a Event, &'a str);
 
 /// Splits events into the `limit` most important ones, and the others. Among equals, the latest are kept. Both parts stay
 /// in capture order.
-pub(super) fn split_by_importance<'a>(events: &[ShownEvent<'a>], limit: usize) -> [Vec<ShownEvent<'a>>; 2] {
+pub(crate) fn split_by_importance<'a>(events: &[ShownEvent<'a>], limit: usize) -> [Vec<ShownEvent<'a>>; 2] {
     let mut others: Vec<(usize, ShownEvent)> = events.iter().copied().enumerate().collect();
     others.sort_by_key(|(_, (event, _))| event.importance);
     let kept = others.split_off(events.len().saturating_sub(limit));
@@ -103,7 +95,7 @@ pub(crate) struct EventList {
 
 impl EventList {
     /// The events as the rows of a table. `start` is the time of the first frame.
-    pub(super) fn into_section(self, start: Timestamp) -> TableSection {
+    pub(crate) fn into_section(self, start: Timestamp) -> TableSection {
         let cells = |event: Event| {
             vec![
                 Cell::Float((event.time - start).as_secs_f64()),

@@ -5,24 +5,18 @@
 use std::fmt::Write;
 
 use foldhash::HashSet;
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{
+    Argument, Certainty, Citation, Component, Diagnosed, Engine, Finding, Location, Occasion, Sentence, say,
+};
+use kraft_protocol::schema;
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, PduId, RedactableText};
+use kraft_state::facts::ClientKey;
+use kraft_state::{Change, OriginalsOnly, Requester, State};
 
 use super::entry::{Entry, EvidenceItem, build_text, write_who};
 use super::selection::TappedPdu;
 use super::{changes, filter};
-use crate::analysis::Analysis;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::finding::{Citation, Finding, Location, Occasion};
-use crate::diagnosis::problems::Diagnosed;
-use crate::diagnosis::sentence::{Argument, Certainty, Sentence, say};
-use crate::facts::client::ClientKey;
-use crate::schema;
-use crate::state::State;
-use crate::state::connection::copies::OriginalsOnly;
-use crate::state::connection::parties::Requester;
-use crate::state::timeline::changes::Change;
-use crate::util::name::{Endpoint, Name, RedactableText};
-use crate::util::pdu::{ConnectionId, Direction, FrameRef, PduId};
 
 /// Eviction starts when there are this many digests.
 const MAX_DIGESTS: usize = 12_000;
@@ -73,7 +67,7 @@ pub struct EvidenceLog {
 
 impl EvidenceLog {
     /// Adds the digest of a PDU in the first pass, unless it is a copy.
-    pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+    pub fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         let state = &analysis.state;
         if !pdu.is_stray {
             self.originals
@@ -88,7 +82,7 @@ impl EvidenceLog {
     }
 
     /// Adds the PDUs that were held back as possible copies, because nothing has proven it.
-    pub(super) fn admit_suspects(&mut self, state: &State) {
+    pub(crate) fn admit_suspects(&mut self, state: &State) {
         for digest in self.originals.release_all(&state.connections.copies) {
             self.insert(digest);
         }
@@ -374,7 +368,7 @@ fn occasion_of(problem: &Diagnosed) -> &Occasion {
 }
 
 /// The words for any occurrence of a problem: what it is, with its error or its partition.
-pub(super) fn reason_of_occurrence(problem: &Diagnosed) -> Sentence {
+pub(crate) fn reason_of_occurrence(problem: &Diagnosed) -> Sentence {
     let episode = &problem.episode;
     let described = problem.described();
     // The symptom of a client that is slow all along says little about one of its messages.
@@ -390,7 +384,7 @@ pub(super) fn reason_of_occurrence(problem: &Diagnosed) -> Sentence {
 }
 
 /// The reason for the half of an exchange in `frame`, whose other half in `shown_in` is the evidence.
-pub(super) fn reason_in_other_frame(reason: &RedactableText, shown_in: u32, frame: u32) -> RedactableText {
+pub(crate) fn reason_in_other_frame(reason: &RedactableText, shown_in: u32, frame: u32) -> RedactableText {
     let half = if shown_in < frame { "request" } else { "response" };
     build_text(|out| {
         let _ = write!(out.text, "See its {half} in frame {shown_in}: ");

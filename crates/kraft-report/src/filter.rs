@@ -7,12 +7,11 @@ use std::fmt::Write;
 use std::net::IpAddr;
 
 use foldhash::HashSet;
-
-use crate::diagnosis::component::{Component, ReaderId};
-use crate::facts::client::ClientKey;
-use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_REQUEST};
-use crate::state::cluster::key::NodeId;
-use crate::util::name::{Endpoint, Name, NameKind, NameTable};
+use kraft_diagnosis::Component;
+use kraft_protocol::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_REQUEST};
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
+use kraft_state::facts::ClientKey;
+use kraft_state::{NodeId, ReaderId};
 
 /// The start of a filter that lists frames.
 const FRAME_LIST: &str = "frame.number in {";
@@ -21,7 +20,7 @@ const FRAME_LIST: &str = "frame.number in {";
 const MAX_PRINTED_FRAMES: usize = 5;
 
 /// The filter for exactly these frames.
-pub(crate) fn of_frames(frames: &[u32]) -> String {
+pub fn of_frames(frames: &[u32]) -> String {
     let mut filter = FRAME_LIST.to_owned();
     for (index, frame) in frames.iter().enumerate() {
         let separator = if index == 0 { "" } else { ", " };
@@ -32,7 +31,7 @@ pub(crate) fn of_frames(frames: &[u32]) -> String {
 }
 
 /// The filter for the first few of some frames, which may be in any order and may repeat.
-pub(super) fn of_first_frames(frames: impl IntoIterator<Item = u32>) -> String {
+pub(crate) fn of_first_frames(frames: impl IntoIterator<Item = u32>) -> String {
     let mut known = HashSet::default();
     let distinct = frames.into_iter().filter(|frame| known.insert(*frame));
     let mut first: Vec<u32> = distinct.take(MAX_PRINTED_FRAMES).collect();
@@ -42,7 +41,7 @@ pub(super) fn of_first_frames(frames: impl IntoIterator<Item = u32>) -> String {
 
 /// The filter for the traffic of a component. `evidence` are the first and the last frame that show its state, and
 /// `shared_ids` the client ids that several hosts use.
-pub(super) fn of_component(
+pub(crate) fn of_component(
     component: Component,
     evidence: [u32; 2],
     shared_ids: &HashSet<Name>,
@@ -82,12 +81,12 @@ fn of_elections() -> String {
 }
 
 /// The filter for the Fetch requests of a node, in any version.
-pub(super) fn of_replica(id: i32) -> String {
+pub(crate) fn of_replica(id: i32) -> String {
     format!("kraft.replica_id == {id} or kraft.replica_state.replica_id == {id}")
 }
 
 /// The filter for the packets of a server. Returns `None` unless its host is an IP address.
-pub(super) fn of_server(server: Endpoint, names: &NameTable) -> Option<String> {
+pub(crate) fn of_server(server: Endpoint, names: &NameTable) -> Option<String> {
     let host = of_host(server.host, names)?;
     Some(format!("{host} and tcp.port == {}", server.port))
 }
@@ -103,7 +102,7 @@ fn of_client(client: ClientKey, shared_ids: &HashSet<Name>, names: &NameTable) -
 }
 
 /// Limits a filter to the packets of a host, if its name is an IP address.
-pub(super) fn add_host(host: Name, names: &NameTable, filter: &mut String) {
+pub(crate) fn add_host(host: Name, names: &NameTable, filter: &mut String) {
     if let Some(host) = of_host(host, names) {
         let _ = write!(filter, " and {host}");
     }
@@ -126,7 +125,7 @@ fn of_name(field: &str, name: Name, names: &NameTable) -> Option<String> {
 }
 
 /// Whether a name is short enough for a filter, and needs no escaping there or in a table.
-pub(super) fn is_quotable(name: &[u8]) -> bool {
+pub(crate) fn is_quotable(name: &[u8]) -> bool {
     const MAX_LENGTH: usize = 255;
     let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
     name.len() <= MAX_LENGTH && name.iter().all(is_plain)

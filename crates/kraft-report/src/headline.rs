@@ -1,25 +1,26 @@
 //! The words for the verdict, which the text report, the Diagnosis window and the HTML page share.
 
+use kraft_diagnosis::ComponentKind;
+use kraft_diagnosis::checks::{PORT_ASSUMED, UNKNOWN_TLS};
+use kraft_state::Frontend;
+use kraft_state::thresholds::BRIEF;
+
 use super::entry::Entry;
 use super::{Report, Verdict};
-use crate::checks::endpoint::unidentified::{PORT_ASSUMED, UNKNOWN_TLS};
-use crate::diagnosis::component::ComponentKind;
-use crate::state::capture::coverage::Frontend;
-use crate::thresholds::BRIEF;
 
 /// The verdict of a report in words.
-pub(super) struct Headline {
+pub(crate) struct Headline {
     /// The first line, without a full stop at its end.
-    pub(super) title: String,
+    pub(crate) title: String,
     /// The sentences that qualify the title.
-    pub(super) detail: Option<String>,
+    pub(crate) detail: Option<String>,
     /// Advice that matters less than the entries, and follows them in a text.
-    pub(super) footnote: Option<&'static str>,
+    pub(crate) footnote: Option<&'static str>,
 }
 
 impl Headline {
     /// The headline of a report. Returns `None` if there are problems: the text then begins with their number.
-    pub(super) fn of(report: &Report, frontend: Frontend) -> Option<Headline> {
+    pub(crate) fn of(report: &Report, frontend: Frontend) -> Option<Headline> {
         let (title, detail) = match (report.verdict, failure_without_messages(report)) {
             (Verdict::Problems, _) => return None,
             _ if report.is_analysis_off() => ("No diagnosis: the analysis is turned off", None),

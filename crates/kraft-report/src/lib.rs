@@ -1,52 +1,72 @@
 //! The report: one value with the diagnosis of a capture. The text, JSON and HTML output and Wireshark's windows only
-//! render it.
+//! render it. This crate owns the entries, the events, the tables, the counts under a display filter, and their
+//! rendering. It makes no diagnosis of its own.
+//!
+//! **Narrowing only selects.** The whole capture is judged first. Then a [`Scope`] picks entries, events and rows by their
+//! [`Labels`].
 
-pub mod cell;
+#![forbid(unsafe_code)]
+
+mod cell;
 mod changes;
-pub mod entry;
-pub(crate) mod events;
-pub(crate) mod evidence;
-pub(crate) mod filter;
+mod entry;
+mod events;
+mod evidence;
+pub mod filter;
 mod headline;
 mod html;
-pub mod marks;
-pub(crate) mod mask;
-pub(crate) mod menu;
-pub(crate) mod not_read;
+mod marks;
+mod mask;
+mod menu;
+pub mod not_read;
 mod overview;
 mod row_entries;
-pub mod rows;
-pub(crate) mod rule_name;
-pub(crate) mod scope;
-pub mod selection;
-pub mod statistics;
-pub(crate) mod tables;
-pub mod taps;
-pub mod text;
-pub mod timeline;
+mod rows;
+mod rule_name;
+mod scope;
+mod selection;
+mod statistics;
+mod tables;
+mod taps;
+mod text;
+mod timeline;
 mod unnamed_topics;
-pub(crate) mod updates;
+mod updates;
+
+pub use cell::{Cell, Cells, ColumnType};
+pub use entry::{Cause, ComponentName, Entry, EvidenceItem};
+pub use events::{Event, Importance};
+pub use evidence::EvidenceLog;
+pub use marks::{MARK_EXPERT_INFOS, Mark, MarkKind, MarkedFrame, Marks};
+pub use mask::NameMasker;
+pub use menu::submenu_of;
+pub use not_read::{CountedItems, ResetLoss};
+pub use rows::{TableSection, omitted_rows_text};
+pub use rule_name::RuleName;
+pub use scope::{ClientFilter, Labels, Narrowing, Scope};
+pub use selection::TappedPdu;
+pub use statistics::{PduStats, ROOTS, RowLabel, UnansweredRequests};
+pub use taps::{DIAGNOSIS_TAP, EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap, TapId, Taps, UnfilteredTap};
+pub use text::Style;
+pub use text::lines::{Lines, NORMAL, TextBlock, TextStyle, sanitize, width_of};
+pub use timeline::{GroupLag, Interval, Lane, LaneSegment, LaneState, Timeline};
+pub use updates::{ProblemTracker, ProblemUpdate};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, io};
 
-use self::cell::Cells;
-use self::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES_SHOWN};
-use self::events::{EVENTS_TABLE, Event, EventLog};
-use self::evidence::EvidenceLog;
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{ComponentCounts, Diagnosis};
+use kraft_protocol::util::{RedactableText, Timestamp};
+use kraft_state::{Coverage, State};
+
+use self::entry::{EntryBuilder, EntryRoom, MAX_ENTRIES_SHOWN};
+use self::events::{EVENTS_TABLE, EventLog};
 use self::rows::TableContext;
-use self::scope::{LabelSet, Scope};
+use self::scope::LabelSet;
 use self::selection::Selection;
 use self::tables::table::Table;
-use self::timeline::{Timeline, TimelineBuilder};
-
-use crate::analysis::Analysis;
-use crate::diagnosis::fold::Diagnosis;
-use crate::diagnosis::problems::ComponentCounts;
-use crate::state::State;
-use crate::state::capture::coverage::Coverage;
-use crate::util::name::RedactableText;
-use crate::util::time::Timestamp;
+use self::timeline::TimelineBuilder;
 
 /// The version of the JSON format.
 const FORMAT: u32 = 3;
@@ -68,7 +88,7 @@ pub struct Report {
     pub version: String,
     /// The overall result.
     pub verdict: Verdict,
-    /// Whether names are masked. See [`Reader::mask`](crate::Reader::mask).
+    /// Whether names are masked. See `Reader::mask`.
     #[serde(default)]
     pub masked: bool,
     /// The names that the report is [narrowed](crate::Narrowing) to: `group billing`.

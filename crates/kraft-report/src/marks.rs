@@ -4,18 +4,13 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{Diagnosed, Diagnosis, EntryGroup, LoggedFinding, Sentence, Site};
+use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
+use kraft_protocol::util::{FindingId, RedactableText};
 
 use super::entry::{Entry, EntryRoom, build_text};
 use super::evidence::{EvidenceLog, reason_in_other_frame, reason_of_occurrence};
-use crate::analysis::Analysis;
-use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
-use crate::diagnosis::finding::LoggedFinding;
-use crate::diagnosis::fold::{Diagnosis, EntryGroup};
-use crate::diagnosis::log::Site;
-use crate::diagnosis::problems::Diagnosed;
-use crate::diagnosis::sentence::Sentence;
-use crate::util::name::RedactableText;
-use crate::util::pdu::FindingId;
 
 /// The expert items that repeat a problem and a warning of the report on its evidence.
 pub static MARK_EXPERT_INFOS: [ExpertInfo; 2] = [
@@ -35,35 +30,37 @@ pub static MARK_EXPERT_INFOS: [ExpertInfo; 2] = [
 
 /// A section of the report whose evidence is marked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MarkKind {
+pub enum MarkKind {
+    /// The section *Problems*.
     Problem,
+    /// The section *Warnings*.
     Warning,
 }
 
 impl MarkKind {
     /// The expert item of the marks.
-    pub(crate) fn expert_info(self) -> &'static ExpertInfo {
+    pub fn expert_info(self) -> &'static ExpertInfo {
         &MARK_EXPERT_INFOS[self as usize]
     }
 }
 
 /// A problem or a warning, as its evidence shows it.
 #[derive(Debug)]
-pub(crate) struct Mark {
+pub struct Mark {
     /// The section of the entry.
-    pub(crate) kind: MarkKind,
+    pub kind: MarkKind,
     /// The entry, without those that are folded under it.
-    pub(crate) entry: Entry,
+    pub entry: Entry,
 }
 
 impl Mark {
     /// The number of the entry in its section, from 1.
-    pub(crate) fn number(&self) -> u32 {
+    pub fn number(&self) -> u32 {
         self.entry.number.expect("the entry is in a section")
     }
 
     /// Returns `Problem 1` or `Warning 2`.
-    pub(crate) fn name(&self) -> String {
+    pub fn name(&self) -> String {
         match self.kind {
             MarkKind::Problem => format!("Problem {}", self.number()),
             MarkKind::Warning => format!("Warning {}", self.number()),
@@ -73,7 +70,7 @@ impl Mark {
 
 /// A frame that is evidence for an entry.
 #[derive(Debug)]
-pub(crate) struct MarkedFrame {
+pub struct MarkedFrame {
     frame: u32,
     /// The index of the entry.
     entry: u32,
@@ -81,12 +78,12 @@ pub(crate) struct MarkedFrame {
     /// The frame that `reason` is about. It may have the other half of the exchange.
     shown_in: u32,
     /// Whether the check has chosen this message, whose Info may be about other things.
-    pub(crate) is_cited: bool,
+    pub is_cited: bool,
 }
 
 impl MarkedFrame {
     /// The fact that the frame proves, in a few words.
-    pub(crate) fn reason(&self) -> String {
+    pub fn reason(&self) -> String {
         if self.shown_in == self.frame {
             self.reason.to_string()
         } else {
@@ -97,7 +94,7 @@ impl MarkedFrame {
 
 /// The evidence for all entries of the unfiltered report. It needs an analysis that has evicted no PDUs.
 #[derive(Debug, Default)]
-pub(crate) struct Marks {
+pub struct Marks {
     /// The problems and then the warnings, which are the first entries of a report.
     marks: Vec<Mark>,
     /// In ascending order of frame and entry. This includes resolved problems and notes.
@@ -106,7 +103,7 @@ pub(crate) struct Marks {
 
 impl Marks {
     /// Judges the capture as if it ended now.
-    pub(crate) fn new(analysis: &Analysis, log: &mut EvidenceLog) -> Marks {
+    pub fn new(analysis: &Analysis, log: &mut EvidenceLog) -> Marks {
         let judged = analysis.judge();
         let diagnosis = Diagnosis::new(&judged, &analysis.state);
         let lists = super::entry_lists(&diagnosis, &analysis.state, Some(log), &mut EntryRoom::new());
@@ -132,12 +129,12 @@ impl Marks {
     }
 
     /// Whether there are no problems and no warnings.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.marks.is_empty()
     }
 
     /// The marks of a frame, in the order of the report.
-    pub(crate) fn in_frame(&self, frame: u32) -> impl Iterator<Item = (&Mark, &MarkedFrame)> {
+    pub fn in_frame(&self, frame: u32) -> impl Iterator<Item = (&Mark, &MarkedFrame)> {
         let start = self.evidence.partition_point(|marked| marked.frame < frame);
         let own = self.evidence[start..]
             .iter()
@@ -145,8 +142,8 @@ impl Marks {
         own.filter_map(|marked| Some((self.marks.get(marked.entry as usize)?, marked)))
     }
 
-    /// The evidence for the entry at this index of [`numbered_entries`](super::Report::numbered_entries), in ascending order.
-    pub(crate) fn frames_of(&self, entry: usize) -> Vec<u32> {
+    /// The evidence for the entry at this index of `numbered_entries`, in ascending order.
+    pub fn frames_of(&self, entry: usize) -> Vec<u32> {
         let own = self.evidence.iter().filter(|marked| marked.entry as usize == entry);
         own.map(|marked| marked.frame).collect()
     }

@@ -2,11 +2,11 @@
 //! are, so nothing is searched for.
 
 use foldhash::HashMap;
+use kraft_protocol::util::{NameKind, RedactableText};
 
 use super::Report;
 use super::cell::{Cell, Cells};
 use super::entry::Entry;
-use crate::util::name::{NameKind, RedactableText};
 
 /// The replacement for a server's error message, which may contain any name.
 const OMITTED_MESSAGE: &str = "(left out)";
@@ -29,14 +29,14 @@ const FRAME_FILTER_PREFIX: &str = "frame.number ";
 
 /// Replaces names with pseudonyms such as `host-1`. A name always gets the same pseudonym.
 #[derive(Debug, Default)]
-pub(crate) struct NameMasker {
+pub struct NameMasker {
     /// For each prefix, the number of each name.
     numbers: HashMap<&'static str, HashMap<String, usize>>,
 }
 
 impl NameMasker {
     /// Masks all names in a report.
-    pub(crate) fn mask_report(&mut self, report: &mut Report) {
+    pub fn mask_report(&mut self, report: &mut Report) {
         // The pattern is exhaustive, so that a new field cannot be forgotten.
         let Report {
             format: _,
@@ -98,7 +98,7 @@ impl NameMasker {
     }
 
     /// Masks an entry, except for its evidence.
-    pub(crate) fn mask_entry(&mut self, entry: &mut Entry) {
+    pub fn mask_entry(&mut self, entry: &mut Entry) {
         self.mask_text(&mut entry.text);
         if let Some(cause) = &mut entry.cause {
             self.mask_text(&mut cause.text);

@@ -1,7 +1,7 @@
 //! The places of the tables in Wireshark's menu *Kafka*.
 
 /// The submenu with the windows of the table `name`, or `None` if they are at the top level.
-pub(crate) fn submenu_of(name: &str) -> Option<&'static str> {
+pub fn submenu_of(name: &str) -> Option<&'static str> {
     match name {
         "producers" => Some("Producers"),
         "consumers" => Some("Consumers"),
@@ -13,7 +13,7 @@ pub(crate) fn submenu_of(name: &str) -> Option<&'static str> {
 }
 
 /// The path to the window with this `title`, which shows a section of the table `name`: `Kafka > Cluster > Brokers`.
-pub(super) fn path_of(name: &str, title: &str) -> String {
+pub(crate) fn path_of(name: &str, title: &str) -> String {
     match submenu_of(name) {
         Some(submenu) => format!("Kafka > {submenu} > {title}"),
         None => format!("Kafka > {title}"),
@@ -23,7 +23,7 @@ pub(super) fn path_of(name: &str, title: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::tables::layouts;
+    use crate::tables::layouts;
 
     #[test]
     fn the_tables_take_eight_entries_at_the_top_level() {

@@ -1,15 +1,14 @@
 //! Describes what could not be read: encrypted connections, gaps in the capture, unknown APIs, and evicted state.
 
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{Sentence, say};
+use kraft_protocol::schema;
+use kraft_protocol::util::{Name, NameTable};
+use kraft_state::net::DecryptionFailure;
+use kraft_state::{ByteAccount, Frontend, State, TlsHint, UnreadBytes, UnreadExample, UnreadReason, tls_servers};
+
 use super::entry::{MAX_ENTRIES, build_text};
 use super::{NotRead, NotReadReason, unnamed_topics};
-use crate::analysis::Analysis;
-use crate::diagnosis::sentence::{Sentence, say};
-use crate::net::decryption::DecryptionFailure;
-use crate::schema;
-use crate::state::State;
-use crate::state::capture::coverage::{ByteAccount, Frontend, UnreadBytes, UnreadExample, UnreadReason};
-use crate::state::endpoint::unidentified::{TlsHint, tls_servers};
-use crate::util::name::{Name, NameTable};
 
 /// Confluent Server and others number their own APIs from here on.
 const FIRST_VENDOR_API_KEY: i16 = 10_000;
@@ -46,7 +45,7 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
 
 /// The entries for a view without a verdict, which only lacks something if messages are missing. `of_host` has those
 /// that only the reader of the files knows. A capture without Kafka gets an entry, so that an empty result is explained.
-pub(crate) fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead> {
+pub fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead> {
     let mut entries = NotReadList::of_traffic(&analysis.state).entries;
     entries.extend(of_host);
     if !analysis.engine.depth.diagnoses() {
@@ -65,7 +64,7 @@ pub(crate) fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<
 }
 
 /// The entry for an output while the preference `kraft.analyze` is off. `effect` says what the output lacks.
-pub(crate) fn describe_analysis_off(effect: &str) -> NotRead {
+pub fn describe_analysis_off(effect: &str) -> NotRead {
     NotRead {
         reason: NotReadReason::AnalysisOff,
         text: format!("The preference kraft.analyze is off, so {effect}").into(),
@@ -76,7 +75,7 @@ pub(crate) fn describe_analysis_off(effect: &str) -> NotRead {
 
 /// The loss of an output when tshark resets its session.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum ResetLoss {
+pub enum ResetLoss {
     /// The output is made at the end, from the last session.
     EarlierFrames,
     /// The output is printed as the frames come, but each session begins in the middle of the connections.
@@ -84,7 +83,7 @@ pub(crate) enum ResetLoss {
 }
 
 /// The entry for the sessions that tshark has discarded; `None` if there are none.
-pub(crate) fn describe_session_resets(loss: ResetLoss, state: &State) -> Option<NotRead> {
+pub fn describe_session_resets(loss: ResetLoss, state: &State) -> Option<NotRead> {
     let count = state.capture.coverage.session_resets;
     let often = match count {
         0 => return None,
@@ -108,16 +107,16 @@ pub(crate) fn describe_session_resets(loss: ResetLoss, state: &State) -> Option<
 }
 
 /// Messages or batches that could not be read for one reason.
-pub(crate) struct CountedItems {
+pub struct CountedItems {
     /// Their number and the frame of the first one; `None` if there are none.
-    pub(crate) count_and_frame: Option<(u64, u32)>,
+    pub count_and_frame: Option<(u64, u32)>,
     /// Their name in the singular, at the start of a sentence, and in the plural.
-    pub(crate) nouns: [&'static str; 2],
+    pub nouns: [&'static str; 2],
 }
 
 impl CountedItems {
     /// The entry for the items; `None` if there are none. `predicate` must fit both the singular and the plural.
-    pub(crate) fn describe(&self, reason: NotReadReason, predicate: &str, remedy: &str) -> Option<NotRead> {
+    pub fn describe(&self, reason: NotReadReason, predicate: &str, remedy: &str) -> Option<NotRead> {
         let (count, frame) = self.count_and_frame?;
         let [one, many] = self.nouns;
         let text = match count {
@@ -134,7 +133,7 @@ impl CountedItems {
 }
 
 /// The entry for a number of messages that exceed their limits, and the frame of the first one; `None` if there are none.
-pub(crate) fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
+pub fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
     let messages = CountedItems {
         count_and_frame,
         nouns: ["A message", "messages"],
@@ -147,7 +146,7 @@ pub(crate) fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -
 }
 
 /// The entry for the topic ids that a selection of topics by name has skipped; `None` if there are none.
-pub(crate) fn describe_unnamed_topics(placeholders: &[Name], names: &NameTable) -> Option<NotRead> {
+pub fn describe_unnamed_topics(placeholders: &[Name], names: &NameTable) -> Option<NotRead> {
     if placeholders.is_empty() {
         return None;
     }

@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 
 use foldhash::HashSet;
+use kraft_diagnosis::{ComponentKind, Status};
+use kraft_protocol::summary::METADATA_TOPIC;
 
 use super::Report;
 use super::cell::{Cell, Cells, ColumnType};
@@ -10,11 +12,9 @@ use super::entry::Entry;
 use super::row_entries::status_of_word;
 use super::rows::{STATUS_COLUMN, json_key};
 use super::tables::Layout;
-use crate::diagnosis::component::{ComponentKind, Status};
-use crate::summary::phrases::METADATA_TOPIC;
 
 /// The maximum number of rows that the overview shows of one section.
-pub(super) const MAX_OVERVIEW_ROWS: usize = 8;
+pub(crate) const MAX_OVERVIEW_ROWS: usize = 8;
 
 /// The sections of a short overview.
 const MAIN_SECTIONS: [&str; 8] = [
@@ -151,7 +151,7 @@ fn has_partial_lag(group: &Cells) -> bool {
 }
 
 /// Whether a client is a broker or a controller. Those have tables of their own.
-pub(super) fn is_node(client: &Cells) -> bool {
+pub(crate) fn is_node(client: &Cells) -> bool {
     client.get("role").is_some_and(|role| *role == "cluster")
 }
 
@@ -179,49 +179,49 @@ fn lacks_replicas(topic: &Cells) -> bool {
 }
 
 /// A column of a section, with its key in the rows.
-pub(super) struct ShownColumn {
+pub(crate) struct ShownColumn {
     /// The heading.
-    pub(super) name: &'static str,
+    pub(crate) name: &'static str,
     /// The key of its cells.
-    pub(super) key: String,
+    pub(crate) key: String,
     /// The type of its cells.
-    pub(super) column_type: ColumnType,
+    pub(crate) column_type: ColumnType,
 }
 
 /// One section of the overview.
-pub(super) struct OverviewSection<'a> {
+pub(crate) struct OverviewSection<'a> {
     name: &'static str,
     /// The heading.
-    pub(super) title: &'static str,
+    pub(crate) title: &'static str,
     /// The table that has all columns and rows.
-    pub(super) table: &'static str,
+    pub(crate) table: &'static str,
     /// The columns, from left to right.
-    pub(super) columns: Vec<ShownColumn>,
+    pub(crate) columns: Vec<ShownColumn>,
     /// The rows. Those with the worst status come first.
-    pub(super) rows: Vec<&'a Cells>,
+    pub(crate) rows: Vec<&'a Cells>,
     /// The number of rows that are left out.
-    pub(super) omitted: u64,
+    pub(crate) omitted: u64,
 }
 
 /// The overview of a report.
 #[derive(Default)]
-pub(super) struct Overview<'a> {
+pub(crate) struct Overview<'a> {
     /// The sections that have rows.
-    pub(super) sections: Vec<OverviewSection<'a>>,
+    pub(crate) sections: Vec<OverviewSection<'a>>,
     /// The number of rows that are left out because no entry is about their component.
-    pub(super) uninvolved_rows: u64,
+    pub(crate) uninvolved_rows: u64,
 }
 
 impl Report {
     /// Whether the overview is limited to the components that have an entry. Whoever narrows a report wants all its rows,
     /// and a problem without any row may be explained by any.
-    pub(super) fn shows_only_involved(&self) -> bool {
+    pub(crate) fn shows_only_involved(&self) -> bool {
         let mut rows = self.tables.values().flatten();
         !self.problems.is_empty() && self.narrowed_to.is_none() && rows.any(|row| status_of(row) == Status::Failing)
     }
 
     /// Selects the rows and columns of the overview. `layouts` are those of all tables.
-    pub(super) fn overview(&self, layouts: &[Layout], max_rows: usize) -> Overview<'_> {
+    pub(crate) fn overview(&self, layouts: &[Layout], max_rows: usize) -> Overview<'_> {
         let mut overview = Overview::default();
         let shared_ids = self.shared_client_ids();
         let only_involved = self.shows_only_involved();
@@ -260,7 +260,7 @@ impl Report {
     }
 
     /// The main sections of the overview, with fewer rows.
-    pub(super) fn short_overview(&self, layouts: &[Layout]) -> Overview<'_> {
+    pub(crate) fn short_overview(&self, layouts: &[Layout]) -> Overview<'_> {
         let mut overview = self.overview(layouts, MAX_SHORT_ROWS);
         overview
             .sections
@@ -269,7 +269,7 @@ impl Report {
     }
 
     /// The number of clients in the table of producers or consumers, without those that only have failures.
-    pub(super) fn count_working_clients(&self, table: &str) -> u64 {
+    pub(crate) fn count_working_clients(&self, table: &str) -> u64 {
         let mut clients = HashSet::default();
         for row in self.tables.get(table).into_iter().flatten() {
             let has_failures = number_in(row, "failed") > 0 || status_of(row) < Status::Recovered;
@@ -314,7 +314,7 @@ impl Report {
     }
 
     /// The number of rows that a section lacks because it has too many.
-    pub(super) fn omitted_rows_of(&self, section: &str) -> u64 {
+    pub(crate) fn omitted_rows_of(&self, section: &str) -> u64 {
         self.rows_omitted.get(section).copied().unwrap_or(0)
     }
 }
@@ -358,14 +358,14 @@ impl Excerpt {
 
 impl ShownColumn {
     /// Whether any of these rows has a value in the column.
-    pub(super) fn has_value_in(&self, rows: &[&Cells]) -> bool {
+    pub(crate) fn has_value_in(&self, rows: &[&Cells]) -> bool {
         let mut cells = rows.iter().filter_map(|row| row.get(&self.key));
         cells.any(|cell| !self.column_type.format(cell).is_empty())
     }
 }
 
 /// All columns of a section, from left to right.
-pub(super) fn all_columns(layout: &Layout) -> Vec<ShownColumn> {
+pub(crate) fn all_columns(layout: &Layout) -> Vec<ShownColumn> {
     let columns = layout.section.columns.iter();
     columns
         .map(|&(name, column_type)| ShownColumn {
@@ -377,7 +377,7 @@ pub(super) fn all_columns(layout: &Layout) -> Vec<ShownColumn> {
 }
 
 /// The status of a row. One without an entry in the report counts as [`Status::Ok`].
-pub(super) fn status_of(row: &Cells) -> Status {
+pub(crate) fn status_of(row: &Cells) -> Status {
     match row.get(&json_key(STATUS_COLUMN)) {
         Some(Cell::Text(word)) => status_of_word(word).unwrap_or(Status::Ok),
         _ => Status::Ok,
@@ -409,7 +409,7 @@ fn number_in(row: &Cells, key: &str) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::tables::layouts;
+    use crate::tables::layouts;
 
     #[test]
     fn the_overview_only_names_columns_that_exist() {

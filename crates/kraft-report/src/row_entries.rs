@@ -1,17 +1,12 @@
 //! The entries of the report, by the row of a table that they belong to. So a table cannot contradict the report.
 
 use foldhash::HashMap;
+use kraft_diagnosis::{Component, ComponentKind, Diagnosed, Diagnosis, Status};
+use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
+use kraft_protocol::util::{Endpoint, Name};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::{NodeId, ReaderId, State};
 use smallvec::SmallVec;
-
-use crate::diagnosis::component::{Component, ComponentKind, ReaderId, Status};
-use crate::diagnosis::fold::Diagnosis;
-use crate::diagnosis::problems::Diagnosed;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
-use crate::state::State;
-use crate::state::cluster::key::NodeId;
-use crate::util::name::{Endpoint, Name};
 
 /// The words of the *Status* column, which are those for the sections of the report, from worst to best.
 const STATUS_WORDS: [(Status, &str); 4] = [

@@ -8,21 +8,16 @@ use foldhash::HashSet;
 use foldhash::fast::RandomState;
 use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{Diagnosed, Diagnosis, EntryGroup, FailedConnections, Status};
+use kraft_protocol::util::{BoundedMap, Endpoint, Name, RedactableText, TextSink, TimeDelta, Timestamp};
+use kraft_state::facts::ClientKey;
+use kraft_state::{ClusterKey, State};
 
 use super::cell::{Cell, Cells, ColumnType, Keys};
 use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
 use super::scope::{Labels, Scope};
 use super::selection::Selection;
-use crate::analysis::Analysis;
-use crate::diagnosis::component::Status;
-use crate::diagnosis::fold::{Diagnosis, EntryGroup};
-use crate::diagnosis::problems::{Diagnosed, FailedConnections};
-use crate::facts::client::ClientKey;
-use crate::state::State;
-use crate::state::cluster::key::ClusterKey;
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name, RedactableText, TextSink};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of rows in a section.
 pub(crate) const MAX_ROWS: usize = 11_000;
@@ -530,7 +525,7 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
 #[derive(Clone, Debug)]
 pub struct TableSection {
     /// The name of the section in JSON.
-    pub(crate) name: &'static str,
+    pub name: &'static str,
     /// The title of the section.
     pub title: &'static str,
     /// The name and type of each column.
@@ -538,12 +533,12 @@ pub struct TableSection {
     /// The cells, row by row.
     pub rows: Vec<Vec<Cell>>,
     /// The number of further rows that exceed the limit.
-    pub(crate) omitted_rows: u64,
+    pub omitted_rows: u64,
 }
 
 impl TableSection {
     /// The JSON keys of the columns: *Last seen* is `last_seen`.
-    pub(super) fn keys(&self) -> Keys {
+    pub(crate) fn keys(&self) -> Keys {
         self.columns.iter().map(|(name, _)| json_key(name)).collect()
     }
 

@@ -6,12 +6,13 @@ use std::io;
 use std::ops::Deref;
 use std::str::FromStr;
 
-use super::scope::similar_names;
-use crate::bytes::fault::FAULT_EXPERT_INFOS;
-use crate::checks::all_rules;
-use crate::schema::error_codes::ERROR_CODES;
+use kraft_diagnosis::checks::all_rules;
+use kraft_protocol::bytes::FAULT_EXPERT_INFOS;
+use kraft_protocol::schema::error_codes::ERROR_CODES;
 
-/// The diagnostics of [`decode()`](crate::decode()) that are neither faults nor rules.
+use super::scope::similar_names;
+
+/// The diagnostics of `decode()` that are neither faults nor rules.
 const DECODER_CHECKS: [&str; 6] = [
     "limit",
     "missing_bytes",
@@ -31,7 +32,7 @@ const DECODER_CHECKS: [&str; 6] = [
 #[serde(transparent)]
 pub struct RuleName {
     name: Cow<'static, str>,
-    /// Whether the name is that of a [`Diagnostic`](crate::Diagnostic), as opposed to an [`Entry`](crate::Entry).
+    /// Whether the name is that of a `Diagnostic`, as opposed to an [`Entry`](crate::Entry).
     #[serde(skip)]
     is_diagnostic: bool,
 }
@@ -47,7 +48,8 @@ impl RuleName {
     }
 
     /// The name of a diagnostic of a decoded message.
-    pub(crate) fn of_diagnostic(name: &'static str) -> RuleName {
+    #[doc(hidden)]
+    pub fn of_diagnostic(name: &'static str) -> RuleName {
         debug_assert!(is_diagnostic_name(name), "{name} is missing from the lists of checks");
         RuleName {
             name: Cow::Borrowed(name),

@@ -4,19 +4,14 @@
 use std::io;
 
 use foldhash::HashSet;
+use kraft_diagnosis::{Argument, Component, ComponentKind, Diagnosed, EntryGroup, LoggedFinding};
+use kraft_protocol::util::text::write_text;
+use kraft_protocol::util::{Name, NameKind, RedactableText, TextSink};
+use kraft_state::facts::ClientKey;
+use kraft_state::{MemberLabel, ReaderId, State};
 use smallvec::{SmallVec, smallvec};
 
 use super::unnamed_topics;
-use crate::diagnosis::component::{Component, ComponentKind, ReaderId};
-use crate::diagnosis::finding::LoggedFinding;
-use crate::diagnosis::fold::EntryGroup;
-use crate::diagnosis::problems::Diagnosed;
-use crate::diagnosis::sentence::Argument;
-use crate::facts::client::ClientKey;
-use crate::state::State;
-use crate::state::group::rebalance::MemberLabel;
-use crate::util::name::{Name, NameKind, RedactableText, TextSink};
-use crate::util::text::write_text;
 
 /// The maximum number of names that an error suggests.
 const MAX_SUGGESTIONS: usize = 5;
@@ -27,6 +22,7 @@ const MAX_SUGGESTIONS: usize = 5;
 /// its topics, and the reverse. What is about brokers and controllers always stays, because all clients depend on them.
 ///
 /// ```
+/// # std::env::set_current_dir("../..")?;
 /// let mut narrowing = kraft::Narrowing::default();
 /// narrowing.topics.push("orders".into());
 /// let report = kraft::Reader::new().file("captures/records/shop.pcap").narrowed_report(&narrowing)?;
@@ -52,16 +48,18 @@ impl Narrowing {
 
 /// The client, the group and the topic that something is about. Without any, it is about the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Labels {
+pub struct Labels {
     /// The client. One without an id stands for its host.
-    pub(crate) client: Option<ClientKey>,
-    pub(crate) group: Option<Name>,
+    pub client: Option<ClientKey>,
+    /// The group id.
+    pub group: Option<Name>,
     /// The topic, under its latest name.
-    pub(crate) topic: Option<Name>,
+    pub topic: Option<Name>,
 }
 
 impl Labels {
-    pub(crate) fn client(client: ClientKey) -> Labels {
+    /// The labels of something that is only about this client.
+    pub fn client(client: ClientKey) -> Labels {
         Labels {
             client: Some(client),
             ..Labels::default()
@@ -135,7 +133,8 @@ impl Labels {
         affected.map(|client| own.with_client(client)).chain([own]).collect()
     }
 
-    pub(crate) fn of_problem(problem: &Diagnosed, state: &State) -> SmallVec<[Labels; 2]> {
+    /// The labels by which a narrowed report selects a problem.
+    pub fn of_problem(problem: &Diagnosed, state: &State) -> SmallVec<[Labels; 2]> {
         Labels::of_finding(&problem.headline, problem.component, state)
     }
 }
@@ -301,24 +300,24 @@ impl Spelling {
 
 /// Selects clients by the names of [`Narrowing::clients`] while a capture is read. The default selects all.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ClientFilter {
+pub struct ClientFilter {
     /// Each name, and whether it has selected a client.
     names: Vec<(String, bool)>,
 }
 
 impl ClientFilter {
     /// Adds a client id, `ID@ADDRESS` or an address.
-    pub(crate) fn add(&mut self, name: String) {
+    pub fn add(&mut self, name: String) {
         self.names.push((name, false));
     }
 
     /// Whether no client is named, so that all are selected.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.names.is_empty()
     }
 
     /// Whether a client is selected.
-    pub(crate) fn selects(&mut self, client: ClientKey, state: &State) -> bool {
+    pub fn selects(&mut self, client: ClientKey, state: &State) -> bool {
         let mut is_selected = self.is_empty();
         for (name, has_selected) in &mut self.names {
             if Spelling::of_client(client).any(|spelling| spelling.matches(name, state)) {
@@ -333,7 +332,7 @@ impl ClientFilter {
     ///
     /// # Errors
     /// [`io::ErrorKind::InvalidInput`] if a name matches nothing.
-    pub(crate) fn require_known(&self, state: &State) -> io::Result<()> {
+    pub fn require_known(&self, state: &State) -> io::Result<()> {
         for (name, has_selected) in &self.names {
             if !has_selected {
                 Scope::default().look_up(LabelKind::Client, std::slice::from_ref(name), state)?;
@@ -345,13 +344,13 @@ impl ClientFilter {
 
 /// The part of a capture that a [`Narrowing`] names. The default is the whole capture.
 #[derive(Debug, Default)]
-pub(crate) struct Scope {
+pub struct Scope {
     /// For each kind of names: the named things, with all that they use or that uses them.
     parts: Vec<(LabelKind, LabelSet)>,
     /// Whether a topic that is only known by its id may be one of those in the scope.
     lacks_topic_ids: bool,
     /// The topic ids without a name that clients use and that are not selected, if a topic is selected by its name.
-    pub(super) unnamed_topics: Vec<Name>,
+    pub(crate) unnamed_topics: Vec<Name>,
     /// The names in words: `client a or b, topic orders`.
     description: RedactableText,
 }
@@ -361,7 +360,7 @@ impl Scope {
     ///
     /// # Errors
     /// [`io::ErrorKind::InvalidInput`] if a name matches nothing, or if the names of different kinds have nothing in common.
-    pub(crate) fn new(narrowing: &Narrowing, state: &State) -> io::Result<Scope> {
+    pub fn new(narrowing: &Narrowing, state: &State) -> io::Result<Scope> {
         let mut scope = Scope::default();
         let lists = [
             (LabelKind::Client, &narrowing.clients),
@@ -429,7 +428,7 @@ impl Scope {
     }
 
     /// Whether something with these labels is in the scope.
-    pub(crate) fn contains(&self, labels: Labels) -> bool {
+    pub fn contains(&self, labels: Labels) -> bool {
         self.parts.iter().all(|(kind, set)| set.contains(labels, *kind))
     }
 
@@ -454,7 +453,7 @@ impl Scope {
     }
 
     /// The scope of one group, or else of one topic; `None` if the labels have neither.
-    pub(crate) fn around(labels: Labels, state: &State) -> Option<Scope> {
+    pub fn around(labels: Labels, state: &State) -> Option<Scope> {
         let kind = match labels {
             Labels { group: Some(_), .. } => LabelKind::Group,
             Labels { topic: Some(_), .. } => LabelKind::Topic,

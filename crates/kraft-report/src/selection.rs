@@ -4,49 +4,37 @@
 //! shown. The diagnosis does not depend on it, and neither does the final state of anything.
 
 use foldhash::HashSet;
-
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::{StructView, Tape};
-use crate::diagnosis::episode::Episode;
-use crate::diagnosis::log::Site;
-use crate::facts::client::ClientKey;
-use crate::facts::group::is_member_api;
-use crate::facts::partitions::PartitionEntry;
-use crate::facts::traffic::{MessageTraffic, TopicUse};
-use crate::net::correlation::api_waits_for_group;
-use crate::net::pdus::{ForwardedHeader, PduKind};
-use crate::schema::Direction;
-use crate::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST};
-use crate::state::State;
-use crate::state::cluster::process::ProcessId;
-use crate::state::cluster::quorum_node::QuorumNodeId;
-use crate::state::connection::parties::Requester;
-use crate::state::latency::tracker::Timing;
-use crate::state::timeline::changes::Change;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{ConnectionId, FrameRef, PduId};
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_diagnosis::{Episode, Site};
+use kraft_protocol::bytes::{StructView, Tape};
+use kraft_protocol::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST};
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, PduId, TimeDelta, Timestamp};
+use kraft_state::facts::group::is_member_api;
+use kraft_state::facts::{ClientKey, MessageTraffic, PartitionEntry, TopicUse};
+use kraft_state::net::{ForwardedHeader, PduKind, api_waits_for_group};
+use kraft_state::{Change, ProcessId, QuorumNodeId, Requester, State, Timing};
 
 /// The data about a PDU that taps need.
 #[derive(Clone, Debug)]
 pub struct TappedPdu {
-    pub(crate) id: PduId,
+    /// The number of the PDU in the capture.
+    pub id: PduId,
     /// The request, if the PDU is a response and its request was captured.
     pub(crate) request: Option<PduId>,
     /// The API key and version.
-    pub(crate) api: Option<(i16, i16)>,
+    pub api: Option<(i16, i16)>,
     /// Whether the PDU is a request or a response.
     pub(crate) direction: Direction,
     pub(crate) connection: ConnectionId,
     /// The sender of the request.
-    pub(crate) client: ClientKey,
+    pub client: ClientKey,
     /// For an Envelope response with a response inside: the header of the forwarded request. Then `traffic` is that of
     /// the inner response.
     pub(crate) forwarded: Option<ForwardedHeader>,
     /// The sender of the response.
     pub(crate) server: Endpoint,
     /// Whether the client is a broker or a controller, so that what it fetches is not consumed.
-    pub(crate) is_replica: bool,
+    pub is_replica: bool,
     /// The frame that completes the PDU.
     pub frame_ref: FrameRef,
     /// For a response: the time since the first byte of its request, and the parts of that time.

@@ -7,19 +7,14 @@
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 
-use crate::analysis::{Analysis, Summary};
-use crate::bytes::expert::{ExpertInfo, Severity};
-use crate::bytes::fault;
-use crate::bytes::tape::{StructView, Tape, TapeEvent};
-use crate::net::pdus::{NamedBroker, PduKind};
-use crate::net::recognize::expects_no_response;
-use crate::schema::error_codes;
-use crate::schema::errors::{error_codes, is_routine};
-use crate::schema::messages::BROKER_HEARTBEAT_RESPONSE;
-use crate::schema::values::ValueNames;
-use crate::schema::{self, Direction, MessageSpec};
-use crate::util::pdu::{ConnectionId, PduId};
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_analysis::{Analysis, Summary};
+use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS, Severity, StructView, Tape, TapeEvent};
+use kraft_protocol::schema::errors::{error_codes, is_routine};
+use kraft_protocol::schema::messages::BROKER_HEARTBEAT_RESPONSE;
+use kraft_protocol::schema::values::ValueNames;
+use kraft_protocol::schema::{self, MessageSpec, error_codes};
+use kraft_protocol::util::{ConnectionId, Direction, PduId, TimeDelta, Timestamp};
+use kraft_state::net::{NamedBroker, PduKind, expects_no_response};
 
 /// The name of a row in the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -54,7 +49,7 @@ pub(crate) const FINDINGS: RowLabel = Text("Findings");
 pub(crate) const OTHER: RowLabel = Text("Other data");
 
 /// The rows that always exist, in this order. No other row may have the same name.
-pub(crate) const ROOTS: [RowLabel; 6] = [MESSAGES, UNANSWERED, ERRORS, BROKERS, FINDINGS, OTHER];
+pub const ROOTS: [RowLabel; 6] = [MESSAGES, UNANSWERED, ERRORS, BROKERS, FINDINGS, OTHER];
 
 /// Rules that are also counted for each broker.
 const PER_BROKER_RULES: [(&str, RowLabel); 2] = [("retry", Text("Retries")), ("restart", Text("Restarts"))];
@@ -132,8 +127,8 @@ pub struct PduStats {
     errors: [i16; MAX_ERRORS],
     /// Whether a response says that the broker is fenced.
     is_fenced: bool,
-    /// The number of faults, in the order of [`fault::FAULT_EXPERT_INFOS`].
-    faults: [u16; fault::FAULT_EXPERT_INFOS.len()],
+    /// The number of faults, in the order of [`FAULT_EXPERT_INFOS`].
+    faults: [u16; FAULT_EXPERT_INFOS.len()],
 }
 
 /// The request of a response.
@@ -162,8 +157,8 @@ fn add_distinct_errors(message: &'static MessageSpec, view: &StructView, errors:
 }
 
 /// Counts the faults in a PDU, except those in records, because records are not always decoded.
-fn count_faults(tape: &Tape) -> [u16; fault::FAULT_EXPERT_INFOS.len()] {
-    let mut faults = [0_u16; fault::FAULT_EXPERT_INFOS.len()];
+fn count_faults(tape: &Tape) -> [u16; FAULT_EXPERT_INFOS.len()] {
+    let mut faults = [0_u16; FAULT_EXPERT_INFOS.len()];
     let mut depth_in_records = 0;
     for event in tape.events() {
         match event {
@@ -243,7 +238,7 @@ impl PduStats {
 
     /// The API key of a response, and the time of its request's first byte. Returns `None` for other PDUs, and if the
     /// request has a later time than the response.
-    pub(crate) fn response_to(&self) -> Option<(i16, Timestamp)> {
+    pub fn response_to(&self) -> Option<(i16, Timestamp)> {
         if self.response_time? < TimeDelta::ZERO {
             return None;
         }
@@ -252,13 +247,13 @@ impl PduStats {
     }
 
     /// The time from the first byte of the request to the response, or 0 for other PDUs.
-    pub(crate) fn response_time(&self) -> TimeDelta {
+    pub fn response_time(&self) -> TimeDelta {
         self.response_time.unwrap_or_default()
     }
 
     /// How long the server held a Fetch request, waiting for new records. The rest of the response time was spent in
     /// the network, in the request queue and in the server.
-    pub(crate) fn long_poll_time(&self) -> TimeDelta {
+    pub fn long_poll_time(&self) -> TimeDelta {
         self.long_poll_time
     }
 
@@ -326,7 +321,7 @@ impl PduStats {
 
     /// Calls `visit` once for each fault and each finding in the PDU.
     fn visit_findings(&self, analysis: &Analysis, visit: &mut dyn FnMut(&ExpertInfo)) {
-        for (info, count) in fault::FAULT_EXPERT_INFOS.iter().zip(self.faults) {
+        for (info, count) in FAULT_EXPERT_INFOS.iter().zip(self.faults) {
             for _ in 0..count {
                 visit(info);
             }
@@ -378,7 +373,7 @@ impl RowPath {
 /// In a single pass, the response to a request is still unknown when the request is counted, and the filter may exclude
 /// the response. Therefore, a request is first counted as unanswered, and subtracted when its response arrives.
 #[derive(Debug, Default)]
-pub(crate) struct UnansweredRequests {
+pub struct UnansweredRequests {
     requests: HashSet<PduId>,
     /// The requests on connections whose server side has not been captured so far.
     one_sided: HashMap<ConnectionId, Vec<CountedRequest>>,
@@ -420,12 +415,7 @@ impl CountedRequest {
 
 impl UnansweredRequests {
     /// Counts a request. Calls `set_row` with the new value of each row that the request belongs to.
-    pub(crate) fn on_request(
-        &mut self,
-        stats: &PduStats,
-        analysis: &Analysis,
-        set_row: &mut dyn FnMut(&[RowLabel], u32),
-    ) {
+    pub fn on_request(&mut self, stats: &PduStats, analysis: &Analysis, set_row: &mut dyn FnMut(&[RowLabel], u32)) {
         if stats.direction != Direction::Request || stats.kind != PduKind::Message || stats.expects_no_response {
             return;
         }
@@ -455,7 +445,7 @@ impl UnansweredRequests {
 
     /// Processes any response, even one that the filter excludes. Calls `set_row` with the new value of each changed
     /// row.
-    pub(crate) fn on_response(&mut self, stats: &PduStats, set_row: &mut dyn FnMut(&[RowLabel], u32)) {
+    pub fn on_response(&mut self, stats: &PduStats, set_row: &mut dyn FnMut(&[RowLabel], u32)) {
         let (Some(matched), Some(request)) = (stats.request, CountedRequest::new(stats)) else {
             return;
         };
@@ -492,12 +482,12 @@ impl UnansweredRequests {
 mod tests {
     use std::collections::BTreeMap;
 
+    use kraft_analysis::{Pass, Pdu};
+    use kraft_protocol::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQUEST};
+    use kraft_protocol::util::FrameRef;
+    use kraft_state::net::{Side, StreamGaps};
+
     use super::*;
-    use crate::analysis::{Pass, Pdu};
-    use crate::net::gaps::StreamGaps;
-    use crate::net::recognize::Side;
-    use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQUEST};
-    use crate::util::pdu::FrameRef;
 
     /// A connection and its statistics tree.
     struct TestConnection {
@@ -537,7 +527,7 @@ mod tests {
                 sender,
                 server: Some(Side::B),
                 is_stray: false,
-                wanted_records: || crate::decode::message::RecordsWanted::All,
+                wanted_records: || kraft_protocol::decode::RecordsWanted::All,
             };
             let mut tape = Tape::new();
             let summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
@@ -809,9 +799,9 @@ mod tests {
 
     #[test]
     fn no_row_has_the_name_of_a_root() {
-        let rules = crate::checks::expert_rules()
+        let rules = kraft_diagnosis::checks::expert_rules()
             .map(|rule| &rule.info)
-            .chain(&fault::FAULT_EXPERT_INFOS);
+            .chain(&FAULT_EXPERT_INFOS);
         let names: HashSet<String> = rules
             .map(|rule| rule.name.to_owned())
             .chain(schema::APIS.iter().map(|api| api.name.to_owned()))

@@ -3,6 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use kraft_analysis::Analysis;
+use kraft_diagnosis::Diagnosis;
+use kraft_state::OriginalsOnly;
+
 use super::events::EventLog;
 use super::evidence::EvidenceLog;
 use super::rows::{TableContext, TableSection};
@@ -12,20 +16,17 @@ use super::tables::TABLES;
 use super::tables::table::Table;
 use super::timeline::TimelineBuilder;
 use super::{EVENTS_TABLE, Report, TapData};
-use crate::analysis::Analysis;
-use crate::diagnosis::fold::Diagnosis;
-use crate::state::connection::copies::OriginalsOnly;
 
 /// The index of the complete list of events. The indexes before it are those of the tables.
 pub const EVENTS_TAP: usize = TABLES.len();
 /// The index of the text report.
 pub const REPORT_TAP: usize = EVENTS_TAP + 1;
 /// The index of the JSON report. This tap and all later ones collect the data for charts.
-pub(crate) const JSON_TAP: usize = REPORT_TAP + 1;
+pub const JSON_TAP: usize = REPORT_TAP + 1;
 /// The index of the HTML report.
-pub(crate) const HTML_TAP: usize = JSON_TAP + 1;
+pub const HTML_TAP: usize = JSON_TAP + 1;
 /// The index of Wireshark's *Diagnosis* window.
-pub(crate) const DIAGNOSIS_TAP: usize = HTML_TAP + 1;
+pub const DIAGNOSIS_TAP: usize = HTML_TAP + 1;
 
 /// The data that one table or report has collected.
 pub struct Tap {
@@ -144,12 +145,7 @@ impl Tap {
     }
 
     /// Like [`report`](Tap::report), but only with what is in `scope`.
-    pub(crate) fn report_on(
-        &mut self,
-        scope: &Scope,
-        analysis: &Analysis,
-        evidence: Option<&mut EvidenceLog>,
-    ) -> Report {
+    pub fn report_on(&mut self, scope: &Scope, analysis: &Analysis, evidence: Option<&mut EvidenceLog>) -> Report {
         self.count_suspects(analysis);
         self.omit_evicted(analysis);
         let data = TapData {
@@ -195,12 +191,12 @@ impl Default for UnfilteredTap {
 
 impl UnfilteredTap {
     /// Collects no data for charts. The timeline of the report is then empty.
-    pub(crate) fn skip_charts(&mut self) {
+    pub fn skip_charts(&mut self) {
         self.tap.timeline = None;
     }
 
     /// Adds the next PDU.
-    pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+    pub fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         self.tap.add_pdu(pdu, analysis);
         self.evidence.add_pdu(pdu, analysis);
     }
@@ -211,7 +207,7 @@ impl UnfilteredTap {
     }
 
     /// Like [`report`](UnfilteredTap::report), but only with what is in `scope`.
-    pub(crate) fn report_on(&mut self, scope: &Scope, analysis: &Analysis) -> Report {
+    pub fn report_on(&mut self, scope: &Scope, analysis: &Analysis) -> Report {
         self.tap.report_on(scope, analysis, Some(&mut self.evidence))
     }
 }
@@ -220,9 +216,9 @@ impl UnfilteredTap {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TapId {
     /// The argument of [`Tap::new`].
-    pub(crate) index: usize,
+    pub index: usize,
     /// The index of the only section that is shown; `None` for all.
-    pub(crate) section: Option<usize>,
+    pub section: Option<usize>,
 }
 
 impl TapId {
@@ -276,7 +272,7 @@ impl Taps {
     }
 
     /// Closes a tap and returns it. Returns `None` if it was not open.
-    pub(crate) fn close(&mut self, id: TapId) -> Option<Tap> {
+    pub fn close(&mut self, id: TapId) -> Option<Tap> {
         Some(*self.open.remove(&id)?)
     }
 }

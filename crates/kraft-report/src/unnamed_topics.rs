@@ -1,16 +1,16 @@
 //! The words for an answer about a named topic, if some traffic only has topic ids.
 
-use crate::util::name::{Name, NameKind, NameTable, RedactableText, TextSink};
-use crate::util::text::write_text;
+use kraft_protocol::util::text::write_text;
+use kraft_protocol::util::{Name, NameKind, NameTable, RedactableText, TextSink};
 
 /// The maximum number of topic ids that are listed.
 const MAX_IDS_LISTED: usize = 10;
 
 /// How to get a complete answer.
-pub(super) const REMEDY: &str = "To capture the names, run kafka-topics.sh --describe at the start of the capture. Or select the id that it shows like a topic";
+pub(crate) const REMEDY: &str = "To capture the names, run kafka-topics.sh --describe at the start of the capture. Or select the id that it shows like a topic";
 
 /// Says that the traffic of the topic ids with these placeholders was skipped.
-pub(super) fn describe(placeholders: &[Name], names: &NameTable) -> RedactableText {
+pub(crate) fn describe(placeholders: &[Name], names: &NameTable) -> RedactableText {
     let mut out = RedactableText::default();
     out.text += "This may be incomplete, because traffic was skipped while its topic was known only by its id: ";
     for (index, &id) in placeholders.iter().take(MAX_IDS_LISTED).enumerate() {

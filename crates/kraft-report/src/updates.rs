@@ -3,15 +3,12 @@
 use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{Diagnosed, EntryGroup, ProblemKey, Status, group_by_cause};
+use kraft_protocol::util::{FrameRef, Timestamp};
+use kraft_state::thresholds::PATIENCE;
 
 use super::entry::{Entry, EntryBuilder};
-use crate::analysis::Analysis;
-use crate::diagnosis::component::Status;
-use crate::diagnosis::fold::{EntryGroup, group_by_cause};
-use crate::diagnosis::problems::{Diagnosed, ProblemKey};
-use crate::thresholds::PATIENCE;
-use crate::util::pdu::FrameRef;
-use crate::util::time::Timestamp;
 
 /// A notification that a problem has started or was resolved.
 #[derive(Clone, Debug, PartialEq)]
@@ -63,7 +60,7 @@ struct OpenProblem {
 
 /// Remembers which problems have been reported. They are identified by their keys, so their words may change.
 #[derive(Debug, Default)]
-pub(crate) struct ProblemTracker {
+pub struct ProblemTracker {
     /// By a number that counts up.
     open: BTreeMap<u64, OpenProblem>,
     /// The number of the open problem to which each key belongs.
@@ -77,7 +74,7 @@ pub(crate) struct ProblemTracker {
 
 impl ProblemTracker {
     /// The changes since the last call, in capture order. A problem may have both started and been resolved since then.
-    pub(crate) fn updates(&mut self, analysis: &Analysis) -> Vec<ProblemUpdate> {
+    pub fn updates(&mut self, analysis: &Analysis) -> Vec<ProblemUpdate> {
         let state = &analysis.state;
         let problems = analysis.judge().problems;
         let builder = EntryBuilder::new(state);

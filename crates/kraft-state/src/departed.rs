@@ -6,15 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hash;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{Name, Timestamp};
 
-use crate::facts::client::ClientKey;
-use crate::state::State;
-use crate::state::connection::parties::ClientRole;
-use crate::state::group::{ConsumerGroup, GroupProgress, GroupState};
-use crate::state::partition::reader_account::ReaderId;
+use crate::State;
+use crate::connection::parties::ClientRole;
+use crate::facts::ClientKey;
+use crate::group::{ConsumerGroup, GroupProgress, GroupState};
+use crate::partition::reader_account::ReaderId;
 use crate::thresholds::WINDOW;
-use crate::util::name::Name;
-use crate::util::time::Timestamp;
 
 /// The number of partitions that take about as much memory as a client or a group itself.
 const PARTITIONS_PER_OWNER: usize = 5;
@@ -23,72 +22,74 @@ const MAX_EVICTED: usize = 1_000_000;
 
 /// Some clients and groups.
 #[derive(Debug, Default)]
-pub(crate) struct ClientsAndGroups {
-    pub(crate) clients: HashSet<ClientKey>,
-    pub(crate) groups: HashSet<Name>,
+pub struct ClientsAndGroups {
+    /// The clients, each by its host and client id.
+    pub clients: HashSet<ClientKey>,
+    /// The group ids.
+    pub groups: HashSet<Name>,
 }
 
 /// The size that a group had when it was evicted.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct EvictedGroup {
+pub struct EvictedGroup {
     /// The number of members that had exited without leaving.
-    pub(crate) members: u32,
+    pub members: u32,
     /// The number of partitions with a committed offset or a position.
-    pub(crate) partitions: u32,
+    pub partitions: u32,
 }
 
 /// The clients and groups that were evicted. If one has come back, its state lacks its beginning.
 #[derive(Debug, Default)]
-pub(crate) struct Evicted {
+pub struct Evicted {
     pub(crate) clients: BTreeSet<ClientKey>,
-    pub(crate) groups: BTreeMap<Name, EvictedGroup>,
+    pub groups: BTreeMap<Name, EvictedGroup>,
     /// The number of partitions that the clients had produced to, added up.
-    pub(crate) producer_accounts: u64,
+    pub producer_accounts: u64,
     /// The number of partitions that the clients had consumed, added up.
-    pub(crate) reader_accounts: u64,
+    pub reader_accounts: u64,
 }
 
 impl Evicted {
     /// The number of clients and groups.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.clients.len() + self.groups.len()
     }
 }
 
 impl State {
     /// Whether a client was evicted after it had departed. It may have come back since.
-    pub(crate) fn was_evicted(&self, client: ClientKey) -> bool {
+    pub fn was_evicted(&self, client: ClientKey) -> bool {
         self.evicted.clients.contains(&client)
     }
 
     /// The keys of all clients, beginning with those that were evicted.
-    pub(crate) fn client_keys(&self) -> impl Iterator<Item = ClientKey> {
+    pub fn client_keys(&self) -> impl Iterator<Item = ClientKey> {
         let evicted = self.evicted.clients.iter().copied();
         let gone = evicted.filter(|client| self.clients.get(*client).is_none());
         gone.chain(self.clients.all.iter().map(|(client, _)| client))
     }
 
     /// Whether a group is tracked, or was until it was evicted.
-    pub(crate) fn has_seen_group(&self, group: Name) -> bool {
+    pub fn has_seen_group(&self, group: Name) -> bool {
         self.groups.all.get(&group).is_some() || self.evicted.groups.contains_key(&group)
     }
 
     /// The evicted groups that have not come back.
-    pub(crate) fn forgotten_groups(&self) -> impl Iterator<Item = EvictedGroup> {
+    pub fn forgotten_groups(&self) -> impl Iterator<Item = EvictedGroup> {
         let evicted = self.evicted.groups.iter();
         let gone = evicted.filter(|(name, _)| self.groups.all.get(name).is_none());
         gone.map(|(_, group)| *group)
     }
 
     /// The size of all clients and groups with their partitions, as a number of clients.
-    pub(crate) fn population(&self) -> usize {
+    pub fn population(&self) -> usize {
         let of_clients = self.partitions.producer_accounts.len() + self.partitions.consumed.len();
         let partitions = of_clients + self.groups.partition_count();
         self.clients.all.len() + self.groups.all.len() + partitions / PARTITIONS_PER_OWNER
     }
 
     /// The departed clients and the empty groups that exceed a `limit` for each.
-    pub(crate) fn departed_beyond(&self, limit: usize) -> ClientsAndGroups {
+    pub fn departed_beyond(&self, limit: usize) -> ClientsAndGroups {
         if self.evicted.count() >= MAX_EVICTED {
             return ClientsAndGroups::default();
         }
@@ -147,7 +148,7 @@ impl State {
     }
 
     /// Evicts all state of these clients and groups.
-    pub(crate) fn evict_departed(&mut self, departed: &ClientsAndGroups) {
+    pub fn evict_departed(&mut self, departed: &ClientsAndGroups) {
         self.evict_clients(&departed.clients);
         for &name in &departed.groups {
             let Some(group) = self.groups.all.remove(&name) else {

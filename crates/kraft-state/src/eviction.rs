@@ -1,12 +1,12 @@
 //! Evicts the data that only later passes need, so that a capture of any size can be read in one pass.
 
 use foldhash::HashSet;
+use kraft_protocol::util::{ConnectionId, PduId};
 
-use crate::state::State;
-use crate::state::cluster::broker::Broker;
-use crate::state::latency::Timings;
-use crate::state::partition::lags::FetchLags;
-use crate::util::pdu::{ConnectionId, PduId};
+use crate::State;
+use crate::cluster::broker::Broker;
+use crate::latency::Timings;
+use crate::partition::lags::FetchLags;
 
 /// The budget of in-flight requests that all connections share. In a capture without responses, every request stays in
 /// flight.
@@ -16,7 +16,7 @@ const MIN_IN_FLIGHT_PER_CONNECTION: usize = 8;
 
 impl State {
     /// Evicts the connections for which `is_active` is false, and the history of the others.
-    pub(crate) fn evict_connections(&mut self, is_active: impl Fn(ConnectionId) -> bool) {
+    pub fn evict_connections(&mut self, is_active: impl Fn(ConnectionId) -> bool) {
         let max_requests = self.in_flight_limit();
         self.connections.all.retain(|id, connection| {
             self.capture.coverage.evicted_requests += connection.evict_history(max_requests) as u64;
@@ -46,7 +46,7 @@ impl State {
     /// The PDUs whose frame, time, counterpart or findings a check or a table may still look up.
     ///
     /// Other PDUs are only cited as evidence, which only a protocol tree shows.
-    pub(crate) fn referenced_pdus(&self) -> impl Iterator<Item = PduId> {
+    pub fn referenced_pdus(&self) -> impl Iterator<Item = PduId> {
         let of_brokers = self.cluster.brokers.values().flat_map(pdus_of_broker);
         let log_fetches = self.cluster.quorum_nodes.last_fetches().map(|fetch| fetch.request);
         let forwarded = self
@@ -75,7 +75,7 @@ impl State {
     }
 
     /// Evicts all PDUs except `needed`, and all data that is only shown next to a PDU.
-    pub(crate) fn evict_pdus(&mut self, needed: &HashSet<PduId>) {
+    pub fn evict_pdus(&mut self, needed: &HashSet<PduId>) {
         self.capture.pdus.keep_only(needed);
         self.connections.copies.keep_only(needed);
         self.partitions.appends.keep_only(needed);

@@ -6,77 +6,154 @@
 //! The first pass fills the state, PDU by PDU. The data for the checks is kept in bounded maps, and does not grow with
 //! the number of messages. Only the data that later passes show again does grow: a few bytes for each PDU, and each
 //! connection. A caller that makes no later passes can evict that data (see `eviction`).
+//!
+//! The state is built on three modules that do not know it: [`thresholds`], [`net`] and [`facts`]. This crate records what
+//! has happened. Whether that is a problem, and how to say it, is up to `kraft-diagnosis`.
+//!
+//! # Invariants
+//!
+//! - **A connection has one role.** Only [`update_role`] decides who is a node. Requests count for more than the client id.
+//! - **A node belongs to its cluster.** A [`NodeId`] is a `node.id` with a [`ClusterKey`]. The key is given when the node is
+//!   first seen and never changes, so a node is the same whether or not a second cluster appears later.
+//! - **No byte is skipped unnoticed.** The [`ByteAccount`] subtracts what was read from what TCP has carried. A remainder
+//!   without an explanation is reported under *Not read*.
+//! - **Similar records have different scopes.** [`ConsumedPartition`] and [`ProducedPartition`] have the offsets that expert
+//!   items need. [`ReaderAccount`] and [`ProducerAccount`] have the counts for reports, also of followers and share groups.
+//!   [`Broker`] has one sender's requests, while [`LifeCycle`] follows an id across connections and the metadata log.
 
-pub mod capture;
-pub(crate) mod client;
-pub mod cluster;
-pub mod connection;
-pub(crate) mod departed;
-pub(crate) mod endpoint;
+#![forbid(unsafe_code)]
+
+mod capture;
+mod client;
+mod cluster;
+mod connection;
+mod departed;
+mod endpoint;
 mod eviction;
-pub(crate) mod group;
-pub(crate) mod latency;
-pub mod occurrences;
-pub(crate) mod partition;
-pub mod timeline;
+pub mod facts;
+mod group;
+mod latency;
+pub mod net;
+mod occurrences;
+mod partition;
+pub mod thresholds;
+mod timeline;
 mod topic_names;
-pub(crate) mod update;
+mod update;
 
-use crate::facts::admin::ChangeSubject;
-use crate::facts::errors::TopicPartition;
-use crate::state::capture::CaptureState;
-use crate::state::client::Clients;
-use crate::state::cluster::ClusterState;
-use crate::state::cluster::key::NodeId;
-use crate::state::cluster::life_cycle::LifeCycleSteps;
-use crate::state::connection::Connections;
-use crate::state::departed::Evicted;
-use crate::state::endpoint::EndpointState;
-use crate::state::group::Groups;
-use crate::state::latency::LatencyState;
-use crate::state::partition::PartitionState;
-use crate::state::partition::producer_account::Duplicates;
-use crate::state::partition::reader_account::{ReaderChange, ReaderKey};
-use crate::state::partition::replicas::PartitionChange;
-use crate::state::timeline::TimelineState;
-use crate::util::name::{Name, NameTable};
-use crate::util::time::Timestamp;
+pub use capture::coverage::{
+    ByteAccount, Coverage, Frontend, UnreadBytes, UnreadExample, UnreadReason, count_with_example,
+};
+pub use capture::gaps::Senders;
+pub use client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName, is_like_broker};
+pub use client::{Client, Membership};
+pub use cluster::broker::{AcceptedRegistration, Broker, BrokerStatus, LastHeartbeat, RegistrationAttempt};
+pub use cluster::heartbeat::SessionEnd;
+pub use cluster::key::{ClusterKey, NodeId};
+pub use cluster::life_cycle::{LifeCycle, LifeCycleSteps, MAX_LIFE_CYCLES, PlannedRestart, Unfencing};
+pub use cluster::process::{BrokerProcess, MAX_PROCESSES, ProcessId, RegistrationStatus};
+pub use cluster::quorum::{
+    ControllerRegistrations, Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum, QuorumRole, Quorums,
+    Resignation, SnapshotFetch,
+};
+pub use cluster::quorum_node::{QuorumNode, QuorumNodeId};
+pub use cluster::raft;
+pub use cluster::raft::LostLeader;
+pub use cluster::starts::{StartSeries, StartStage};
+pub use cluster::status::ProcessStatus;
+pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT};
+pub use connection::copies::{CopyStatus, OriginalsOnly, SuspectedPdu};
+pub use connection::fetch::is_fetch_api;
+pub use connection::parties::{ClientRole, Requester, SentClientId};
+pub use connection::session::{SaslTurn, Session};
+pub use connection::transport::Closing;
+pub use connection::update_role;
+pub use connection::update_role::RoleEvidence;
+pub use connection::usage::{ReceivedResponse, is_regular_api, is_workload_api};
+pub use connection::validation::{LastViolation, ThrottleDoubt};
+pub use connection::{Connection, PendingRequest, RequestedPartitions};
+pub use departed::ClientsAndGroups;
+pub use endpoint::advertised::AdvertisedBroker;
+pub use endpoint::hosts::{HostFacts, HostSet};
+pub use endpoint::lookups::LookupSeries;
+pub use endpoint::server::{Server, ServerKind, is_ipv6};
+pub use endpoint::survey::{ClientAndServer, FailedHandshakes, SurveyedSegment};
+pub use endpoint::unidentified::{
+    TlsHint, UnidentifiedTls, has_assumed_port, may_be_sought, may_be_sought_name, tls_servers,
+};
+pub use group::offsets::CurrentOffsets;
+pub use group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
+pub use group::{
+    Assignment, BackwardCommits, ClientOccurrences, CommitTrend, CommittedOffset, ConsumerGroup, GroupDescription,
+    GroupMember, GroupProgress, GroupState, LagSample, LagTrend, LagValue, Restarts, Standstill, total_lag,
+};
+pub use latency::breakdown::{
+    BreakdownKey, ConnectionRole, EncryptedBreakdown, LatencyBreakdown, PacketLoss, Phase, PhaseTimes, RequestStats,
+    SlowRequests, TimedResponses,
+};
+pub use latency::patterns::{ClientPatterns, CommitPattern, ProducePattern};
+pub use latency::tracker::{MessageTimes, Timing};
+pub use latency::update_latency;
+pub use occurrences::{Occurrences, RepeatedOffset};
+pub use partition::appends::RequestAppends;
+pub use partition::producer_account::{Duplicates, ProducerAccount};
+pub use partition::reader_account::{ReaderAccount, ReaderChange, ReaderId, ReaderKey, Rewind};
+pub use partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
+pub use partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
+pub use partition::{ConsumedPartition, LastFetch, ProducedPartition, RecordDefect, update_accounts, update_progress};
+pub use timeline::changes::{BrokerChange, Change, ChangeId, ElectionRound, GroupChange};
+pub use timeline::cluster_changes::{Author, MAX_CLUSTER_CHANGES, MAX_LISTED, RecordedChange};
+pub use update::apply_message;
+
+use kraft_protocol::util::{Name, NameTable, Timestamp};
+
+use crate::capture::CaptureState;
+use crate::client::Clients;
+use crate::cluster::ClusterState;
+use crate::connection::Connections;
+use crate::departed::Evicted;
+use crate::endpoint::EndpointState;
+use crate::facts::{ChangeSubject, TopicPartition};
+use crate::group::Groups;
+use crate::latency::LatencyState;
+use crate::partition::PartitionState;
+use crate::timeline::TimelineState;
 
 /// The last known state of all clusters, brokers, clients and connections.
 #[derive(Debug, Default)]
 pub struct State {
     /// The time of the frame that is being dissected. Between frames, the time that the capture has reached.
-    pub(crate) now: Timestamp,
+    pub now: Timestamp,
     /// The interned names of hosts, clients, topics and so on.
     pub names: NameTable,
     /// The transitions in the current message. The analysis hands them to the checks, and clears them.
-    pub(crate) transitions: Vec<Transition>,
+    pub transitions: Vec<Transition>,
 
     /// The extent, the clock and the gaps of the capture, and the index of its PDUs.
     pub capture: CaptureState,
     /// The TCP connections, with their sessions and in-flight requests.
-    pub(crate) connections: Connections,
+    pub connections: Connections,
     /// The addresses that clients try, or that brokers advertise.
     pub endpoints: EndpointState,
     /// The producers, consumers and tools, each across its connections.
-    pub(crate) clients: Clients,
+    pub clients: Clients,
     /// The members, committed offsets and rebalances of groups.
-    pub(crate) groups: Groups,
+    pub groups: Groups,
     /// The topics, their replicas, and the progress of producers and consumers in them.
-    pub(crate) partitions: PartitionState,
+    pub partitions: PartitionState,
     /// The brokers, the quorum and the metadata log.
     pub cluster: ClusterState,
     /// The latency breakdowns and request patterns of clients.
-    pub(crate) latency: LatencyState,
+    pub latency: LatencyState,
     /// The changes in the other parts that the report lists as events.
     pub timeline: TimelineState,
     /// The departed clients and empty groups that the other parts no longer have.
-    pub(crate) evicted: Evicted,
+    pub evicted: Evicted,
 }
 
 impl State {
     /// The number of evicted entries of each kind, with the name of the kind in the report.
-    /// [`Coverage`](capture::coverage::Coverage) counts the evictions that lose messages.
+    /// [`Coverage`] counts the evictions that lose messages.
     pub fn evictions(&self) -> [(&'static str, u64); 8] {
         let fetch_offsets: u64 = self
             .connections()
@@ -104,7 +181,7 @@ impl State {
 /// Something that a message has changed. A response may have many records about one broker or partition, so the state
 /// before the message does not tell this.
 #[derive(Debug)]
-pub(crate) enum Transition {
+pub enum Transition {
     /// A broker, given by its cluster and id, has gone on in its life cycle.
     Broker(NodeId, LifeCycleSteps),
     /// The leader or the ISR of a partition has changed.

@@ -1,8 +1,8 @@
 //! Counts how often something has happened, and over which period.
 
+use kraft_protocol::util::{FrameRef, PduRef, TimeDelta, Timestamp};
+
 use crate::thresholds::{LATE_RESPONSE, OFTEN, WINDOW};
-use crate::util::pdu::{FrameRef, PduRef};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// A position in the capture at which something can occur: a frame or a PDU.
 pub trait CapturePosition: Copy {
@@ -28,7 +28,7 @@ impl CapturePosition for PduRef {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Occurrences<P = FrameRef> {
     /// The first occurrence.
-    pub(crate) first: P,
+    pub first: P,
     /// The latest occurrence.
     pub last: P,
     /// The number of occurrences.
@@ -39,7 +39,7 @@ pub struct Occurrences<P = FrameRef> {
 
 impl<P: CapturePosition> Occurrences<P> {
     /// Creates `count` occurrences from `first` to `last`. The gaps between them are unknown.
-    pub(crate) const fn new(first: P, last: P, count: u32) -> Self {
+    pub const fn new(first: P, last: P, count: u32) -> Self {
         Occurrences {
             first,
             last,
@@ -49,12 +49,12 @@ impl<P: CapturePosition> Occurrences<P> {
     }
 
     /// Creates a single occurrence.
-    pub(crate) const fn once(at: P) -> Self {
+    pub const fn once(at: P) -> Self {
         Self::new(at, at, 1)
     }
 
     /// Creates a count of zero, for a first occurrence at `at` that is about to be recorded.
-    pub(crate) const fn empty_at(at: P) -> Self {
+    pub const fn empty_at(at: P) -> Self {
         Self::new(at, at, 0)
     }
 
@@ -68,34 +68,35 @@ impl<P: CapturePosition> Occurrences<P> {
     }
 
     /// Adds an occurrence.
-    pub(crate) fn record(&mut self, at: P) {
+    pub fn record(&mut self, at: P) {
         self.longest_gap = self.longest_gap.max(at.time() - self.last.time());
         self.last = at;
         self.count = self.count.saturating_add(1);
     }
 
     /// The time from the first occurrence to the latest.
-    pub(crate) fn duration(&self) -> TimeDelta {
+    pub fn duration(&self) -> TimeDelta {
         self.last.time() - self.first.time()
     }
 
     /// The mean time from one occurrence to the next. It is zero for a single one.
-    pub(crate) fn mean_interval(&self) -> TimeDelta {
+    pub fn mean_interval(&self) -> TimeDelta {
         self.duration() / i64::from(self.count.max(2) - 1)
     }
 
     /// Whether another occurrence can still be expected at `now`, judging by the longest gap so far.
-    pub(crate) fn is_ongoing(&self, now: Timestamp) -> bool {
+    pub fn is_ongoing(&self, now: Timestamp) -> bool {
         now - self.last.time() <= self.longest_gap * 2 + LATE_RESPONSE
     }
 }
 
 /// An offset that several messages in a row have contained.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RepeatedOffset {
-    pub(crate) offset: i64,
+pub struct RepeatedOffset {
+    /// The offset in each of these messages.
+    pub offset: i64,
     /// The messages that contained the offset.
-    pub(crate) occurrences: Occurrences<PduRef>,
+    pub occurrences: Occurrences<PduRef>,
 }
 
 impl RepeatedOffset {
@@ -115,12 +116,12 @@ impl RepeatedOffset {
 /// The longest delay that is usual for a client, such as that of its commits. A single stall must not excuse all later ones,
 /// so a delay is forgotten after the [`WINDOW`], if many have followed and all were far shorter.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct UsualDelay {
-    pub(crate) longest: TimeDelta,
+pub struct UsualDelay {
+    pub longest: TimeDelta,
     /// The time at which earlier delays were last forgotten.
-    pub(crate) since: Timestamp,
+    pub since: Timestamp,
     /// The end of the last delay that was more than half as long.
-    pub(crate) confirmed_at: Timestamp,
+    pub confirmed_at: Timestamp,
     /// The number of delays since then.
     shorter_count: u32,
 }

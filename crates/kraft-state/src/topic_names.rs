@@ -1,14 +1,15 @@
 //! Moves what is known about a topic id to its name, once it has one.
 //!
 //! Until then, a placeholder stands for the topic. A response, the metadata log or an inference gives the name to the
-//! [`NameTable`](crate::util::name::NameTable), and from then on, messages with that id are read as if they had the name.
+//! [`NameTable`](kraft_protocol::util::NameTable), and from then on, messages with that id are read as if they had the name.
+
+use kraft_protocol::util::PduId;
 
 use super::partition::producer_account::ProducerAccount;
 use super::partition::reader_account::ReaderAccount;
 use super::partition::{ConsumedPartition, ProducedPartition};
 use super::{State, Transition};
-use crate::facts::errors::TopicPartition;
-use crate::util::pdu::PduId;
+use crate::facts::TopicPartition;
 
 /// The number of merges that never have to wait. Each one visits all partitions, so their number must be bounded.
 const PROMPT_MERGES: u32 = 1000;
@@ -17,7 +18,7 @@ const PDUS_PER_MERGE: u32 = 1000;
 
 /// Merges the state of the topic ids that have got their names, up to the PDU `current`, into that of those names.
 #[inline]
-pub(super) fn merge_named_topics(current: PduId, state: &mut State) {
+pub(crate) fn merge_named_topics(current: PduId, state: &mut State) {
     if !state.names.has_newly_named_topics
         || state.partitions.topic_merges >= PROMPT_MERGES + current.0 / PDUS_PER_MERGE
     {

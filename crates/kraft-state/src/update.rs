@@ -1,24 +1,22 @@
 //! Updates the state from a message, after the checks have seen it.
 
+use kraft_protocol::schema::messages::*;
+
 use super::State;
 use super::partition::replicas::{IsrReport, IsrSource};
 use super::partition::topic::DELETED_TOPIC_ERRORS;
 use super::topic_names::merge_named_topics;
-use crate::facts::admin;
-use crate::facts::errors::ResponseError;
+use crate::client::update_client;
+use crate::cluster::{update_broker, update_log, update_quorum};
+use crate::connection::update_session;
 use crate::facts::group::{classic_descriptions, consumer_descriptions};
-use crate::facts::message::{Facts, MessageContent, PendingCommit, RequestInfo};
-use crate::facts::offsets::OffsetCommit;
-use crate::facts::produce::ProduceInfo;
 use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER};
-use crate::facts::replicas::IsrUpdate;
-use crate::schema::messages::*;
-use crate::state::client::update_client;
-use crate::state::cluster::{update_broker, update_log, update_quorum};
-use crate::state::connection::update_session;
-use crate::state::group::update_group;
-use crate::state::partition::update_progress;
-use crate::state::timeline::cluster_changes::Author;
+use crate::facts::{
+    Facts, IsrUpdate, MessageContent, OffsetCommit, PendingCommit, ProduceInfo, RequestInfo, ResponseError, admin,
+};
+use crate::group::update_group;
+use crate::partition::update_progress;
+use crate::timeline::cluster_changes::Author;
 
 /// The requests with which a client looks up a topic, a group or a transactional id.
 const LOOKUP_REQUESTS: [u16; 3] = [
@@ -28,7 +26,7 @@ const LOOKUP_REQUESTS: [u16; 3] = [
 ];
 
 /// Applies a message to the state. For a request, returns the data to keep until its response.
-pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
+pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     if facts.kind.id == PRODUCE_REQUEST.id {
         return RequestInfo::Produce(ProduceInfo::read(
             &facts.message,

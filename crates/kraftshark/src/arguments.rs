@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args, Parser, Subcommand, ValueHint};
-use kraft::{Narrowing, Report, RuleName};
+use kraft_report::{Narrowing, Report, RuleName};
 
 const USAGE: &str = "\
 kraftshark [report] [OPTIONS] FILE...

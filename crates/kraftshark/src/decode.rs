@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use etherparse::{SlicedPacket, TransportSlice};
-use kraft::{Decoded, Decoder, Validity};
+use kraft_capture::Decoder;
+use kraft_export::{Decoded, Validity};
 
 use crate::arguments::DecodeArguments;
 use crate::files::is_stdin;

@@ -4,7 +4,8 @@ use std::io::{self, BufWriter, ErrorKind, IsTerminal, LineWriter, Write};
 use std::ops::ControlFlow;
 use std::process::ExitCode;
 
-use kraft::{NotRead, Reader, ReaderProgress};
+use kraft_capture::{Reader, ReaderProgress};
+use kraft_report::NotRead;
 
 use crate::arguments::{BaselineArguments, ExportInput, MessagesArguments};
 use crate::files::{is_pipe, reader_of};

@@ -6,7 +6,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use indicatif::DecimalBytes;
-use kraft::{ExtractTarget, ReadStep, Reader, Report};
+use kraft_capture::{ExtractTarget, ReadStep, Reader};
+use kraft_report::Report;
 use tempfile::NamedTempFile;
 
 use crate::arguments::ExtractArguments;

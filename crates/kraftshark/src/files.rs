@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
-use kraft::Reader;
+use kraft_capture::Reader;
 
 use crate::arguments::KeyOptions;
 use crate::messages::open;

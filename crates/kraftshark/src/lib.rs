@@ -1,5 +1,7 @@
-//! The command `kraftshark`, which prints the report or an export of captures, cuts them, and decodes single messages. It uses
-//! only the public API of the library.
+//! The command `kraftshark`, which prints the report or an export of captures, cuts them, and decodes single messages.
+//!
+//! This crate owns the arguments, the exit statuses, progress and signals. It uses only what the library `kraft` exports, too.
+//! The executable is `src/bin/kraftshark.rs` of the root package, which calls [`main`].
 
 #![forbid(unsafe_code)]
 
@@ -26,7 +28,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Parser;
-use kraft::{NotReadReason, Report, RuleName, Style};
+use kraft_report::{NotReadReason, Report, RuleName, Style};
 
 use crate::arguments::{Action, CaptureArguments, CheckLevel, CommandLine, ReportArguments};
 use crate::files::is_pipe;
@@ -43,7 +45,8 @@ const EXIT_INCOMPLETE: u8 = 3;
 #[cfg(target_os = "linux")]
 const EXIT_PROGRAM_FAILED: u8 = 4;
 
-fn main() -> ExitCode {
+/// Runs the command with the arguments of this process, and returns its exit status. Errors go to standard error.
+pub fn main() -> ExitCode {
     match run(CommandLine::parse().into_action()) {
         Ok(status) => status,
         Err(error) => {

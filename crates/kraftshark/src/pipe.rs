@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 use std::{process, thread};
 
-use kraft::{NotRead, NotReadReason};
+use kraft_report::{NotRead, NotReadReason};
 
 /// How long a read blocks. This is also the time that tcpdump gets after Ctrl+C to write its last packets.
 const READ_TIMEOUT: Duration = Duration::from_millis(200);

@@ -4,7 +4,9 @@ use std::io::{self, ErrorKind, Write};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use kraft::{IncrementalReader, ReadStep, Style, Timestamp};
+use kraft_capture::{IncrementalReader, ReadStep};
+use kraft_protocol::util::Timestamp;
+use kraft_report::Style;
 
 use crate::arguments::ReportArguments;
 use crate::pipe::should_stop;

@@ -4,7 +4,8 @@ use std::io::{self, BufWriter, IsTerminal, Write};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use kraft::{ReadStep, Reader, RecordDirection, RecordReader};
+use kraft_capture::{ReadStep, Reader, RecordReader};
+use kraft_export::RecordDirection;
 
 use crate::arguments::{DirectionArgument, RecordsArguments};
 use crate::export::{self, ExportSummary, OUTPUT_BUFFER_SIZE, Output, is_live};

@@ -3,7 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use kraft::{Reader, Report};
+use kraft_capture::Reader;
+use kraft_report::Report;
 
 use crate::arguments::{AnalysisOptions, ReportArguments};
 use crate::files::{is_pipe, reader_of};

@@ -2,15 +2,16 @@
 
 use std::ffi::c_int;
 
+use kraft_analysis::Summary;
+use kraft_protocol::bytes::{FieldId, FieldValue, TapeEvent, node_events, payload};
+use kraft_protocol::schema;
+use kraft_state::net::PduKind;
+
 use super::item::set_generated;
 use super::painter::Painter;
-use crate::analysis::Summary;
-use crate::bytes::tape::{FieldId, FieldValue, TapeEvent, node_events, payload};
 use crate::epan::aliases::{Alias, AliasSource, referenced_aliases};
 use crate::epan::registry::HeaderField;
 use crate::epan::sys;
-use crate::net::pdus::PduKind;
-use crate::schema;
 
 impl<'p> Painter<'p> {
     /// Adds all values of each alias that a filter, column or output option needs.

@@ -3,15 +3,15 @@
 use std::ffi::c_int;
 use std::fmt::Write;
 
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::decode::avro::{AvroDatum, AvroField, AvroName, AvroPath, AvroProblem, AvroValue};
+use kraft_protocol::decode::schema_registry::PREFIX_LEN;
+use kraft_protocol::util::text::{truncate_utf8, write_text};
 use smallvec::{SmallVec, smallvec};
 
 use super::item::{MAX_LABEL_LEN, set_label};
 use super::painter::{ITEMS_PER_FAULT, Painter};
-use crate::bytes::tape::ByteRange;
-use crate::decode::avro::{AvroDatum, AvroField, AvroName, AvroPath, AvroProblem, AvroValue};
-use crate::decode::schema_registry::PREFIX_LEN;
 use crate::epan::sys;
-use crate::util::text::{truncate_utf8, write_text};
 
 /// Reading this many values takes about as long as adding one item.
 const VALUES_PER_ITEM: usize = 16;

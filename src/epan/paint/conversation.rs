@@ -3,17 +3,17 @@
 use std::ffi::c_int;
 use std::fmt::Write;
 
+use kraft_analysis::Summary;
+use kraft_diagnosis::Evidence;
+use kraft_protocol::bytes::{ByteRange, FieldId};
+use kraft_protocol::util::{Direction, TimeDelta};
+use kraft_state::CopyStatus;
+
 use super::item::{set_generated, set_label_with_value, set_text};
 use super::painter::Painter;
-use crate::analysis::Summary;
-use crate::bytes::tape::{ByteRange, FieldId};
-use crate::diagnosis::rule::Evidence;
 use crate::epan::convert::nstime;
 use crate::epan::registry::HeaderField;
 use crate::epan::sys;
-use crate::schema::Direction;
-use crate::state::connection::copies::CopyStatus;
-use crate::util::time::TimeDelta;
 
 impl Painter<'_> {
     /// Adds the link between request and response. A response also gets the API, broker id and client id of its

@@ -3,18 +3,17 @@
 use std::ffi::c_int;
 use std::fmt::Write;
 
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{Evidence, ExpertItem};
+use kraft_protocol::bytes::{ByteRange, Fault, FieldId, TapeEvent};
+use kraft_protocol::schema::{self, FieldSpec};
+
 use super::item::{PROTOCOL_LABEL, set_generated};
 use super::painter::{ITEMS_PER_FAULT, Painter};
-use crate::analysis::Analysis;
-use crate::bytes::fault::Fault;
-use crate::bytes::tape::{ByteRange, FieldId, TapeEvent};
-use crate::diagnosis::log::ExpertItem;
-use crate::diagnosis::rule::Evidence;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::plugin::Plugin;
 use crate::epan::registry::{RegisteredExpert, Registry, registry};
 use crate::epan::sys;
-use crate::schema::{self, FieldSpec};
 
 /// Shows the findings of a frame about its connection. Each gets a protocol item with an expert item, and a short text
 /// in the Info column.

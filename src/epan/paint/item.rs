@@ -1,7 +1,8 @@
 //! Helpers for the labels and flags of tree items.
 
+use kraft_protocol::util::text;
+
 use crate::epan::sys;
-use crate::util::text;
 
 /// The number of bytes of a label that Wireshark shows.
 pub(super) const MAX_LABEL_LEN: usize = sys::ITEM_LABEL_LENGTH as usize;

@@ -6,14 +6,14 @@
 use std::ffi::{CString, c_int};
 use std::fmt::Write;
 
+use kraft_analysis::Analysis;
+use kraft_protocol::util::text::truncate_utf8;
+use kraft_report::{Mark, MarkKind, MarkedFrame, sanitize};
+
 use super::item::{MAX_LABEL_LEN, set_generated};
-use crate::analysis::Analysis;
 use crate::epan::plugin::Plugin;
 use crate::epan::registry::{Registry, registry};
 use crate::epan::sys;
-use crate::report::marks::{Mark, MarkKind, MarkedFrame};
-use crate::report::text::lines::sanitize;
-use crate::util::text::truncate_utf8;
 
 /// The number of marks that the Info column names. Further ones are counted.
 const MAX_MARKS_IN_INFO: usize = 2;

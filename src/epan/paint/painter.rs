@@ -3,19 +3,18 @@
 use std::ffi::c_int;
 use std::mem::MaybeUninit;
 
+use kraft_analysis::Analysis;
+use kraft_diagnosis::ExpertItem;
+use kraft_protocol::bytes::{ByteRange, FieldId, FoundValue, Tape};
+use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_protocol::util::{PduId, text};
 use smallvec::SmallVec;
 
 use super::item::{append_label, set_generated, set_label_with_value};
-use crate::analysis::Analysis;
-use crate::bytes::tape::{ByteRange, FieldId, FoundValue, Tape};
-use crate::decode::avro::AvroDecoder;
-use crate::diagnosis::log::ExpertItem;
 use crate::epan::demand::is_tshark_without_printed_fields;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::registry::{HeaderField, RegisteredExpert, Registry};
 use crate::epan::sys;
-use crate::util::pdu::PduId;
-use crate::util::text;
 
 /// The maximum depth of the tree. A metadata record inside a batch inside a partition needs about twenty levels.
 pub(super) const MAX_DEPTH: usize = 24;

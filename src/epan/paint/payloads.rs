@@ -3,19 +3,19 @@
 
 use std::ffi::{CStr, c_int};
 
+use kraft_analysis::current_format_field;
+use kraft_protocol::bytes::{ByteRange, FieldId, payload};
+use kraft_protocol::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
+use kraft_protocol::decode::{JsonShape, schema_registry};
+use kraft_protocol::schema::messages::GENERATED;
+use kraft_protocol::schema::{self, FieldSpec};
+use kraft_protocol::summary::records::{as_printable_text, printable_prefix};
+use kraft_protocol::util::text;
+
 use super::item::{set_generated, set_label, set_text};
 use super::painter::Painter;
-use crate::analysis::current_format_field;
-use crate::bytes::tape::{ByteRange, FieldId, payload};
-use crate::decode::json::JsonShape;
-use crate::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
-use crate::decode::schema_registry;
 use crate::epan::registry::{HeaderField, Registry};
 use crate::epan::sys;
-use crate::schema::messages::GENERATED;
-use crate::schema::{self, FieldSpec};
-use crate::summary::records::{as_printable_text, printable_prefix};
-use crate::util::text;
 
 /// Wireshark's JSON dissector gives up at 100 levels of its parser, and needs up to seven for each object.
 const MAX_JSON_DEPTH: usize = 12;

@@ -5,18 +5,18 @@ use std::mem::MaybeUninit;
 use std::ptr;
 use std::sync::Once;
 
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use smallvec::SmallVec;
 
 use super::item::{PROTOCOL_LABEL, len_without_nul, set_label};
 use super::painter::{MAX_DEPTH, Painter, max_items};
 use super::payloads::needs_schema_ids;
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::Tape;
 use crate::epan::demand::warn_in_tshark;
 use crate::epan::plugin::Plugin;
 use crate::epan::registry::{INTERNAL_ERROR, Registry, registry};
 use crate::epan::sys;
-use crate::schema::messages::PRODUCE_REQUEST;
 
 /// Shows the PDU that was dissected last: columns, tree and expert items.
 ///

@@ -4,14 +4,15 @@
 use std::ffi::c_int;
 use std::ptr;
 
+use kraft_analysis::Summary;
+use kraft_protocol::bytes::{FieldValue, payload};
+use kraft_protocol::schema::subject::{subject_of, values_outside_records};
+use kraft_protocol::schema::{self, ErrorCodeSet, FieldSpec, FieldSubject};
+
 use super::item::{set_generated, set_text};
 use super::painter::Painter;
-use crate::analysis::Summary;
-use crate::bytes::tape::{FieldValue, payload};
 use crate::epan::registry::HeaderField;
 use crate::epan::sys;
-use crate::schema::subject::{ErrorCodeSet, FieldSubject, subject_of, values_outside_records};
-use crate::schema::{self, FieldSpec};
 
 /// The subjects that have occurred in a message so far.
 #[derive(Default)]

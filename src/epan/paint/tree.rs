@@ -3,20 +3,20 @@
 use std::ffi::c_int;
 use std::ptr;
 
+use kraft_protocol::bytes::{
+    ByteRange, Fault, FieldId, FieldValue, StructView, TapeEvent, contains_hidden, node_events, payload,
+};
+use kraft_protocol::decode::records::{DELTAS, OFFSET_DELTA, RECORD_BATCH};
+use kraft_protocol::schema::generated::is_secret_text;
+use kraft_protocol::schema::messages::{FRAME, TAGS};
+use kraft_protocol::schema::{self, FIELDS, FieldSpec, FieldStyle, FieldType};
+use kraft_protocol::summary;
+use kraft_state::facts::HIGH_WATERMARK;
+
 use super::item::{set_generated, set_label};
 use super::painter::{Painter, TreeLevel};
 use super::payloads::PayloadRole;
-use crate::bytes::fault::Fault;
-use crate::bytes::tape::{
-    ByteRange, FieldId, FieldValue, StructView, TapeEvent, contains_hidden, node_events, payload,
-};
-use crate::decode::records::{DELTAS, OFFSET_DELTA, RECORD_BATCH};
 use crate::epan::sys;
-use crate::facts::partitions::HIGH_WATERMARK;
-use crate::schema::generated::is_secret_text;
-use crate::schema::messages::{FRAME, TAGS};
-use crate::schema::{self, FIELDS, FieldSpec, FieldStyle, FieldType};
-use crate::summary;
 
 /// Wireshark gives up on a packet with a million items (preference `gui.max_tree_items`). From this number of items on,
 /// nodes are shown without their content, so that there is a line for each record of a large cluster.

@@ -3,16 +3,17 @@
 use std::ffi::c_int;
 use std::fmt::Write;
 
+use kraft_protocol::bytes::{ByteRange, FieldId, FieldValue, payload};
+use kraft_protocol::decode::sasl;
+use kraft_protocol::schema::messages::GENERATED;
+use kraft_protocol::schema::values::{ValueNames, reserved_directory};
+use kraft_protocol::schema::{self, FieldSpec, FieldStyle, FieldType};
+use kraft_protocol::summary;
+use kraft_protocol::util::text;
+
 use super::item::{set_generated, set_label, set_label_with_value, set_text};
 use super::painter::Painter;
-use crate::bytes::tape::{ByteRange, FieldId, FieldValue, payload};
-use crate::decode::sasl;
 use crate::epan::sys;
-use crate::schema::messages::GENERATED;
-use crate::schema::values::{ValueNames, reserved_directory};
-use crate::schema::{self, FieldSpec, FieldStyle, FieldType};
-use crate::summary;
-use crate::util::text;
 
 /// The name of a topic id, which is not in the bytes.
 const GENERATED_TOPIC_NAME: FieldId = GENERATED.id_of("TopicName");

@@ -4,16 +4,15 @@ use std::ffi::{c_char, c_int};
 use std::mem;
 
 use foldhash::HashMap;
+use kraft_diagnosis::checks::expert_rules;
+use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, FAULT_EXPERT_INFOS, Severity};
+use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
+use kraft_protocol::schema::generated;
+use kraft_report::MARK_EXPERT_INFOS;
 
 use super::fields::leak_c_string;
-use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
-use crate::bytes::fault::FAULT_EXPERT_INFOS;
-use crate::checks::expert_rules;
-use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::epan::registry::{ExpertRow, INTERNAL_ERROR, RegisteredExpert};
 use crate::epan::sys;
-use crate::report::marks::MARK_EXPERT_INFOS;
-use crate::schema::generated;
 
 /// Registers all expert items, and returns them by their names.
 ///

@@ -5,19 +5,20 @@ use std::ffi::{CString, c_char, c_int, c_void};
 use std::ptr;
 
 use foldhash::HashMap;
+use kraft_protocol::bytes::FAULT_EXPERT_INFOS;
+use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
+use kraft_protocol::decode::records::{
+    CONTROL_VALUES, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE,
+};
+use kraft_protocol::schema::messages::{GENERATED, TAGS};
+use kraft_protocol::schema::values::ValueNames;
+use kraft_protocol::schema::{
+    FIELDS, FILTER_NAMES, FILTERS, FieldContent, FieldSpec, FieldSubject, FieldType, FilterType, MESSAGES,
+    METADATA_RECORDS, field_index, generated, header,
+};
 
-use crate::bytes::fault::FAULT_EXPERT_INFOS;
-use crate::decode::avro::AVRO_EXPERT_INFOS;
-use crate::decode::records::{CONTROL_VALUES, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use crate::epan::registry::{AvroItems, ExpertRow, HeaderField, ReferenceFlag, RegisteredExpert, Registry};
 use crate::epan::sys;
-use crate::schema::messages::{GENERATED, TAGS};
-use crate::schema::subject::FieldSubject;
-use crate::schema::values::ValueNames;
-use crate::schema::{
-    FIELDS, FILTER_NAMES, FILTERS, FieldContent, FieldSpec, FieldType, FilterType, MESSAGES, METADATA_RECORDS,
-    field_index, generated, header,
-};
 
 /// A field that is not in the schema.
 struct ExtraField {

@@ -5,12 +5,13 @@ mod fields;
 
 use std::ffi::c_int;
 
+use kraft_report::MARK_EXPERT_INFOS;
+
 use self::experts::{register_experts, register_mark_rows};
 use self::fields::{build_registry, register_fields, register_subtrees};
 use super::panics::catch_panic;
 use super::registry::set_registry;
 use super::sys;
-use crate::report::marks::MARK_EXPERT_INFOS;
 
 /// The version of the plugin in Wireshark's list of plugins.
 #[unsafe(no_mangle)]

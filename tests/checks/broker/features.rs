@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/features.rs`.
+//! Tests `kraft_diagnosis::checks::broker::features`.
 
 use crate::checks::pair::Pair;
 use crate::support::edit::bytes_before;

@@ -1,10 +1,10 @@
-//! Tests `src/checks/broker/fencing.rs`.
+//! Tests `kraft_diagnosis::checks::broker::fencing`.
 
 use std::collections::BTreeSet;
 
 use kafka_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
-use kraft::internals::util::time::TimeDelta;
 use kraft::{Certainty, Verdict};
+use kraft_protocol::util::TimeDelta;
 
 use crate::checks::pair::Pair;
 use crate::support::batches::{batch, fence, record};

@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/forwarding.rs`.
+//! Tests `kraft_diagnosis::checks::broker::forwarding`.
 
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 

@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/heartbeat.rs`.
+//! Tests `kraft_diagnosis::checks::broker::heartbeat`.
 
 use kafka_protocol::messages::BrokerHeartbeatRequest;
 

@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/listeners.rs`.
+//! Tests `kraft_diagnosis::checks::broker::listeners`.
 
 use crate::checks::pair::Pair;
 use crate::support::scenario::{CONTROLLER, HOST_1, Scenario};

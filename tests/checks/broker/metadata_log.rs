@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/metadata_log.rs`.
+//! Tests `kraft_diagnosis::checks::broker::metadata_log`.
 
 use kafka_protocol::messages::BrokerHeartbeatRequest;
 

@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/migration.rs`.
+//! Tests `kraft_diagnosis::checks::broker::migration`.
 
 use crate::checks::pair::Pair;
 use crate::support::batches::{batch, metadata_record, record};

@@ -1,4 +1,4 @@
-//! Tests of the checks in `src/checks/broker`.
+//! Tests of the checks in `kraft_diagnosis::checks::broker`.
 
 mod features;
 mod fencing;

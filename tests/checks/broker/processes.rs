@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/processes.rs`.
+//! Tests `kraft_diagnosis::checks::broker::processes`.
 
 use kafka_protocol::messages::BrokerRegistrationRequest;
 

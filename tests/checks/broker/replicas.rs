@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/replicas.rs`.
+//! Tests `kraft_diagnosis::checks::broker::replicas`.
 
 use kafka_protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use kafka_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, ApiVersionsRequest};

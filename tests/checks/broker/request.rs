@@ -1,6 +1,6 @@
-//! Tests `src/checks/broker/request.rs`.
+//! Tests `kraft_diagnosis::checks::broker::request`.
 
-use kraft::internals::net::recognize::Side;
+use kraft_state::net::Side;
 use uuid::Uuid;
 
 use crate::checks::pair::Pair;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/response.rs`.
+//! Tests `kraft_diagnosis::checks::broker::response`.
 
 use kafka_protocol::messages::BrokerRegistrationRequest;
 use uuid::Uuid;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/restarts.rs`.
+//! Tests `kraft_diagnosis::checks::broker::restarts`.
 
 use kraft::{Verdict, report_from};
 

@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/reverts.rs`.
+//! Tests `kraft_diagnosis::checks::broker::reverts`.
 
 use crate::support::reports::report;
 use crate::support::scenario::Scenario;

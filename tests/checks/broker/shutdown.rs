@@ -1,4 +1,4 @@
-//! Tests `src/checks/broker/shutdown.rs`.
+//! Tests `kraft_diagnosis::checks::broker::shutdown`.
 
 use kafka_protocol::messages::BrokerHeartbeatRequest;
 

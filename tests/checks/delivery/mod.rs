@@ -1,4 +1,4 @@
-//! Tests of the checks in `src/checks/delivery`.
+//! Tests of the checks in `kraft_diagnosis::checks::delivery`.
 
 mod position;
 mod producer;

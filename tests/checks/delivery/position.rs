@@ -1,4 +1,4 @@
-//! Tests `src/checks/delivery/position.rs`.
+//! Tests `kraft_diagnosis::checks::delivery::position`.
 
 use crate::checks::pair::Pair;
 use crate::support::consumer::{Consumer, offset_commit};

@@ -1,8 +1,8 @@
-//! Tests `src/checks/delivery/producer.rs`.
+//! Tests `kraft_diagnosis::checks::delivery::producer`.
 
 use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kraft::internals::net::recognize::Side;
+use kraft_state::net::Side;
 
 use crate::support::batches::{batch_at_time, record};
 use crate::support::consumer::{Consumer, orders};

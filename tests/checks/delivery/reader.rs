@@ -1,4 +1,4 @@
-//! Tests `src/checks/delivery/reader.rs`.
+//! Tests `kraft_diagnosis::checks::delivery::reader`.
 
 use crate::support::batches::control_batch;
 use crate::support::consumer::Consumer;

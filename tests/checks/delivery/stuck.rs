@@ -1,4 +1,4 @@
-//! Tests `src/checks/delivery/stuck.rs`.
+//! Tests `kraft_diagnosis::checks::delivery::stuck`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tests `src/checks/delivery/transactions.rs`.
+//! Tests `kraft_diagnosis::checks::delivery::transactions`.
 
 use crate::support::consumer::Consumer;
 use crate::support::reports::report;

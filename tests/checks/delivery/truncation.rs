@@ -1,4 +1,4 @@
-//! Tests `src/checks/delivery/truncation.rs`.
+//! Tests `kraft_diagnosis::checks::delivery::truncation`.
 
 use kafka_protocol::messages::fetch_response::EpochEndOffset;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};

@@ -1,4 +1,4 @@
-//! Tests `src/checks/endpoint/addresses.rs`.
+//! Tests `kraft_diagnosis::checks::endpoint::addresses`.
 
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProduceRequest};
 

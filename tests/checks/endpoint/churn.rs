@@ -1,4 +1,4 @@
-//! Tests `src/checks/endpoint/churn.rs`.
+//! Tests `kraft_diagnosis::checks::endpoint::churn`.
 
 use crate::support::recordings::{only_alarm, report_of_recording};
 use crate::support::scenes::connections::{CLIENT, SERVER, close_during_fetch, rules, rules_for_producer};

@@ -1,10 +1,10 @@
-//! Tests `src/checks/endpoint/closed.rs`.
+//! Tests `kraft_diagnosis::checks::endpoint::closed`.
 
 use std::time::Duration;
 
 use kafka_protocol::messages::{ApiVersionsRequest, ListOffsetsRequest, MetadataRequest, SaslHandshakeRequest};
-use kraft::internals::net::tcp::seen;
-use kraft::internals::state::connection::session::SaslTurn;
+use kraft_state::SaslTurn;
+use kraft_state::net::seen;
 
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::bundled;

@@ -1,11 +1,11 @@
-//! Tests `src/checks/endpoint/connect.rs`.
+//! Tests `kraft_diagnosis::checks::endpoint::connect`.
 
 use std::time::Duration;
 
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, MetadataRequest, MetadataResponse};
-use kraft::internals::net::tcp::seen;
 use kraft::report_from;
+use kraft_state::net::seen;
 
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::expert_items::connection_expert_items;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/endpoint/foreign.rs`.
+//! Tests `kraft_diagnosis::checks::endpoint::foreign`.
 
 use crate::checks::pair::Pair;
 use crate::support::scenario::{Address, CONTROLLER, HOST_1, Scenario};

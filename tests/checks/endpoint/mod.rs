@@ -1,4 +1,4 @@
-//! Tests of the checks in `src/checks/endpoint`.
+//! Tests of the checks in `kraft_diagnosis::checks::endpoint`.
 
 mod addresses;
 mod churn;
@@ -12,7 +12,7 @@ mod setup;
 mod tls;
 mod unanswered;
 
-use kraft::internals::state::connection::session::SaslTurn;
+use kraft_state::SaslTurn;
 
 use super::example::Example;
 use super::pair::Pair;

@@ -1,8 +1,8 @@
-//! Tests `src/checks/endpoint/path.rs`.
+//! Tests `kraft_diagnosis::checks::endpoint::path`.
 
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use kraft::Verdict;
-use kraft::internals::net::tcp::seen;
+use kraft_state::net::seen;
 
 use crate::support::recordings::{problem_rules, report_of_file};
 use crate::support::scenario::HOST_1;

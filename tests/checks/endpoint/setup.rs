@@ -1,4 +1,4 @@
-//! Tests `src/checks/endpoint/setup.rs`, and the counts of its failures. `tests/checks/grid.rs` has the common ones.
+//! Tests `kraft_diagnosis::checks::endpoint::setup`, and the counts of its failures. `tests/checks/grid.rs` has the common ones.
 
 use std::time::Duration;
 

@@ -2,17 +2,13 @@
 
 use std::ops::Range;
 
-use kraft::internals::analysis::{Analysis, TlsSegment};
-use kraft::internals::bytes::expert::Severity;
-use kraft::internals::checks;
-use kraft::internals::checks::context::{EventContext, NetworkEvent};
-use kraft::internals::facts::client::ClientKey;
-use kraft::internals::net::certificate::Certificate;
-use kraft::internals::net::framing::Segment;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
-use kraft::internals::util::pdu::FrameRef;
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::{Analysis, TlsSegment};
+use kraft_diagnosis::checks::{self, EventContext, NetworkEvent};
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::util::{FrameRef, Timestamp};
+use kraft_state::facts::ClientKey;
+use kraft_state::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
+use kraft_state::net::{Certificate, Segment, Side};
 
 use crate::support::expert_items::{ExpertItem, connection_expert_items};
 use crate::support::findings::MAX_TEXT_LEN;

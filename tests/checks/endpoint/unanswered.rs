@@ -1,11 +1,11 @@
-//! Tests `src/checks/endpoint/unanswered.rs`.
+//! Tests `kraft_diagnosis::checks::endpoint::unanswered`.
 
 use std::time::Duration;
 
 use kafka_protocol::messages::{FetchRequest, JoinGroupRequest, MetadataRequest, MetadataResponse};
 use kafka_protocol::protocol::Request;
 use kraft::Verdict;
-use kraft::internals::net::tcp::seen;
+use kraft_state::net::seen;
 
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::frames::frames_in;

@@ -3,7 +3,7 @@
 use kafka_protocol::messages::{
     ApiVersionsRequest, FindCoordinatorRequest, FindCoordinatorResponse, HeartbeatResponse,
 };
-use kraft::internals::net::recognize::Side;
+use kraft_state::net::Side;
 
 use crate::support::consumer::Consumer;
 use crate::support::reports::{first_cell, report};

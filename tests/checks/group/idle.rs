@@ -1,4 +1,4 @@
-//! Tests `src/checks/group/idle.rs`.
+//! Tests `kraft_diagnosis::checks::group::idle`.
 
 use kafka_protocol::messages::{FetchRequest, HeartbeatRequest, HeartbeatResponse, ListOffsetsRequest};
 

@@ -1,4 +1,4 @@
-//! Tests `src/checks/group/leaving.rs`.
+//! Tests `kraft_diagnosis::checks::group::leaving`.
 
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
@@ -6,7 +6,7 @@ use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupRequest,
     LeaveGroupRequest, MetadataRequest,
 };
-use kraft::internals::net::recognize::Side;
+use kraft_state::net::Side;
 
 use crate::checks::pair::Pair;
 use crate::support::reports::{first_cell, report, timeline};

@@ -1,4 +1,4 @@
-//! Tests of the checks in `src/checks/group`.
+//! Tests of the checks in `kraft_diagnosis::checks::group`.
 
 mod coordinator;
 mod idle;
@@ -7,7 +7,7 @@ mod rebalances;
 mod silent;
 mod unassigned;
 
-use kraft::internals::net::recognize::Side;
+use kraft_state::net::Side;
 
 use super::example::Example;
 use super::pair::Pair;

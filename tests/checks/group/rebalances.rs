@@ -1,8 +1,8 @@
-//! Tests `src/checks/group/rebalances.rs`.
+//! Tests `kraft_diagnosis::checks::group::rebalances`.
 
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
-use kraft::internals::net::recognize::Side;
+use kraft_state::net::Side;
 
 use crate::support::consumer::{Consumer, billing};
 use crate::support::recordings::report_of_recording;

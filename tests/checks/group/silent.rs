@@ -1,7 +1,7 @@
-//! Tests `src/checks/group/silent.rs`.
+//! Tests `kraft_diagnosis::checks::group::silent`.
 
 use kafka_protocol::messages::{ApiVersionsRequest, HeartbeatRequest, HeartbeatResponse};
-use kraft::internals::net::recognize::Side;
+use kraft_state::net::Side;
 
 use crate::support::consumer::billing;
 use crate::support::scenario::{HOST_2, Scenario};

@@ -1,6 +1,6 @@
-//! Tests `src/checks/group/unassigned.rs`.
+//! Tests `kraft_diagnosis::checks::group::unassigned`.
 
-use kraft::internals::net::recognize::Side;
+use kraft_state::net::Side;
 
 use crate::support::consumer::Consumer;
 use crate::support::scenario::{CONTROLLER, CONTROLLER_2, Scenario};

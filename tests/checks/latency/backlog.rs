@@ -1,4 +1,4 @@
-//! Tests `src/checks/latency/backlog.rs`.
+//! Tests `kraft_diagnosis::checks::latency::backlog`.
 
 use expect_test::expect;
 use kraft::NotReadReason;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/latency/link.rs`.
+//! Tests `kraft_diagnosis::checks::latency::link`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tests of the checks in `src/checks/latency`.
+//! Tests of the checks in `kraft_diagnosis::checks::latency`.
 
 mod backlog;
 mod breakdowns;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/protocol/batches.rs`.
+//! Tests `kraft_diagnosis::checks::protocol::batches`.
 
 use std::time::Duration;
 

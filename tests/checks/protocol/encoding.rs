@@ -1,4 +1,4 @@
-//! Tests `src/checks/protocol/encoding.rs`.
+//! Tests `kraft_diagnosis::checks::protocol::encoding`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tests of the checks in `src/checks/protocol`.
+//! Tests of the checks in `kraft_diagnosis::checks::protocol`.
 
 mod batches;
 mod encoding;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/protocol/order.rs`.
+//! Tests `kraft_diagnosis::checks::protocol::order`.
 
 use kraft::{NotReadReason, Verdict};
 

@@ -1,4 +1,4 @@
-//! Tests `src/checks/protocol/partitions.rs`.
+//! Tests `kraft_diagnosis::checks::protocol::partitions`.
 
 use crate::support::produce;
 use crate::support::scenes::protocol::{

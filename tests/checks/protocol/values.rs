@@ -1,4 +1,4 @@
-//! Tests `src/checks/protocol/values.rs`.
+//! Tests `kraft_diagnosis::checks::protocol::values`.
 
 use crate::support::batches::record;
 use crate::support::scenes::protocol::{Conversation, assert_only_problem, batch_of, produce_request};

@@ -1,4 +1,4 @@
-//! Tests `src/checks/protocol/versions.rs`.
+//! Tests `kraft_diagnosis::checks::protocol::versions`.
 
 use crate::checks::pair::Pair;
 use crate::support::scenario::{HOST_1, Scenario};

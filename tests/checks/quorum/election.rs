@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/election.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::election`.
 
 use kafka_protocol::messages::BrokerId;
 use kafka_protocol::protocol::StrBytes;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/endpoints.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::endpoints`.
 
 use kafka_protocol::messages::{BrokerId, vote_response};
 use kafka_protocol::protocol::StrBytes;

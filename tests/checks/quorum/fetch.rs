@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/fetch.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::fetch`.
 
 use crate::checks::pair::Pair;
 use crate::support::findings::finding_texts;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/lag.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::lag`.
 
 use kafka_protocol::messages::fetch_snapshot_request::SnapshotId;
 use kafka_protocol::messages::fetch_snapshot_response::{PartitionSnapshot, TopicSnapshot};

@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/leaderless.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::leaderless`.
 
 use kafka_protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, describe_quorum_response};
 

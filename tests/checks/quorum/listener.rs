@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/listener.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::listener`.
 
 use crate::checks::pair::Pair;
 use crate::support::scenes::quorum_errors::{BROKER_APIS, CONTROLLER_APIS, exchange_api_versions};

@@ -1,4 +1,4 @@
-//! Tests of the checks in `src/checks/quorum`.
+//! Tests of the checks in `kraft_diagnosis::checks::quorum`.
 
 mod election;
 mod endpoints;

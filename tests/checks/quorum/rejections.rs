@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/rejections.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::rejections`.
 
 use kafka_protocol::messages::fetch_snapshot_request::{PartitionSnapshot, SnapshotId, TopicSnapshot};
 use kafka_protocol::messages::{BrokerId, FetchSnapshotRequest, FetchSnapshotResponse, TopicName};

@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/releases.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::releases`.
 
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::StrBytes;

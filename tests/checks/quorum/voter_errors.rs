@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/voter_errors.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::voter_errors`.
 
 use kafka_protocol::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 

@@ -1,4 +1,4 @@
-//! Tests `src/checks/quorum/voters.rs`.
+//! Tests `kraft_diagnosis::checks::quorum::voters`.
 
 use kafka_protocol::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, ControllerRegistrationRequest, ControllerRegistrationResponse,

@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/access.rs`.
+//! Tests `kraft_diagnosis::checks::request::access`.
 
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;

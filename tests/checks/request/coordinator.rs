@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/coordinator.rs`.
+//! Tests `kraft_diagnosis::checks::request::coordinator`.
 
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{

@@ -6,11 +6,11 @@ use kafka_protocol::messages::{
     JoinGroupResponse,
 };
 use kraft::Verdict;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::error_codes::{ClientReaction, ErrorCode};
-use kraft::internals::schema::errors::client_reaction;
-use kraft::internals::schema::values::ValueNames;
-use kraft::internals::schema::{self, Api, FieldSpec, FieldType, header};
+use kraft_protocol::schema::error_codes::{ClientReaction, ErrorCode};
+use kraft_protocol::schema::errors::client_reaction;
+use kraft_protocol::schema::values::ValueNames;
+use kraft_protocol::schema::{self, Api, FieldSpec, FieldType, header};
+use kraft_state::net::Side;
 
 use crate::diagnosis::problems::produce;
 use crate::support::consumer::orders;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/irreversible.rs`.
+//! Tests `kraft_diagnosis::checks::request::irreversible`.
 
 use kafka_protocol::messages::share_acknowledge_response::{PartitionData, ShareAcknowledgeTopicResponse};
 use kafka_protocol::messages::{FetchRequest, ShareAcknowledgeRequest, ShareAcknowledgeResponse, TransactionalId};

@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/misdirected.rs`.
+//! Tests `kraft_diagnosis::checks::request::misdirected`.
 
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{BrokerId, ProduceRequest, ProduceResponse};

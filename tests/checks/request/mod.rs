@@ -1,4 +1,4 @@
-//! Tests of the checks in `src/checks/request`.
+//! Tests of the checks in `kraft_diagnosis::checks::request`.
 
 mod access;
 mod coordinator;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/quota.rs`.
+//! Tests `kraft_diagnosis::checks::request::quota`.
 
 use crate::checks::pair::Pair;
 use crate::support::recordings::{report_of_case, rules};

@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/records.rs`.
+//! Tests `kraft_diagnosis::checks::request::records`.
 
 use kafka_protocol::messages::TopicName;
 use kraft::Verdict;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/sasl.rs`.
+//! Tests `kraft_diagnosis::checks::request::sasl`.
 
 use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;

@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/topics.rs`.
+//! Tests `kraft_diagnosis::checks::request::topics`.
 
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 

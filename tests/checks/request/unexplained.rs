@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/unexplained.rs`.
+//! Tests `kraft_diagnosis::checks::request::unexplained`.
 
 use kafka_protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;

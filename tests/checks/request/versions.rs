@@ -1,4 +1,4 @@
-//! Tests `src/checks/request/versions.rs`.
+//! Tests `kraft_diagnosis::checks::request::versions`.
 
 use kafka_protocol::messages::ApiVersionsResponse;
 use kraft::Verdict;

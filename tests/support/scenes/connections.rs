@@ -7,8 +7,7 @@ use kafka_protocol::messages::{
     ProduceResponse,
 };
 use kafka_protocol::protocol::Request;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::seen;
+use kraft_state::net::{Side, seen};
 
 use crate::support::expert_items::connection_expert_items;
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};

@@ -2,13 +2,10 @@
 
 use std::net::SocketAddr;
 
-use kraft::internals::analysis::Analysis;
-use kraft::internals::net::gaps::StreamGaps;
-use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::{TcpEvent, TcpFrame, seen};
-use kraft::internals::state::connection::session::SaslTurn;
-use kraft::internals::util::pdu::FrameRef;
-use kraft::internals::util::time::Timestamp;
+use kraft_analysis::Analysis;
+use kraft_protocol::util::{FrameRef, Timestamp};
+use kraft_state::SaslTurn;
+use kraft_state::net::{Side, StreamGaps, TcpEvent, TcpFrame, seen};
 
 use crate::support::expert_items::{ExpertItem, connection_expert_items};
 

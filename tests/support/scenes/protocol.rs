@@ -3,8 +3,8 @@
 use std::io::Write;
 use std::path::PathBuf;
 
-use kraft::internals::checks::all_rules;
 use kraft::{Entry, NotReadReason, Report, Severity};
+use kraft_diagnosis::checks::all_rules;
 use pcap_file::pcap::{PcapPacket, PcapWriter};
 
 use crate::support::batches::{batch_at_time, record};

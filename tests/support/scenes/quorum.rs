@@ -9,8 +9,8 @@ use kafka_protocol::messages::{
     end_quorum_epoch_request, vote_request, vote_response,
 };
 use kafka_protocol::protocol::StrBytes;
-use kraft::internals::state::cluster::quorum::Quorums;
-use kraft::internals::util::name::Name;
+use kraft_protocol::util::Name;
+use kraft_state::Quorums;
 
 use super::messages::CLUSTER;
 use crate::support::batches::{METADATA_TOPIC, leader_change_batch};

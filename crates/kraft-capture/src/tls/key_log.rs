@@ -5,9 +5,9 @@ use std::ops::Index;
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use foldhash::HashMap;
+use kraft_state::net::tls::Random;
 
 use super::keys::Secret;
-use crate::net::tls::Random;
 
 /// The labels for the client and for the server in TLS 1.3.
 const TRAFFIC_LABELS: [&str; 2] = ["CLIENT_TRAFFIC_SECRET_0", "SERVER_TRAFFIC_SECRET_0"];

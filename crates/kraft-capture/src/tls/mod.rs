@@ -8,8 +8,8 @@
 
 mod key_log;
 mod keys;
-pub(super) mod secrets;
+pub(crate) mod secrets;
 mod session;
-pub(super) mod stream;
+pub(crate) mod stream;
 
-pub(super) use key_log::SecretsId;
+pub(crate) use key_log::SecretsId;

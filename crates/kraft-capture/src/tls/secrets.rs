@@ -5,10 +5,11 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
+use kraft_state::net::DecryptionFailure;
+
 use super::key_log::{KeyLog, SecretsId};
 use super::keys::WriteKey;
-use crate::net::decryption::DecryptionFailure;
-use crate::offline::file::CaptureFile;
+use crate::file::CaptureFile;
 
 /// No line of a key log has this many bytes.
 const MAX_LINE_LENGTH: u64 = 4096;

@@ -2,13 +2,13 @@
 
 use std::fmt;
 
+use kraft_state::net::tls::{Hellos, content_type, starts_with_record};
+use kraft_state::net::{DecryptionFailure, DecryptionOutcome, Side};
+
 use super::key_log::{HandshakeId, SecretsId};
 use super::keys::{MIN_RECORD_LENGTH, RecordKey};
 use super::secrets::{SearchBudget, TlsSecrets};
-use crate::net::decryption::{DecryptionFailure, DecryptionOutcome};
-use crate::net::recognize::Side;
-use crate::net::tls::{Hellos, content_type, starts_with_record};
-use crate::offline::reorder::StreamChunk;
+use crate::reorder::StreamChunk;
 
 /// The number of KeyUpdate messages in a row that may be missing.
 const MAX_KEY_UPDATES: usize = 3;

@@ -1,10 +1,11 @@
 //! The buffers of a TLS connection: for records that wait for their secrets, and for incomplete messages.
 
+use kraft_state::net::Side;
+
 use super::secrets::TlsSecrets;
 use super::session::Decryptor;
-use crate::net::recognize::Side;
-use crate::offline::reassembly::Reassembler;
-use crate::offline::reorder::{OwnedChunk, StreamChunk};
+use crate::reassembly::Reassembler;
+use crate::reorder::{OwnedChunk, StreamChunk};
 
 /// The number of first records that may wait for their secrets. A handshake has about ten.
 const MAX_HELD_RECORDS: usize = 32;

@@ -2,39 +2,23 @@
 
 use std::ops::Deref;
 
-use crate::diagnosis::component::{Component, Involved};
-use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::finding::Occasion;
-use crate::diagnosis::rule::Rule;
-use crate::diagnosis::sentence::Argument;
-use crate::diagnosis::sentence::say;
-use crate::facts::client::{ClientKey, raft_node_id};
-use crate::facts::message::{Facts, RequestInfo};
-use crate::net::correlation::Exchange;
-use crate::net::framing::ForeignProtocol;
-use crate::net::ports::is_common_broker_port;
-use crate::net::recognize::Side;
-use crate::net::tcp::{TcpEvent, TcpFrame};
-use crate::net::tls::TlsEvent;
-use crate::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
-use crate::state::State;
-use crate::state::client::Client;
-use crate::state::cluster::broker::Broker;
-use crate::state::cluster::key::ClusterKey;
-use crate::state::connection::parties::ClientRole;
-use crate::state::connection::session::{SaslTurn, Session};
-use crate::state::connection::{Connection, PendingRequest};
-use crate::state::endpoint::hosts::HostFacts;
-use crate::state::endpoint::server::Server;
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{EPISODE_GAP, PATIENCE, REPEATED};
-use crate::util::name::{Endpoint, Name, NameKind};
-use crate::util::pdu::FrameRef;
-use crate::util::time::Timestamp;
+use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
+use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, Timestamp};
+use kraft_state::facts::{ClientKey, Facts, RequestInfo, raft_node_id};
+use kraft_state::net::ports::is_common_broker_port;
+use kraft_state::net::tls::TlsEvent;
+use kraft_state::net::{Exchange, ForeignProtocol, Side, TcpEvent, TcpFrame};
+use kraft_state::thresholds::{EPISODE_GAP, PATIENCE, REPEATED};
+use kraft_state::{
+    Broker, Client, ClientRole, ClusterKey, Connection, HostFacts, Occurrences, PendingRequest, SaslTurn, Server,
+    Session, State,
+};
+
+use crate::{Argument, Component, Detail, Episode, Failure, Involved, Occasion, Persistence, Rule, say};
 
 /// A message and what was known before it: the input of a check.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Context<'a> {
+pub struct Context<'a> {
     /// The message.
     pub(crate) facts: &'a Facts<'a>,
     /// The state before the message.
@@ -51,11 +35,7 @@ pub(crate) struct Context<'a> {
 
 impl<'a> Context<'a> {
     /// Combines a message with what was known about its subject.
-    pub(crate) fn new(
-        facts: &'a Facts<'a>,
-        exchange: Option<&'a Exchange<PendingRequest>>,
-        state: &'a State,
-    ) -> Context<'a> {
+    pub fn new(facts: &'a Facts<'a>, exchange: Option<&'a Exchange<PendingRequest>>, state: &'a State) -> Context<'a> {
         let subject = facts.broker();
         let session = &state.connection(facts.connection).session;
         Context {
@@ -312,7 +292,7 @@ impl<'a> EventContext<'a> {
     }
 
     /// The call that the server has to answer next. If decryption has stopped, nobody knows.
-    pub(crate) fn pending_request(&self) -> Option<&'a Exchange<PendingRequest>> {
+    pub fn pending_request(&self) -> Option<&'a Exchange<PendingRequest>> {
         self.connection
             .filter(|connection| !connection.tls.has_stopped_decrypting())?
             .exchanges
@@ -341,7 +321,7 @@ impl<'a> EventContext<'a> {
     }
 
     /// Whether the client has sent something, and the server nothing. A FIN counts as one byte.
-    pub(crate) fn is_unanswered(&self) -> bool {
+    pub fn is_unanswered(&self) -> bool {
         let has_spoken = |side: Side| Some(self.tcp?.sent[side as usize]? > 1);
         has_spoken(self.side) == Some(true) && has_spoken(self.side.other()) == Some(false)
     }

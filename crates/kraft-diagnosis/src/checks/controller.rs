@@ -3,29 +3,25 @@
 //!
 //! The reasons come from Kafka's `ControllerApis`, `QuorumController` and `KafkaRaftClient`.
 
-use super::context::Context;
-use super::request::access::ACCESS_DENIED;
-use super::words::the_client;
-use crate::bytes::tape::ByteRange;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::{Finding, Occasion};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
-use crate::facts::message::{Facts, RequestInfo};
-use crate::facts::redirects::NOT_LEADER;
-use crate::schema::error_codes::code;
-use crate::schema::messages::{
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema;
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_RESPONSE, DESCRIBE_QUORUM_RESPONSE,
     FETCH_RESPONSE, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE, VOTE_RESPONSE,
 };
-use crate::schema::{self, Direction};
-use crate::state::cluster::key::NodeId;
-use crate::state::cluster::quorum::Leader;
-use crate::thresholds::{BRIEF, PATIENCE};
-use crate::util::name::NameKind;
-use crate::util::time::TimeDelta;
+use kraft_protocol::util::{Direction, NameKind, TimeDelta};
+use kraft_state::facts::redirects::NOT_LEADER;
+use kraft_state::facts::{Facts, RequestInfo};
+use kraft_state::thresholds::{BRIEF, PATIENCE};
+use kraft_state::{Leader, NodeId};
+
+use super::context::Context;
+use super::request::access::ACCESS_DENIED;
+use super::words::the_client;
+use crate::{
+    Argument, Component, Detail, Extent, Failure, Finding, Occasion, Persistence, Recorder, api_name, rules, say,
+};
 
 rules! {
     symptom CONTROLLER_ERROR = "controller_error", "Controller responds with an error";

@@ -1,22 +1,16 @@
 //! Giving up is failing. Many programs exit at their first error, long before their attempts could add up to a problem.
 
 use foldhash::HashSet;
+use kraft_protocol::schema::messages::METADATA_REQUEST;
+use kraft_protocol::util::{Endpoint, Name, is_loopback};
+use kraft_state::facts::ClientKey;
+use kraft_state::facts::redirects::REDIRECTS;
+use kraft_state::net::seen;
+use kraft_state::thresholds::{BRIEF, GIVING_UP, REPEATED};
+use kraft_state::{Connection, LEADER_NOT_AVAILABLE, State, UNKNOWN_TOPIC, is_ipv6, is_workload_api};
 
 use crate::checks::context::is_node;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::episode::{Episode, Failure, Persistence};
-use crate::facts::client::ClientKey;
-use crate::facts::redirects::REDIRECTS;
-use crate::net::tcp::seen;
-use crate::schema::messages::METADATA_REQUEST;
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::state::connection::usage::is_workload_api;
-use crate::state::endpoint::server::is_ipv6;
-use crate::state::partition::topic::{LEADER_NOT_AVAILABLE, UNKNOWN_TOPIC};
-use crate::thresholds::{BRIEF, GIVING_UP, REPEATED};
-use crate::util::name::{Endpoint, Name, is_loopback};
+use crate::{Component, Engine, Episode, Failure, Persistence};
 
 /// The successes of the clients and their hosts by the end of the capture, and the hosts that are still trying.
 pub(super) struct Achievements<'a> {

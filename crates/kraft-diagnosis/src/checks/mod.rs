@@ -2,36 +2,40 @@
 //!
 //! A check reads the message and the state before it, and stores nothing. Of another subject, it only uses the rules.
 
-pub(crate) mod broker;
-pub mod context;
+mod broker;
+mod context;
 mod controller;
 mod delivery;
-pub(crate) mod endpoint;
+pub mod endpoint;
 mod giving_up;
 mod group;
 mod latency;
 mod planned;
-pub(crate) mod protocol;
+pub mod protocol;
 mod quorum;
 mod request;
 mod twins;
-pub(crate) mod words;
+mod words;
 
-use crate::checks::context::{Context, EventContext};
+pub use broker::metadata_log::{BROKER_FENCED, BROKER_UNREGISTERED};
+pub use context::{Context, EventContext, NetworkEvent};
+pub use endpoint::addresses::on_name_resolved;
+pub use endpoint::unanswered::outstanding_request;
+pub use endpoint::unidentified::{PORT_ASSUMED, UNKNOWN_TLS};
+pub use protocol::batches::BatchChecker;
+pub use protocol::context::CheckedPdu;
+pub use words::{change_subject, counted};
+
+use kraft_protocol::util::{ConnectionId, PduId};
+use kraft_state::{State, Transition};
+
 use crate::checks::giving_up::Achievements;
-use crate::diagnosis::component::{Component, Involved};
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::finding::{EventLabel, Location, Occasion};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::Rule;
-use crate::state::{State, Transition};
-use crate::util::pdu::{ConnectionId, PduId};
+use crate::{Component, Engine, EventLabel, Involved, Location, Occasion, Recorder, Rule};
 
 /// The rules of one module of the checks.
 #[derive(Debug)]
 pub struct Subject {
     /// The name of the module, which is also that of its tests and of its section in `docs/rules.md`.
-    #[cfg_attr(not(feature = "internals"), expect(dead_code, reason = "only the tests read it"))]
     pub name: &'static str,
     rules_by_file: &'static [&'static [&'static Rule]],
 }
@@ -71,7 +75,7 @@ pub fn expert_rules() -> impl Iterator<Item = &'static Rule> {
 }
 
 /// Checks a message, before it changes the state.
-pub(crate) fn on_message(context: &Context, engine: &mut Engine) {
+pub fn on_message(context: &Context, engine: &mut Engine) {
     if !engine.depth.diagnoses() {
         return;
     }
@@ -91,7 +95,7 @@ pub(crate) fn on_message(context: &Context, engine: &mut Engine) {
 }
 
 /// Checks the transitions of a message, after it has changed the state.
-pub(crate) fn on_transitions(context: &Context, engine: &mut Engine) {
+pub fn on_transitions(context: &Context, engine: &mut Engine) {
     for transition in &context.state.transitions {
         match *transition {
             Transition::ReaderRenamed((reader, target)) => engine.forget_success(Component::Reader(reader, target)),
@@ -135,7 +139,7 @@ pub fn on_event(context: &EventContext, connection: Option<ConnectionId>, pdu: O
 }
 
 /// Returns a copy of the episodes as if the capture ended now, with those that only silence or totals show.
-pub(crate) fn at_end(engine: &Engine, state: &State) -> Engine {
+pub fn at_end(engine: &Engine, state: &State) -> Engine {
     if !engine.depth.diagnoses() {
         return Engine::default();
     }

@@ -1,6 +1,11 @@
 //! While a broker is restarted, it closes and refuses connections, and its partitions and groups move. If the capture shows
 //! its controlled shutdown and its return, none of that is an alarm. Nor is the wait for the first start of a cluster.
 
+use kraft_protocol::util::TimeDelta;
+use kraft_state::facts::redirects::is_unavailable;
+use kraft_state::thresholds::{BRIEF, LONG, PATIENCE, SAME_EVENT};
+use kraft_state::{NodeId, PlannedRestart, State};
+
 use crate::checks::broker::response::{CANNOT_REGISTER, NOT_CONTROLLER};
 use crate::checks::endpoint::closed::DISCONNECTED;
 use crate::checks::endpoint::step::{CANNOT_CONNECT, CLOSED_EARLY, NO_FIRST_RESPONSE, UNKNOWN_HOST};
@@ -8,15 +13,7 @@ use crate::checks::endpoint::unanswered::SLOW_RESPONSES;
 use crate::checks::quorum::fetch::{LOG_FETCH_FAILS, NODE_NOT_REGISTERED};
 use crate::checks::quorum::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::request::errors::REQUESTS_RETRIED;
-use crate::diagnosis::episode::Episode;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::Rule;
-use crate::facts::redirects::is_unavailable;
-use crate::state::State;
-use crate::state::cluster::key::NodeId;
-use crate::state::cluster::life_cycle::PlannedRestart;
-use crate::thresholds::{BRIEF, LONG, PATIENCE, SAME_EVENT};
-use crate::util::time::TimeDelta;
+use crate::{Episode, Recorder, Rule};
 
 /// The symptoms of a server that is not running yet.
 static NOT_RUNNING: [&Rule; 4] = [&UNKNOWN_HOST, &CANNOT_CONNECT, &CLOSED_EARLY, &NO_FIRST_RESPONSE];

@@ -1,8 +1,9 @@
 //! Two running brokers with the same `node.id`. Several checks find them, and all of them use the same words.
 
-use crate::diagnosis::sentence::{Sentence, say};
-use crate::facts::registration::RegistrationOrigin;
-use crate::util::name::Endpoint;
+use kraft_protocol::util::Endpoint;
+use kraft_state::facts::RegistrationOrigin;
+
+use crate::{Sentence, say};
 
 /// Two brokers with one id, at these addresses if the capture tells them apart.
 pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {

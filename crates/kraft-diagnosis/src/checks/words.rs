@@ -1,17 +1,14 @@
 //! Parts of sentences that several subjects use.
 
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::{ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST};
+use kraft_protocol::schema::values::{ACL_OPERATIONS, CONFIG_RESOURCES, PERMISSION_TYPES, RESOURCE_TYPES, ValueNames};
+use kraft_protocol::util::{Name, NameKind};
+use kraft_state::facts::{Acl, BrokerList, ChangeSubject, ClientKey, ConfigKey, ResponseError};
+use kraft_state::{ClientRole, State};
+
 use super::context::Context;
-use crate::diagnosis::sentence::{Argument, Sentence, measured, say};
-use crate::facts::admin::{Acl, ChangeSubject, ConfigKey};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::ResponseError;
-use crate::facts::metadata::BrokerList;
-use crate::schema::error_codes::code;
-use crate::schema::messages::{ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST};
-use crate::schema::values::{ACL_OPERATIONS, CONFIG_RESOURCES, PERMISSION_TYPES, RESOURCE_TYPES, ValueNames};
-use crate::state::State;
-use crate::state::connection::parties::ClientRole;
-use crate::util::name::{Name, NameKind};
+use crate::{Argument, Sentence, measured, say};
 
 /// The sender of a request, with its SASL user if that is known: `Client shop (user alice)`.
 pub(crate) fn sender_with_user(context: &Context) -> Sentence {
@@ -85,7 +82,7 @@ pub(crate) fn a_client(client: ClientKey) -> Sentence {
     }
 }
 
-/// The [outcome](crate::diagnosis::episode::Failure::outcome) of a connection whose server is silent.
+/// The [outcome](crate::Failure::outcome) of a connection whose server is silent.
 pub(super) const NO_RESPONSE_OUTCOME: &str = "no response";
 
 /// Describes the brokers that advertise the same address. Returns `None` if there are none.
@@ -99,7 +96,7 @@ pub(super) fn describe_shared_address(brokers: &BrokerList) -> Option<Sentence> 
 }
 
 /// A part of the cluster as the subject of a sentence: `The ISR of orders-0`.
-pub(crate) fn change_subject(subject: ChangeSubject) -> Sentence {
+pub fn change_subject(subject: ChangeSubject) -> Sentence {
     match subject {
         ChangeSubject::Topic(topic) => say!("Topic {topic}", topic),
         ChangeSubject::PartitionCount(topic) => say!("The partition count of topic {topic}", topic),
@@ -153,7 +150,7 @@ fn acl(acl: Acl) -> Sentence {
 }
 
 /// A number with its noun: `1 record`, `2 records`.
-pub(crate) fn counted(count: u64, noun: &'static str) -> Sentence {
+pub fn counted(count: u64, noun: &'static str) -> Sentence {
     let s = if count == 1 { "" } else { "s" };
     say!("{count} {noun}{s}", count = measured(count), noun, s)
 }

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::decode::Codec;
+use kraft_protocol::schema::values::{self, SECURITY_PROTOCOLS, ValueNames};
+use kraft_protocol::schema::{self};
+use kraft_protocol::util::{Name, NameKind};
+use kraft_state::State;
 
 use super::settings::{ClientSetting, SettingValue};
 use super::shapes::{ShapeCounts, TopicShape};
 use super::stable_name::without_variable_parts;
 use super::start_offsets::{ConsumerStart, StartPosition};
-use crate::decode::compression::Codec;
-use crate::schema;
-use crate::schema::values::{self, SECURITY_PROTOCOLS, ValueNames};
-use crate::state::State;
-use crate::util::name::{Name, NameKind};
 
 /// Something that a program does, or says about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

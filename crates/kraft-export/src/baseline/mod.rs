@@ -11,39 +11,31 @@ use std::fmt::{self, Display};
 use std::io;
 
 use foldhash::{HashMap, HashSet};
-
-use self::behavior::{Behavior, ProgramBehaviors, client_name, name_of_topic};
-use self::settings::SettingSource;
-use self::shapes::{BatchShape, ShapeCounts};
-use self::start_offsets::{ConsumerStart, StartTracker};
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::budget::WorkBudget;
-use crate::bytes::tape::{StructView, Tape};
-use crate::decode::records::{BatchError, RecordCursor, batch_headers};
-use crate::facts::client::ClientKey;
-use crate::facts::group::{GroupRequest, MemberAction, is_member_api, protocol_of};
-use crate::facts::offsets::committed_offsets;
-use crate::facts::partitions::{PartitionEntry, read_partitions};
-use crate::facts::registration::{Registration, listener_protocols};
-use crate::report::not_read::{CountedItems, describe_oversized_messages};
-use crate::report::scope::ClientFilter;
-use crate::report::{NotRead, NotReadReason};
-use crate::schema::messages::{
+use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_protocol::bytes::{StructView, Tape, WorkBudget};
+use kraft_protocol::decode::records::{BatchError, RecordCursor, batch_headers};
+use kraft_protocol::schema::MessageSpec;
+use kraft_protocol::schema::messages::{
     ADD_OFFSETS_TO_TXN_REQUEST, ADD_PARTITIONS_TO_TXN_REQUEST, API_VERSIONS_REQUEST, BROKER_REGISTRATION_REQUEST,
     FETCH_REQUEST, GET_TELEMETRY_SUBSCRIPTIONS_REQUEST, HEARTBEAT_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST,
     LIST_OFFSETS_RESPONSE, OFFSET_FETCH_REQUEST, OFFSET_FETCH_RESPONSE, OFFSET_FOR_LEADER_EPOCH_REQUEST,
     PRODUCE_REQUEST, PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST,
     SHARE_ACKNOWLEDGE_REQUEST,
 };
-use crate::schema::{Direction, MessageSpec};
-use crate::state::State;
-use crate::state::capture::coverage::count_with_example;
-use crate::state::connection::Connection;
-use crate::state::connection::fetch::is_fetch_api;
-use crate::state::connection::parties::ClientRole;
-use crate::state::connection::usage::is_regular_api;
-use crate::util::name::{Name, NameKind};
-use crate::util::pdu::PduId;
+use kraft_protocol::util::{Direction, Name, NameKind, PduId};
+use kraft_report::not_read::describe_oversized_messages;
+use kraft_report::{ClientFilter, CountedItems, NotRead, NotReadReason};
+use kraft_state::facts::group::{is_member_api, protocol_of};
+use kraft_state::facts::offsets::committed_offsets;
+use kraft_state::facts::{
+    ClientKey, GroupRequest, MemberAction, PartitionEntry, Registration, listener_protocols, read_partitions,
+};
+use kraft_state::{ClientRole, Connection, State, count_with_example, is_fetch_api, is_regular_api};
+
+use self::behavior::{Behavior, ProgramBehaviors, client_name, name_of_topic};
+use self::settings::SettingSource;
+use self::shapes::{BatchShape, ShapeCounts};
+use self::start_offsets::{ConsumerStart, StartTracker};
 
 /// The maximum number of behaviors of all programs together.
 const MAX_BEHAVIORS: usize = 200_000;
@@ -73,6 +65,7 @@ const VERSION_DEPENDENT_APIS: [i16; 2] = [ADD_PARTITIONS_TO_TXN_REQUEST.key, ADD
 /// like `kraftshark baseline`, to compare them with a committed file.
 ///
 /// ```
+/// # std::env::set_current_dir("../..")?;
 /// let baseline = kraft::baseline("captures/records/shop.pcap")?;
 /// assert!(baseline.lines.iter().any(|line| line.ends_with(": produces orders")), "{baseline}");
 /// # Ok::<(), std::io::Error>(())
@@ -83,7 +76,7 @@ pub struct Baseline {
     /// The lines without their line breaks, such as `client shop: acks all`.
     pub lines: Vec<String>,
     /// The parts of the capture that could not be read, so that lines may be missing. This is empty without
-    /// [`Reader::allow_incomplete`](crate::Reader::allow_incomplete).
+    /// `Reader::allow_incomplete`.
     pub not_read: Vec<NotRead>,
 }
 
@@ -125,16 +118,18 @@ impl SentRequest<'_> {
 
 /// The choices of the user about the content of a [`Baseline`].
 #[derive(Debug, Default)]
-pub(crate) struct BaselineOptions {
-    pub(crate) clients: ClientFilter,
+pub struct BaselineOptions {
+    /// The clients that the baseline describes.
+    pub clients: ClientFilter,
     /// Whether the APIs of clients are listed with their versions.
-    pub(crate) has_api_versions: bool,
+    pub has_api_versions: bool,
 }
 
 /// Collects a [`Baseline`] from the requests in a capture, and from the topics and offsets in its responses.
 #[derive(Debug, Default)]
-pub(crate) struct BaselineBuilder {
-    pub(crate) options: BaselineOptions,
+pub struct BaselineBuilder {
+    /// The user's choices, which must be set before the first message.
+    pub options: BaselineOptions,
     /// Each behavior, with the produced records that show it.
     behaviors: HashMap<(Program, Behavior), ShapeCounts>,
     starts: StartTracker,
@@ -152,7 +147,7 @@ pub(crate) struct BaselineBuilder {
 
 impl BaselineBuilder {
     /// Creates a builder that has seen no message.
-    pub(crate) fn new(options: BaselineOptions) -> BaselineBuilder {
+    pub fn new(options: BaselineOptions) -> BaselineBuilder {
         BaselineBuilder {
             options,
             ..BaselineBuilder::default()
@@ -160,7 +155,7 @@ impl BaselineBuilder {
     }
 
     /// Adds the PDU that was dissected last.
-    pub(crate) fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+    pub fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         let state = &analysis.state;
         let connection = state.connection(pdu.connection);
         let request_id = match summary.direction {
@@ -416,7 +411,7 @@ impl BaselineBuilder {
     ///
     /// # Errors
     /// If a selected client is not in the capture.
-    pub(crate) fn finish(&self, mut not_read: Vec<NotRead>, state: &State) -> io::Result<Baseline> {
+    pub fn finish(&self, mut not_read: Vec<NotRead>, state: &State) -> io::Result<Baseline> {
         self.options.clients.require_known(state)?;
         let node_ids = node_client_ids(state);
         let mut by_program: BTreeMap<String, ProgramBehaviors> = BTreeMap::new();

@@ -6,11 +6,9 @@
 //! - `RequireStable` of OffsetFetch and the software name, which follow from the library and its version.
 //! - Fields that repeat a setting in later versions only, such as the isolation level of ListOffsets.
 
-use smallvec::SmallVec;
-
-use crate::bytes::tape::{FieldValue, StructView, payload};
-use crate::decode::message::CONSUMER_PROTOCOL_TYPE;
-use crate::schema::messages::{
+use kraft_protocol::bytes::{FieldValue, StructView, payload};
+use kraft_protocol::decode::CONSUMER_PROTOCOL_TYPE;
+use kraft_protocol::schema::messages::{
     ALTER_CONFIGS_REQUEST as ALTER_CONFIGS, CONSUMER_GROUP_HEARTBEAT_REQUEST as CONSUMER_HEARTBEAT,
     CREATE_PARTITIONS_REQUEST as CREATE_PARTITIONS, CREATE_TOPICS_REQUEST as CREATE_TOPICS, END_TXN_REQUEST as END_TXN,
     FETCH_REQUEST as FETCH, INCREMENTAL_ALTER_CONFIGS_REQUEST as INCREMENTAL_ALTER_CONFIGS,
@@ -18,9 +16,10 @@ use crate::schema::messages::{
     OFFSET_COMMIT_REQUEST as OFFSET_COMMIT, PRODUCE_REQUEST as PRODUCE, SHARE_FETCH_REQUEST as SHARE_FETCH,
     SHARE_GROUP_HEARTBEAT_REQUEST as SHARE_HEARTBEAT, STREAMS_GROUP_HEARTBEAT_REQUEST as STREAMS_HEARTBEAT,
 };
-use crate::schema::subject::values_outside_records;
-use crate::schema::{self, MessageSpec};
-use crate::util::name::{Name, NameKind, NameTable};
+use kraft_protocol::schema::subject::values_outside_records;
+use kraft_protocol::schema::{self, MessageSpec};
+use kraft_protocol::util::{Name, NameKind, NameTable};
+use smallvec::SmallVec;
 
 /// The maximum number of fields in a line.
 const MAX_FIELDS: usize = 5;

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use foldhash::HashMap;
-
-use crate::bytes::budget::WorkBudget;
-use crate::decode::records::{BatchError, RecordCursor};
-use crate::decode::schema_registry::{schema_id, split_prefix};
-use crate::util::name::{Name, NameKind, NameTable};
+use kraft_protocol::bytes::WorkBudget;
+use kraft_protocol::decode::records::{BatchError, RecordCursor};
+use kraft_protocol::decode::schema_registry::{schema_id, split_prefix};
+use kraft_protocol::util::{Name, NameKind, NameTable};
 
 /// The numbers of keys, or of values, that are not null.
 #[derive(Clone, Copy, Debug, Default)]

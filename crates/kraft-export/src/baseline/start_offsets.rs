@@ -3,13 +3,10 @@
 //! No request has that setting, and ListOffsets alone does not show it: Sarama and kafka-go always look up both ends of a
 //! partition, and applications look up the end to measure their lag. So the first fetch offset decides.
 
-use crate::bytes::tape::StructView;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, list_offsets_partitions, listed_offsets};
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Name, NameTable};
-use crate::util::pdu::PduId;
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::util::{BoundedMap, Name, NameTable, PduId};
+use kraft_state::facts::offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, list_offsets_partitions, listed_offsets};
+use kraft_state::facts::{ClientKey, TopicPartition};
 
 /// The maximum number of partitions of all clients together.
 const MAX_PARTITIONS: usize = 500_000;

@@ -4,16 +4,15 @@ use std::io;
 use std::path::Path;
 
 use hashlink::LinkedHashMap;
+use kraft_protocol::decode::avro::{AvroDatum, AvroDecoder, AvroProblem};
+use kraft_protocol::decode::schema_registry::is_internal_topic;
+use kraft_protocol::object_tree::Value;
+use kraft_report::{CountedItems, NotRead, NotReadReason};
+use kraft_state::count_with_example;
 use serde::ser::{SerializeMap, Serializer};
 
 use super::record::{KEY, PAYLOAD, Record, prefixed_json};
-use crate::decode::avro::{AvroDatum, AvroDecoder, AvroProblem};
-use crate::decode::schema_registry::is_internal_topic;
-use crate::export::escape::write_json_line;
-use crate::export::value::Value;
-use crate::report::not_read::CountedItems;
-use crate::report::{NotRead, NotReadReason};
-use crate::state::capture::coverage::count_with_example;
+use crate::escape::write_json_line;
 
 /// The maximum number of causes that are listed. Binary data of another format can have a new schema id in each record.
 const MAX_CAUSES: usize = 20;

@@ -5,23 +5,20 @@ use std::io;
 use std::path::Path;
 
 use foldhash::HashMap;
+use kraft_analysis::{Pdu, Summary};
+use kraft_protocol::bytes::{StructView, Tape};
+use kraft_protocol::decode::records::batch_headers;
+use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
+use kraft_protocol::util::{PduId, TimeDelta, Timestamp};
+use kraft_report::NotRead;
+use kraft_state::facts::read_partitions;
+use kraft_state::{CopyStatus, OriginalsOnly, State, count_with_example};
 
 use super::avro::AvroExport;
 use super::queue::RecordQueue;
 use super::record::Record;
 use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, record_direction};
 use super::unread::UnreadRecords;
-use crate::analysis::{Pdu, Summary};
-use crate::bytes::tape::{StructView, Tape};
-use crate::decode::records::batch_headers;
-use crate::facts::partitions::read_partitions;
-use crate::report::NotRead;
-use crate::schema::messages::PRODUCE_RESPONSE;
-use crate::state::State;
-use crate::state::capture::coverage::count_with_example;
-use crate::state::connection::copies::{CopyStatus, OriginalsOnly};
-use crate::util::pdu::PduId;
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// If Produce requests of more than this many bytes wait for their responses, the oldest ones are given up.
 const MAX_WAITING_BYTES: usize = 64_000_000;
@@ -31,7 +28,7 @@ const CLOSE_CHECKS: usize = 8;
 
 /// Collects the records of clients from the messages of a capture.
 #[derive(Debug, Default)]
-pub(crate) struct RecordExport {
+pub struct RecordExport {
     filter: RecordFilter,
     /// The Produce requests that have no response yet.
     waiting: BTreeMap<PduId, Transfer>,
@@ -48,7 +45,7 @@ pub(crate) struct RecordExport {
 
 impl RecordExport {
     /// Creates an export of the records that pass `filter`. It decodes Avro if there is a folder with schemas.
-    pub(crate) fn new(filter: RecordFilter, schema_folder: Option<&Path>) -> RecordExport {
+    pub fn new(filter: RecordFilter, schema_folder: Option<&Path>) -> RecordExport {
         RecordExport {
             filter,
             avro: schema_folder.map(AvroExport::new),
@@ -58,7 +55,7 @@ impl RecordExport {
 
     /// Processes the PDU that was dissected last. If it has records, returns them for [`add`](RecordExport::add), so
     /// that the host can apply its own filter.
-    pub(crate) fn read_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<Transfer> {
+    pub fn read_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<Transfer> {
         let id = summary.id?;
         let body = summary.body.zip(summary.evidence(pdu.captured, tape));
         if let Some(request) = summary.request {
@@ -94,7 +91,7 @@ impl RecordExport {
     }
 
     /// Adds the records of a message to the export.
-    pub(crate) fn add(&mut self, mut transfer: Transfer, state: &State) {
+    pub fn add(&mut self, mut transfer: Transfer, state: &State) {
         self.unread.skipped_ids.extend(transfer.skipped_ids.drain(..));
         if transfer.partitions.is_empty() {
             return;
@@ -111,7 +108,7 @@ impl RecordExport {
     }
 
     /// Removes the next record whose outcome is known. Returns `None` if there is none for now.
-    pub(crate) fn next_record(&mut self) -> Option<Record> {
+    pub fn next_record(&mut self) -> Option<Record> {
         let mut record = self.queue.pop(&mut self.unread)?;
         if let Some(avro) = &mut self.avro {
             avro.add_decoded(&mut record);
@@ -124,7 +121,7 @@ impl RecordExport {
     ///
     /// # Errors
     /// If `out` cannot be written.
-    pub(crate) fn write_records(&mut self, out: &mut impl io::Write) -> io::Result<u64> {
+    pub fn write_records(&mut self, out: &mut impl io::Write) -> io::Result<u64> {
         let mut count = 0;
         while let Some(mut record) = self.queue.pop(&mut self.unread) {
             match &mut self.avro {
@@ -140,12 +137,12 @@ impl RecordExport {
     }
 
     /// Whether there may be records whose outcome is known.
-    pub(crate) fn has_records(&self) -> bool {
+    pub fn has_records(&self) -> bool {
         !self.queue.is_empty()
     }
 
     /// Gives up some of the requests whose connections are closed. Repeated calls find all of them.
-    pub(crate) fn release_closed(&mut self, state: &State) {
+    pub fn release_closed(&mut self, state: &State) {
         for _ in 0..self.waiting.len().min(CLOSE_CHECKS) {
             let next = self.waiting.range(self.next_to_check..).next();
             let Some((&request, transfer)) = next.or(self.waiting.first_key_value()) else {
@@ -161,7 +158,7 @@ impl RecordExport {
     }
 
     /// Gives up all requests that still wait. Call this once, after the last frame.
-    pub(crate) fn finish(&mut self, state: &State) {
+    pub fn finish(&mut self, state: &State) {
         while !self.waiting.is_empty() {
             self.give_up_oldest(state);
         }
@@ -171,7 +168,7 @@ impl RecordExport {
     }
 
     /// Forgets all but the options, so that the export can go on with another [`State`].
-    pub(crate) fn restart(&mut self) {
+    pub fn restart(&mut self) {
         *self = RecordExport {
             filter: std::mem::take(&mut self.filter),
             avro: self.avro.take(),
@@ -181,7 +178,7 @@ impl RecordExport {
 
     /// Everything that may hide records: the defects of the capture, which the host passes in, and the messages and
     /// batches that could not be exported. Also the keys and values that could not be decoded as Avro.
-    pub(crate) fn not_read(&self, mut entries: Vec<NotRead>, state: &State) -> Vec<NotRead> {
+    pub fn not_read(&self, mut entries: Vec<NotRead>, state: &State) -> Vec<NotRead> {
         entries.extend(self.unread.describe(&self.filter, state));
         entries.extend(self.avro.iter().flat_map(AvroExport::describe));
         entries
@@ -191,7 +188,7 @@ impl RecordExport {
     ///
     /// # Errors
     /// If one of them is not in the capture.
-    pub(crate) fn require_known_clients(&self, state: &State) -> io::Result<()> {
+    pub fn require_known_clients(&self, state: &State) -> io::Result<()> {
         self.filter.clients.require_known(state)
     }
 

@@ -2,30 +2,31 @@
 
 use std::fmt::Write;
 
+use kraft_protocol::decode::JsonShape;
+use kraft_protocol::object_tree::Value;
+use kraft_protocol::summary::records::as_printable_text;
+
 use super::record::{Record, RecordDirection, RecordStatus};
-use crate::decode::json::JsonShape;
-use crate::export::value::Value;
-use crate::summary::records::as_printable_text;
 
 /// The room for the topic and for the key in a name, in bytes each. File systems allow 255 in all.
 const MAX_PART_LEN: usize = 70;
 
 /// The value of a record, and what a list of files says about it.
 #[derive(Debug)]
-pub(crate) struct RecordFile<'a> {
+pub struct RecordFile<'a> {
     /// `orders-0_42_key_fetch.json`. A status other than `ok` follows the direction.
-    pub(crate) name: String,
+    pub name: String,
     /// The name or the id of the topic, escaped as in `name`.
-    pub(crate) topic: String,
+    pub topic: String,
     /// The media type.
-    pub(crate) content_type: &'static str,
+    pub content_type: &'static str,
     /// The value as the producer has serialized it.
-    pub(crate) bytes: &'a [u8],
+    pub bytes: &'a [u8],
 }
 
 impl RecordFile<'_> {
     /// The file for a record; `None` if its value is null or secret. `number` tells records without an offset apart.
-    pub(crate) fn of(record: &Record, number: usize) -> Option<RecordFile<'_>> {
+    pub fn of(record: &Record, number: usize) -> Option<RecordFile<'_>> {
         /// Kafka's limit for the name of a topic.
         const MAX_TOPIC_LEN: usize = 249;
 

@@ -1,5 +1,5 @@
 //! Exports the records that clients produce and consume: `kraftshark records`, `tshark -z kraft,records` and
-//! [`records()`](crate::records()).
+//! `records()`.
 //!
 //! ```text
 //! PDU ──► transfer.rs ──► export.rs ──────────────► queue.rs ────────► record.rs

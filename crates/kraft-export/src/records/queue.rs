@@ -2,22 +2,22 @@
 
 use std::collections::VecDeque;
 
+use kraft_protocol::decode::records::{
+    BatchError, BatchHeader, RawRecord, RecordCursor, RecordTime, batch_size, has_wrong_checksum, may_start_batch,
+};
+use kraft_protocol::decode::{METADATA_TOPIC, connect};
+use kraft_protocol::object_tree::Value;
+use kraft_state::facts::Acknowledgment;
+
 use super::record::{Record, RecordHeader, RecordStatus, TimestampType};
 use super::transfer::{Delivery, PartitionBatches, Transfer};
 use super::unread::UnreadRecords;
-use crate::decode::connect;
-use crate::decode::message::METADATA_TOPIC;
-use crate::decode::records::{
-    BatchError, BatchHeader, RawRecord, RecordCursor, RecordTime, batch_size, has_wrong_checksum, may_start_batch,
-};
-use crate::export::coordinator_json::{CoordinatorJson, coordinator_json};
-use crate::export::value::Value;
-use crate::facts::produce::Acknowledgment;
+use crate::coordinator_json::{CoordinatorJson, coordinator_json};
 
 /// The maximum number of headers in a record. A header may have two bytes on the wire, and takes 64 in memory.
 const MAX_HEADERS: u32 = 100_000;
 
-/// The work for a record that is read but not exported, in the values of a [`WorkBudget`](crate::bytes::budget::WorkBudget).
+/// The work for a record that is read but not exported, in the values of a [`WorkBudget`](kraft_protocol::bytes::WorkBudget).
 const VALUES_PER_SKIPPED_RECORD: usize = 6;
 
 /// The transfers whose records were not all returned yet.

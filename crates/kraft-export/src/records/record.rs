@@ -5,16 +5,17 @@ use std::io;
 use std::net::SocketAddr;
 
 use data_encoding::BASE64;
+use kraft_protocol::decode::schema_registry;
+use kraft_protocol::object_tree::Value;
+use kraft_protocol::schema::error_codes::{ERROR_CODES, ErrorCode};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
-use crate::decode::schema_registry;
-use crate::export::escape::write_json_line;
-use crate::export::value::Value;
-use crate::schema::error_codes::{ERROR_CODES, ErrorCode};
+use crate::escape::write_json_line;
 
 /// A record that a client has sent to a broker, or has received from one.
 ///
 /// ```
+/// # std::env::set_current_dir("../..")?;
 /// use kraft::RecordDirection;
 ///
 /// let record = kraft::records("captures/records/shop.pcap")?

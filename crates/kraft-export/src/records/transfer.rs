@@ -5,29 +5,28 @@ use std::net::SocketAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
+use kraft_analysis::{Pdu, Summary};
+use kraft_protocol::bytes::{StructView, WorkBudget};
+use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
+use kraft_protocol::util::text::kafka_uuid;
+use kraft_protocol::util::{ConnectionId, Name, NameKind, PduId, Timestamp};
+use kraft_report::ClientFilter;
+use kraft_state::State;
+use kraft_state::facts::produce::{TRANSACTIONAL_ID, expects_response};
+use kraft_state::facts::{Acknowledgment, PartitionEntry, PartitionKey, read_partitions};
+
 use super::record::RecordDirection;
-use crate::analysis::{Pdu, Summary};
-use crate::bytes::budget::WorkBudget;
-use crate::bytes::tape::StructView;
-use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use crate::facts::partitions::{PartitionEntry, PartitionKey, read_partitions};
-use crate::facts::produce::{Acknowledgment, TRANSACTIONAL_ID, expects_response};
-use crate::report::scope::ClientFilter;
-use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
-use crate::state::State;
-use crate::util::name::{Name, NameKind};
-use crate::util::pdu::{ConnectionId, PduId};
-use crate::util::text::kafka_uuid;
-use crate::util::time::Timestamp;
 
 /// The clients, the topics and the direction whose records are exported.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RecordFilter {
-    pub(crate) clients: ClientFilter,
+pub struct RecordFilter {
+    /// The clients whose records are exported.
+    pub clients: ClientFilter,
     /// Names of topics, or topic ids in Kafka's form. Empty for all topics.
-    pub(crate) topics: Vec<String>,
+    pub topics: Vec<String>,
     /// `None` for both directions.
-    pub(crate) direction: Option<RecordDirection>,
+    pub direction: Option<RecordDirection>,
 }
 
 impl RecordFilter {
@@ -44,12 +43,12 @@ impl RecordFilter {
 
 /// The batches in one message, by partition.
 #[derive(Debug)]
-pub(crate) struct Transfer {
+pub struct Transfer {
     /// The id of the message.
     pub(super) pdu: PduId,
     pub(super) connection: ConnectionId,
     /// The frame that completes the message.
-    pub(crate) frame: u32,
+    pub frame: u32,
     /// The time of that frame.
     pub(super) time: Timestamp,
     pub(super) direction: RecordDirection,

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use kraft_protocol::decode::records::BatchError;
+use kraft_protocol::util::Name;
+use kraft_report::not_read::{describe_oversized_messages, describe_unnamed_topics};
+use kraft_report::{CountedItems, NotRead, NotReadReason};
+use kraft_state::{State, count_with_example};
+
 use super::transfer::{RecordFilter, Transfer};
-use crate::decode::records::BatchError;
-use crate::report::not_read::{CountedItems, describe_oversized_messages, describe_unnamed_topics};
-use crate::report::{NotRead, NotReadReason};
-use crate::state::State;
-use crate::state::capture::coverage::count_with_example;
-use crate::util::name::Name;
 
 /// Everything that an export lacks, apart from the defects of the capture. Each count has the frame of the first one.
 #[derive(Debug, Default)]

@@ -412,7 +412,7 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 30] = [
 
 impl Fault {
     /// The index of this fault's expert item in [`FAULT_EXPERT_INFOS`].
-    pub(crate) const fn index(self) -> usize {
+    pub const fn index(self) -> usize {
         match self {
             Fault::Truncated { .. } => 0,
             Fault::CountTooLarge { .. } => 1,
@@ -454,7 +454,7 @@ impl Fault {
     }
 
     /// Whether the fault is a limit of this decoder, and says nothing about the bytes.
-    pub(crate) const fn is_limit(self) -> bool {
+    pub const fn is_limit(self) -> bool {
         matches!(
             self,
             Fault::CompressionBound { .. }

@@ -1,8 +1,19 @@
 //! The bytes of a message: a reader for Kafka's primitive types, the tape of events that decoding produces, and the
 //! faults that it finds. They do not depend on any particular message, so the schema can refer to them.
 
-pub mod budget;
-pub mod expert;
-pub mod fault;
-pub mod reader;
-pub mod tape;
+mod budget;
+mod expert;
+mod fault;
+mod reader;
+mod tape;
+
+pub use budget::WorkBudget;
+pub use expert::{ExpertGroup, ExpertInfo, Severity};
+pub use fault::{BatchDefect, BatchPart, FAULT_EXPERT_INFOS, Fault, RecordMismatch, StopReason};
+pub use reader::ByteReader;
+pub use tape::{
+    BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, ByteRange, DecodeStop, FieldId, FieldIndex, FieldValue, FoundValue,
+    LocatedFault, MAX_EVENT_LIMIT, StructView, Tape, TapeEvent, contains_hidden, is_sound, node_events, payload,
+};
+
+pub(crate) use reader::{HasReader, zigzag_decode};

@@ -73,7 +73,7 @@ impl<'a> ByteReader<'a> {
         self.pos
     }
 
-    /// The number of bytes left in the frame (or up to the [limit](ByteReader::limited)), captured or not.
+    /// The number of bytes left in the frame (or up to the limit), captured or not.
     #[inline]
     pub fn remaining(&self) -> u32 {
         self.end - self.pos

@@ -19,7 +19,7 @@ pub struct FieldId {
 
 impl FieldId {
     /// Whether this is the message itself, as opposed to one of its fields.
-    pub(crate) const fn is_root(self) -> bool {
+    pub const fn is_root(self) -> bool {
         self.ord == 0
     }
 }
@@ -161,7 +161,7 @@ pub struct Tape {
     /// The total length of the buffers in use.
     buffered_bytes: usize,
     /// The budget for records. Decompression is subtracted from it, but values are not: the tape counts them.
-    pub(crate) budget: WorkBudget,
+    pub budget: WorkBudget,
     /// The number of events that were removed again.
     discarded_events: usize,
     /// The number of events that only another pass has, see [`Tape::reserve_event`].
@@ -175,10 +175,10 @@ pub struct Tape {
     /// Whether a limit has kept anything from being decoded.
     is_limited: bool,
     /// Whether a limit has kept records of the metadata log from being decoded, which the analysis reads.
-    pub(crate) lacks_metadata_records: bool,
+    pub lacks_metadata_records: bool,
 }
 
-/// The number of events that every message may have. Larger messages may have more, see [`Tape::raise_event_limit`].
+/// The number of events that every message may have. Larger messages may have more, see `Tape::raise_event_limit`.
 pub const BASE_EVENT_LIMIT: usize = 400_000;
 /// No message may have more events than this. It is enough to list 300,000 partitions.
 pub const MAX_EVENT_LIMIT: usize = 8_000_000;
@@ -244,7 +244,7 @@ impl Tape {
     }
 
     /// Clears the tape, and sets the limits for a message of `length` bytes.
-    pub(crate) fn begin_message(&mut self, length: usize) {
+    pub fn begin_message(&mut self, length: usize) {
         self.discard_content();
         self.budget = WorkBudget::of_message(length);
         self.max_memory = length.clamp(BASE_MESSAGE_LENGTH, MAX_EVENT_LIMIT) * size_of::<TapeEvent>();
@@ -274,7 +274,7 @@ impl Tape {
     }
 
     /// Returns an empty buffer for decompressed bytes. Pass it to [`store_buffer`](Tape::store_buffer) afterwards.
-    pub(crate) fn take_spare_buffer(&mut self) -> Vec<u8> {
+    pub fn take_spare_buffer(&mut self) -> Vec<u8> {
         self.buffers
             .get_mut(self.buffers_in_use)
             .map(std::mem::take)
@@ -282,7 +282,7 @@ impl Tape {
     }
 
     /// Stores a buffer and returns its number.
-    pub(crate) fn store_buffer(&mut self, mut buffer: Vec<u8>) -> u32 {
+    pub fn store_buffer(&mut self, mut buffer: Vec<u8>) -> u32 {
         // A codec makes room for the largest possible output, but only the actual output counts toward the limits.
         buffer.shrink_to(max_capacity_kept(self.buffers_in_use));
         self.buffered_bytes += buffer.len();
@@ -345,7 +345,7 @@ impl Tape {
     }
 
     /// Whether a limit has kept any part of the message from being decoded.
-    pub(crate) fn is_limited(&self) -> bool {
+    pub fn is_limited(&self) -> bool {
         self.is_limited
     }
 
@@ -381,12 +381,12 @@ impl Tape {
     }
 
     /// Marks the start of the body of a message: what was appended before is its size prefix and its header.
-    pub(crate) fn begin_body(&mut self) {
+    pub fn begin_body(&mut self) {
         self.body_start = self.events.len();
     }
 
     /// The events of the body, and all events after it.
-    pub(crate) fn body(&self) -> &[TapeEvent] {
+    pub fn body(&self) -> &[TapeEvent] {
         self.events.get(self.body_start..).unwrap_or_default()
     }
 
@@ -398,7 +398,7 @@ impl Tape {
 
     /// The first fault for which `is_wanted` holds, outside of the nodes of the fields for which `is_skipped` holds.
     #[inline]
-    pub(crate) fn find_fault(
+    pub fn find_fault(
         &self,
         is_skipped: impl Fn(FieldId) -> bool,
         is_wanted: impl Fn(Fault) -> bool,
@@ -483,7 +483,7 @@ impl Tape {
     }
 
     /// Marks the text or bytes of the event at `position` as secret. Other events are left alone.
-    pub(crate) fn hide(&mut self, position: usize) {
+    pub fn hide(&mut self, position: usize) {
         let Some(TapeEvent::Leaf { value, .. }) = self.events.get_mut(position) else {
             return;
         };
@@ -494,7 +494,7 @@ impl Tape {
 
     /// Appends a fault. The number of faults is limited, with a higher limit for warnings and errors. The fault that
     /// stopped decoding is always added.
-    pub(crate) fn add_fault(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
+    pub fn add_fault(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
         self.is_limited |= fault.is_limit();
         let limit = if fault.expert_info().severity > Severity::Note {
             MAX_ERRORS
@@ -546,7 +546,7 @@ impl Tape {
     }
 
     /// Removes all events after the first `len`, and the reason why decoding stopped.
-    pub(crate) fn rewind(&mut self, len: usize) {
+    pub fn rewind(&mut self, len: usize) {
         if self.fault_count > 0 {
             // The faults of a failed attempt must not count toward the limits.
             let removed = self.events.get(len..).unwrap_or_default();
@@ -584,14 +584,14 @@ pub struct StructView<'a> {
 
 /// The position of the first event of each direct field of a struct, so that a view does not have to search.
 #[derive(Debug)]
-pub(crate) struct FieldIndex([u32; FieldIndex::FIELDS]);
+pub struct FieldIndex([u32; FieldIndex::FIELDS]);
 
 impl FieldIndex {
     /// The number of fields in the index. Fields with a higher `ord` are searched for.
     const FIELDS: usize = 64;
 
     /// Builds the index of a view.
-    pub(crate) fn new(view: &StructView) -> FieldIndex {
+    pub fn new(view: &StructView) -> FieldIndex {
         let mut positions = [u32::MAX; FieldIndex::FIELDS];
         for (position, ord) in view.direct_fields() {
             if let Some(first) = positions.get_mut(usize::from(ord)) {
@@ -665,19 +665,20 @@ impl<'a> Iterator for ArrayElements<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct FoundValue<'a> {
     /// Offset of its first byte.
-    pub(crate) at: u32,
+    pub at: u32,
     /// The encoded bytes, including the length prefix.
     bytes: &'a [u8],
-    pub(crate) value: FieldValue,
+    /// The value as it is on the tape.
+    pub value: FieldValue,
 }
 
 /// The content of a bytes field, without its length prefix. It is empty if the field is null.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct BytesField<'a> {
+pub struct BytesField<'a> {
     /// The length on the wire, in bytes.
-    pub(crate) length: u32,
+    pub length: u32,
     /// The bytes that were captured.
-    pub(crate) captured: &'a [u8],
+    pub captured: &'a [u8],
 }
 
 impl<'a> StructView<'a> {
@@ -692,7 +693,7 @@ impl<'a> StructView<'a> {
     }
 
     /// A view of a message that is nested in another one, or `None` if `events` does not contain it.
-    pub(crate) fn nested(events: &'a [TapeEvent], pdu: &'a [u8], message: u16) -> Option<StructView<'a>> {
+    pub fn nested(events: &'a [TapeEvent], pdu: &'a [u8], message: u16) -> Option<StructView<'a>> {
         let root = FieldId { message, ord: 0 };
         let start = events
             .iter()
@@ -706,7 +707,7 @@ impl<'a> StructView<'a> {
     }
 
     /// Returns this view with an index of its fields, which pays off if many fields are read.
-    pub(crate) fn indexed(self, index: &'a FieldIndex) -> StructView<'a> {
+    pub fn indexed(self, index: &'a FieldIndex) -> StructView<'a> {
         StructView {
             index: Some(index),
             ..self
@@ -759,7 +760,7 @@ impl<'a> StructView<'a> {
 
     /// Whether this is a message with a nonzero error code or throttle time, at any depth. The decoder counts these, so
     /// that the many messages without one need not be searched.
-    pub(crate) fn has_error_or_throttle(&self) -> bool {
+    pub fn has_error_or_throttle(&self) -> bool {
         match self.events.first() {
             Some(TapeEvent::Open { field, count, .. }) => field.is_root() && *count > 0,
             _ => false,
@@ -767,12 +768,12 @@ impl<'a> StructView<'a> {
     }
 
     /// The events that the view covers.
-    pub(crate) fn events(&self) -> &'a [TapeEvent] {
+    pub fn events(&self) -> &'a [TapeEvent] {
         self.events
     }
 
     /// The bytes that the offsets refer to.
-    pub(crate) fn pdu(&self) -> &'a [u8] {
+    pub fn pdu(&self) -> &'a [u8] {
         self.pdu
     }
 
@@ -786,13 +787,13 @@ impl<'a> StructView<'a> {
     }
 
     /// Whether the field `ord` is there. It is not if the version lacks it, or if decoding has stopped before it.
-    pub(crate) fn has(&self, ord: u16) -> bool {
+    pub fn has(&self, ord: u16) -> bool {
         self.events_from(ord).is_some()
     }
 
     /// The value of the field `ord`, or `None` if it is absent or not a leaf.
     #[inline(always)]
-    pub(crate) fn find(&self, ord: u16) -> Option<FoundValue<'a>> {
+    pub fn find(&self, ord: u16) -> Option<FoundValue<'a>> {
         self.value_of(self.events_from(ord)?.first()?)
     }
 
@@ -816,7 +817,7 @@ impl<'a> StructView<'a> {
 
     /// All values in the array `ord`, including those in its structs, in wire order. Each has its `ord`.
     #[inline]
-    pub(crate) fn all_values(&self, ord: u16) -> impl Iterator<Item = (u16, FoundValue<'a>)> + use<'a> {
+    pub fn all_values(&self, ord: u16) -> impl Iterator<Item = (u16, FoundValue<'a>)> + use<'a> {
         let view = *self;
         let events = self.events_from(ord).map(node_events).unwrap_or_default();
         events.iter().filter_map(move |event| match event {
@@ -826,20 +827,20 @@ impl<'a> StructView<'a> {
     }
 
     /// The elements of the array `ord`, if they are plain values.
-    pub(crate) fn values(&self, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + Clone + use<'a> {
+    pub fn values(&self, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + Clone + use<'a> {
         let view = *self;
         self.elements(ord)
             .filter_map(move |element| view.value_of(element.first()?))
     }
 
     /// The elements of the array `ord`, if they are structs.
-    pub(crate) fn structs(&self, ord: u16) -> impl Iterator<Item = StructView<'a>> + Clone + use<'a> {
+    pub fn structs(&self, ord: u16) -> impl Iterator<Item = StructView<'a>> + Clone + use<'a> {
         let view = StructView { index: None, ..*self };
         self.elements(ord).map(move |events| StructView { events, ..view })
     }
 
     /// A view of the struct `ord`, or `None` if it is null or absent.
-    pub(crate) fn nested_struct(&self, ord: u16) -> Option<StructView<'a>> {
+    pub fn nested_struct(&self, ord: u16) -> Option<StructView<'a>> {
         let events = node_events(self.events_from(ord)?);
         match events.first()? {
             TapeEvent::Open { .. } => Some(StructView {
@@ -864,7 +865,7 @@ impl<'a> StructView<'a> {
 
     /// The declared number of elements of the array `ord` and the bytes of the array, or `None` if it is null or
     /// absent.
-    pub(crate) fn count(&self, ord: u16) -> Option<(u32, ByteRange)> {
+    pub fn count(&self, ord: u16) -> Option<(u32, ByteRange)> {
         match *self.events_from(ord)?.first()? {
             TapeEvent::Open { at, len, count, .. } => Some((count, ByteRange { at, len })),
             _ => None,
@@ -872,7 +873,7 @@ impl<'a> StructView<'a> {
     }
 
     /// The bytes field `ord`, whether its content was decoded or not. Returns `None` if the field is absent.
-    pub(crate) fn bytes_field(&self, ord: u16) -> Option<BytesField<'a>> {
+    pub fn bytes_field(&self, ord: u16) -> Option<BytesField<'a>> {
         let (at, len, prefix) = match *self.events_from(ord)?.first()? {
             TapeEvent::Open { at, len, prefix, .. } => (at, len, prefix),
             TapeEvent::Leaf { at, len, value, .. } if value != FieldValue::Null => (at, len, value.prefix()),
@@ -886,7 +887,7 @@ impl<'a> StructView<'a> {
     }
 
     /// The bytes that the view covers.
-    pub(crate) fn range(&self) -> ByteRange {
+    pub fn range(&self) -> ByteRange {
         match self.events.first() {
             Some(&TapeEvent::Open { at, len, .. }) => ByteRange { at, len },
             _ => ByteRange::WHOLE_PDU,
@@ -895,7 +896,7 @@ impl<'a> StructView<'a> {
 
     /// The integer in the field `ord`, or `None` if the field is absent or has another type.
     #[inline(always)]
-    pub(crate) fn int(&self, ord: u16) -> Option<i64> {
+    pub fn int(&self, ord: u16) -> Option<i64> {
         match self.events_from(ord)?.first()? {
             TapeEvent::Leaf {
                 value: FieldValue::Int(value),
@@ -906,7 +907,7 @@ impl<'a> StructView<'a> {
     }
 
     /// The boolean in the field `ord`, or `None` if the field is absent or has another type.
-    pub(crate) fn boolean(&self, ord: u16) -> Option<bool> {
+    pub fn boolean(&self, ord: u16) -> Option<bool> {
         match self.events_from(ord)?.first()? {
             TapeEvent::Leaf {
                 value: FieldValue::Bool(byte),
@@ -919,7 +920,7 @@ impl<'a> StructView<'a> {
     /// The string in the field `ord` without its length prefix, or `None` if it is absent, null, hidden or of another
     /// type.
     #[inline(always)]
-    pub(crate) fn text(&self, ord: u16) -> Option<&'a [u8]> {
+    pub fn text(&self, ord: u16) -> Option<&'a [u8]> {
         match *self.events_from(ord)?.first()? {
             TapeEvent::Leaf {
                 at,
@@ -932,14 +933,14 @@ impl<'a> StructView<'a> {
     }
 
     /// The UUID in the field `ord`, or `None` if the field is absent or has another type.
-    pub(crate) fn uuid(&self, ord: u16) -> Option<[u8; 16]> {
+    pub fn uuid(&self, ord: u16) -> Option<[u8; 16]> {
         self.find(ord)?.uuid()
     }
 }
 
 impl<'a> FoundValue<'a> {
     /// The bytes that the value covers.
-    pub(crate) fn range(&self) -> ByteRange {
+    pub fn range(&self) -> ByteRange {
         ByteRange {
             at: self.at,
             len: self.bytes.len() as u32,
@@ -947,7 +948,7 @@ impl<'a> FoundValue<'a> {
     }
 
     /// The value as an integer, or `None` if it has another type.
-    pub(crate) fn int(&self) -> Option<i64> {
+    pub fn int(&self) -> Option<i64> {
         if let FieldValue::Int(value) = self.value {
             Some(value)
         } else {
@@ -956,7 +957,7 @@ impl<'a> FoundValue<'a> {
     }
 
     /// The value as a string without its length prefix, or `None` if it is null, hidden or of another type.
-    pub(crate) fn text(&self) -> Option<&'a [u8]> {
+    pub fn text(&self) -> Option<&'a [u8]> {
         match self.value {
             FieldValue::Text { prefix } => self.bytes.get(usize::from(prefix)..),
             _ => None,
@@ -964,7 +965,7 @@ impl<'a> FoundValue<'a> {
     }
 
     /// The bytes after the length prefix; empty if they are hidden.
-    pub(crate) fn payload(&self) -> &'a [u8] {
+    pub fn payload(&self) -> &'a [u8] {
         if let FieldValue::Hidden { .. } = self.value {
             &[]
         } else {
@@ -974,17 +975,17 @@ impl<'a> FoundValue<'a> {
 
     /// The bytes after the length prefix, even if they are secret. Only for code that knows which part of a secret may
     /// be shown.
-    pub(crate) fn bytes_even_if_hidden(&self) -> &'a [u8] {
+    pub fn bytes_even_if_hidden(&self) -> &'a [u8] {
         self.bytes.get(usize::from(self.value.prefix())..).unwrap_or_default()
     }
 
     /// The number of bytes after the length prefix.
-    pub(crate) fn size(&self) -> usize {
+    pub fn size(&self) -> usize {
         self.bytes_even_if_hidden().len()
     }
 
     /// The value as a UUID, or `None` if it has another type.
-    pub(crate) fn uuid(&self) -> Option<[u8; 16]> {
+    pub fn uuid(&self) -> Option<[u8; 16]> {
         match self.value {
             FieldValue::Uuid => self.bytes.first_chunk().copied(),
             _ => None,
@@ -1039,7 +1040,7 @@ pub fn contains_hidden(events: &[TapeEvent]) -> bool {
 }
 
 /// Whether Kafka would accept the message with these events.
-pub(crate) fn is_sound(events: &[TapeEvent]) -> bool {
+pub fn is_sound(events: &[TapeEvent]) -> bool {
     !events
         .iter()
         .any(|event| matches!(event, TapeEvent::Fault { fault, .. } if fault.expert_info().severity == Severity::Error))

@@ -14,7 +14,7 @@ use twox_hash::XxHash32;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
 use zstd::zstd_safe::{self, DCtx, DParameter, InBuffer, OutBuffer};
 
-use crate::bytes::budget::WorkBudget;
+use crate::bytes::WorkBudget;
 
 /// A compression codec. The attributes of a batch contain its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -31,7 +31,7 @@ pub enum Codec {
 
 impl Codec {
     /// The name of the codec in Kafka's config `compression.type`.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Codec::Gzip => "gzip",
             Codec::Snappy => "snappy",
@@ -53,7 +53,7 @@ impl Codec {
 }
 
 /// The maximum size of a decompressed batch in bytes: 16 times Kafka's default for `message.max.bytes`.
-pub const MAX_BATCH_SIZE: usize = 16 << 20;
+pub(crate) const MAX_BATCH_SIZE: usize = 16 << 20;
 
 /// A lower limit for `input_len` compressed bytes, if the analysis reads their records although nobody has asked for them.
 pub(crate) fn max_size_for_analysis(input_len: usize) -> usize {

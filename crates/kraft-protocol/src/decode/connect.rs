@@ -7,7 +7,7 @@
 use smallvec::SmallVec;
 
 use super::records::{COMPRESSED_RECORDS, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
-use crate::bytes::tape::{FieldValue, Tape, TapeEvent, payload};
+use crate::bytes::{FieldValue, Tape, TapeEvent, payload};
 
 /// The start of the key of a connector's config.
 const CONNECTOR_KEY_PREFIX: &[u8] = b"connector-";
@@ -74,7 +74,7 @@ pub(super) fn hide_secrets(tape: &mut Tape, first_event: usize, pdu: &[u8]) {
 }
 
 /// Whether `bytes`, the key or the value of a record with this `key`, are secret.
-pub(crate) fn is_secret(key: &[u8], bytes: &[u8]) -> bool {
+pub fn is_secret(key: &[u8], bytes: &[u8]) -> bool {
     value_signature(key).is_some_and(|signature| contains(bytes, signature))
 }
 

@@ -1,10 +1,8 @@
 //! The types that the decoders of messages, nested messages and records share.
 
-use crate::bytes::fault::BatchPart;
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::Tape;
+use crate::bytes::{BatchPart, ByteReader, Tape};
 use crate::schema::MessageSpec;
-use crate::util::name::NameTable;
+use crate::util::NameTable;
 
 /// The signature of [`decode_with_context`](super::message::decode_with_context). Messages contain records and nested
 /// messages, and those contain messages again. The message decoder passes itself down, so that imports go one way.
@@ -58,9 +56,9 @@ impl Default for DecodeContext<'_> {
 #[derive(Clone, Copy, Debug)]
 pub struct AssignedOffset {
     /// The byte offset of the `records` field in the request.
-    pub(crate) records_at: u32,
+    pub records_at: u32,
     /// The offset of the first record in its partition.
-    pub(crate) base_offset: i64,
+    pub base_offset: i64,
 }
 
 /// How a snapshot chunk (FetchSnapshot) starts, relative to the batches of the snapshot.
@@ -128,5 +126,5 @@ pub struct ForwardedMessage {
     /// API key and version.
     pub api: (i16, i16),
     /// The schema of the message.
-    pub(crate) message: &'static MessageSpec,
+    pub message: &'static MessageSpec,
 }

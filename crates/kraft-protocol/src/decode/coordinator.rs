@@ -4,15 +4,15 @@
 //! releases with a feature in early access wrote other fields under the same version, and only the length shows that.
 
 use super::context::{DecodeContext, DecodeMessageFn};
-use crate::bytes::fault::RecordMismatch;
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::{FieldId, FieldValue, Tape, is_sound};
+use crate::bytes::{ByteReader, FieldId, FieldValue, RecordMismatch, Tape, is_sound};
 use crate::schema::{CoordinatorRecordType, CoordinatorTopic, MessageSpec};
 
 /// Decodes keys and values onto a tape. After an error, the caller must rewind the tape.
-pub(crate) struct CoordinatorDecoder<'t> {
-    pub(crate) tape: &'t mut Tape,
-    pub(crate) decode_message: DecodeMessageFn,
+pub struct CoordinatorDecoder<'t> {
+    /// The tape that gets the fields.
+    pub tape: &'t mut Tape,
+    /// The decoder for the fields of a key or value.
+    pub decode_message: DecodeMessageFn,
 }
 
 impl CoordinatorDecoder<'_> {
@@ -20,7 +20,7 @@ impl CoordinatorDecoder<'_> {
     ///
     /// # Errors
     /// If the type is unknown, or the bytes do not match it.
-    pub(crate) fn decode_key(
+    pub fn decode_key(
         &mut self,
         topic: CoordinatorTopic,
         mut reader: ByteReader,
@@ -40,7 +40,7 @@ impl CoordinatorDecoder<'_> {
     ///
     /// # Errors
     /// If the version is unknown, or the bytes do not match it.
-    pub(crate) fn decode_value(
+    pub fn decode_value(
         &mut self,
         record_type: &CoordinatorRecordType,
         mut reader: ByteReader,
@@ -55,7 +55,7 @@ impl CoordinatorDecoder<'_> {
 
     /// Finds the topic of a record by its content, for a topic of which the capture has only the id. Returns `None`
     /// unless both key and value match a definition. The tape stays as it is.
-    pub(crate) fn recognize(&mut self, key: &[u8], value: &[u8]) -> Option<CoordinatorTopic> {
+    pub fn recognize(&mut self, key: &[u8], value: &[u8]) -> Option<CoordinatorTopic> {
         if !starts_like_key(key) {
             return None;
         }
@@ -115,6 +115,6 @@ pub(super) fn starts_like_key(key: &[u8]) -> bool {
 }
 
 /// A reader for all bytes of a key or value.
-pub(crate) fn reader_of(bytes: &[u8]) -> ByteReader<'_> {
+pub fn reader_of(bytes: &[u8]) -> ByteReader<'_> {
     ByteReader::new(bytes, bytes.len() as u32)
 }

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use foldhash::HashSet;
 
 use super::sasl;
-use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, payload};
+use crate::bytes::{FieldId, FieldValue, Tape, TapeEvent, payload};
 use crate::schema;
-use crate::util::pdu::PduId;
+use crate::util::PduId;
 
 /// The memory budget for the secrets of all pending requests, in bytes. Beyond it, the oldest requests are evicted.
 const MAX_PENDING_BYTES: usize = 1 << 20;
@@ -39,7 +39,7 @@ type RequestSecrets = Option<Vec<Box<[u8]>>>;
 
 /// The secrets that servers may echo, and the values in which they did.
 #[derive(Debug, Default)]
-pub(crate) struct EchoedSecrets {
+pub struct EchoedSecrets {
     /// The requests with secrets that have no response yet.
     pending: BTreeMap<PduId, RequestSecrets>,
     /// The memory that `pending` takes.
@@ -53,7 +53,7 @@ pub(crate) struct EchoedSecrets {
 impl EchoedSecrets {
     /// Remembers the hidden values of a request. `is_captured` says whether all of its bytes were captured, and `token`
     /// is the field with a SASL token, if it has one.
-    pub(crate) fn record_request(
+    pub fn record_request(
         &mut self,
         request: PduId,
         tape: &Tape,
@@ -85,7 +85,7 @@ impl EchoedSecrets {
 
     /// Finds the values of a response that echo a secret of its request, and drops the secrets. Only for the first
     /// pass.
-    pub(crate) fn scan_response(&mut self, request: PduId, response: PduId, tape: &Tape, pdu: &[u8]) {
+    pub fn scan_response(&mut self, request: PduId, response: PduId, tape: &Tape, pdu: &[u8]) {
         let was_evicted = self.last_evicted.is_some_and(|last_evicted| request <= last_evicted);
         let secrets = match self.pending.remove(&request) {
             Some(secrets) => {
@@ -110,12 +110,12 @@ impl EchoedSecrets {
     }
 
     /// Drops the results of earlier scans, which only later passes need.
-    pub(crate) fn clear_responses(&mut self) {
+    pub fn clear_responses(&mut self) {
         self.hidden.clear();
     }
 
     /// Hides the values that [`scan_response`](Self::scan_response) has found in a response.
-    pub(crate) fn hide(&self, response: PduId, tape: &mut Tape) {
+    pub fn hide(&self, response: PduId, tape: &mut Tape) {
         for position in 0..tape.len() {
             let TapeEvent::Leaf { at, .. } = tape.events()[position] else {
                 continue;

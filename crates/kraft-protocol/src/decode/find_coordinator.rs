@@ -1,10 +1,10 @@
 //! The keys of a FindCoordinator request: a single one up to v3, and a batch since v4 (KIP-699).
 
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::FIND_COORDINATOR_REQUEST;
 
 /// The keys of any type in a FindCoordinator request.
-pub(crate) fn requested_keys<'a>(request: &StructView<'a>) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+pub fn requested_keys<'a>(request: &StructView<'a>) -> impl Iterator<Item = &'a [u8]> + use<'a> {
     const SINGLE_KEY: u16 = FIND_COORDINATOR_REQUEST.ord("Key");
     const BATCHED_KEYS: u16 = FIND_COORDINATOR_REQUEST.ord("CoordinatorKeys");
 

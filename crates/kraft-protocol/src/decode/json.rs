@@ -4,20 +4,20 @@ use serde::de::IgnoredAny;
 
 /// The dimensions of a JSON document.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct JsonShape {
+pub struct JsonShape {
     /// The number of members and elements at any depth. An empty object or array counts as having one.
-    pub(crate) values: usize,
+    pub values: usize,
     /// The number of objects and arrays around the innermost value.
-    pub(crate) depth: usize,
+    pub depth: usize,
     /// The number of escape sequences in all strings.
-    pub(crate) escapes: usize,
+    pub escapes: usize,
     /// The length of the longest name of a member, in bytes.
-    pub(crate) longest_name: usize,
+    pub longest_name: usize,
 }
 
 impl JsonShape {
     /// Measures a valid object or array. Returns `None` for anything else: a bare number or word is just as well text.
-    pub(crate) fn of(bytes: &[u8]) -> Option<JsonShape> {
+    pub fn of(bytes: &[u8]) -> Option<JsonShape> {
         if !matches!(bytes.trim_ascii_start(), [b'{' | b'[', ..]) {
             return None;
         }

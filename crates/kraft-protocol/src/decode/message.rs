@@ -4,15 +4,15 @@
 //! used, no value in a message determines the size of an allocation, and the schema limits the nesting. After a fault,
 //! the tape is balanced and contains everything before the fault.
 
-pub use super::context::{AssignedOffset, ChunkStart, DecodeContext, ForwardedMessage, RecordsWanted, Stopped};
+use super::context::{ChunkStart, DecodeContext, RecordsWanted, Stopped};
 use super::coordinator::CoordinatorDecoder;
 use super::nested::NestedMessage;
 use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
 use super::records::{BatchDecoder, BatchOrigin, RecordOffsets, RecordSample, recognize_topic};
 use super::{connect, secrets};
-use crate::bytes::fault::{BatchPart, Fault, StopReason};
-use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
-use crate::bytes::tape::{FieldId, FieldValue, Tape, is_sound};
+use crate::bytes::{
+    BatchPart, ByteReader, Fault, FieldId, FieldValue, HasReader, StopReason, Tape, is_sound, zigzag_decode,
+};
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use crate::schema::{CoordinatorTopic, FieldContent, MessageSpec, header};
 
@@ -22,7 +22,7 @@ pub const METADATA_TOPIC: &[u8] = b"__cluster_metadata";
 pub const METADATA_TOPIC_ID: [u8; 16] = 1u128.to_be_bytes();
 
 /// The protocol type of consumer groups (Kafka's `ConsumerProtocol.PROTOCOL_TYPE`).
-pub(crate) const CONSUMER_PROTOCOL_TYPE: &[u8] = b"consumer";
+pub const CONSUMER_PROTOCOL_TYPE: &[u8] = b"consumer";
 
 /// Kafka's maximum string length. Lengths had 16 bits before they became varints.
 const MAX_STRING_LENGTH: usize = 0x7fff;
@@ -86,12 +86,7 @@ pub fn decode_with_context(
 
 /// Checks the content of a `records` field, and returns its first fault for which Kafka or a consumer rejects it.
 /// `tape` is scratch space, and has the budget of the message.
-pub(crate) fn check_batches(
-    batches: &[u8],
-    origin: BatchOrigin,
-    sample: &mut RecordSample,
-    tape: &mut Tape,
-) -> Option<Fault> {
+pub fn check_batches(batches: &[u8], origin: BatchOrigin, sample: &mut RecordSample, tape: &mut Tape) -> Option<Fault> {
     let reader = ByteReader::new(batches, batches.len() as u32);
     let mut decoder = BatchDecoder::new(reader, tape, RecordsWanted::Faults, false, decode_with_context);
     decoder.origin = origin;
@@ -815,7 +810,7 @@ fn is_ascii(text: &[u8]) -> bool {
 
 /// Adds the remaining captured bytes undecoded, or hidden if they may be secret. The bytes may be records, so they are
 /// searched for Kafka Connect secrets if records are displayed.
-pub(crate) fn add_undecoded(
+pub fn add_undecoded(
     reader: &mut ByteReader,
     tape: &mut Tape,
     may_be_secret: bool,

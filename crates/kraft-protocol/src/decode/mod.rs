@@ -1,19 +1,31 @@
-//! Decodes the bytes of a PDU according to the schema. The result is a [tape](crate::bytes::tape) of events.
+//! Decodes the bytes of a PDU according to the schema. The result is a [tape](crate::bytes::Tape) of events.
 
 pub mod avro;
-pub mod compression;
-pub(crate) mod connect;
+mod compression;
+pub mod connect;
 mod context;
-pub(crate) mod coordinator;
+mod coordinator;
 pub mod crc;
-pub(crate) mod echoed_secrets;
-pub(crate) mod find_coordinator;
-pub(crate) mod json;
-pub mod message;
+mod echoed_secrets;
+mod find_coordinator;
+mod json;
+mod message;
 mod nested;
-pub mod pdu;
+mod pdu;
 mod plan;
 pub mod records;
 pub mod sasl;
 pub mod schema_registry;
 mod secrets;
+
+pub use compression::{Codec, DecompressOutcome, decompress};
+pub use context::{AssignedOffset, ChunkStart, DecodeContext, ForwardedMessage, RecordsWanted, Stopped};
+pub use coordinator::{CoordinatorDecoder, reader_of};
+pub use echoed_secrets::EchoedSecrets;
+pub use find_coordinator::requested_keys;
+pub use json::JsonShape;
+pub use message::{
+    CONSUMER_PROTOCOL_TYPE, METADATA_TOPIC, METADATA_TOPIC_ID, add_undecoded, check_batches, decode,
+    decode_with_context,
+};
+pub use pdu::{DecodedBody, decode_header_and_body, decode_size_prefix};

@@ -4,8 +4,7 @@
 //! A nested message is only shown if it matches the bytes completely. Otherwise, the bytes stay undecoded.
 
 use super::context::{DecodeContext, DecodeMessageFn, ForwardedMessage};
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::Tape;
+use crate::bytes::{ByteReader, Tape};
 use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER, VERSIONED};
 use crate::schema::{self, MessageSpec, header};
 

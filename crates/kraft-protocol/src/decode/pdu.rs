@@ -2,11 +2,10 @@
 
 use super::context::DecodeContext;
 use super::message::{decode, decode_with_context};
-use crate::bytes::fault::{Fault, StopReason};
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::{FieldValue, StructView, Tape, is_sound};
+use crate::bytes::{ByteReader, Fault, FieldValue, StopReason, StructView, Tape, is_sound};
 use crate::schema::messages::{FRAME, REQUEST_HEADER, RESPONSE_HEADER};
-use crate::schema::{self, Api, Direction, MessageSpec, error_codes, header};
+use crate::schema::{self, Api, MessageSpec, error_codes, header};
+use crate::util::Direction;
 
 const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 

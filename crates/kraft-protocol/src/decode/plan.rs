@@ -6,7 +6,7 @@
 
 use std::sync::OnceLock;
 
-use crate::bytes::tape::FieldId;
+use crate::bytes::FieldId;
 use crate::schema::values::ValueNames;
 use crate::schema::{self, FieldContent, FieldSpec, FieldStyle, FieldType, MESSAGES, MessageSpec, Versions, field};
 

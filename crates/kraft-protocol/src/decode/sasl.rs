@@ -5,7 +5,7 @@
 
 use data_encoding::BASE64URL_NOPAD;
 
-use crate::bytes::tape::FieldId;
+use crate::bytes::FieldId;
 use crate::schema::messages::GENERATED;
 
 /// The part of a SASL token that may be shown.
@@ -19,7 +19,7 @@ pub enum TokenInfo<'a> {
 
 impl<'a> TokenInfo<'a> {
     /// Returns the generated field that shows this information, and its text.
-    pub(crate) fn field(self) -> (FieldId, &'a [u8]) {
+    pub fn field(self) -> (FieldId, &'a [u8]) {
         match self {
             TokenInfo::User(name) => (const { GENERATED.id_of("User") }, name),
             TokenInfo::Error(error) => (const { GENERATED.id_of("Error") }, error),
@@ -91,7 +91,7 @@ fn parse_scram(token: &[u8]) -> Option<TokenInfo<'_>> {
 
 /// Whether the final SCRAM message of a client (`c=biws,r=nonce,p=proof`) has the client's nonce twice. Before 2.6.1,
 /// librdkafka puts its 32 characters before the nonce of the server, which already begins with them.
-pub(crate) fn repeats_nonce(token: &[u8]) -> bool {
+pub fn repeats_nonce(token: &[u8]) -> bool {
     const CLIENT_NONCE_LEN: usize = 32;
     let Some(nonce) = token.strip_prefix(b"c=biws,r=") else {
         return false;
@@ -111,7 +111,7 @@ fn bearer_token(token: &[u8]) -> Option<&[u8]> {
 
 /// When an OAUTHBEARER token expires, in seconds since the Unix epoch (RFC 7628 and RFC 7519). Nothing else in it is
 /// read. Returns `None` unless the token is a JWT with a numeric `exp` claim.
-pub(crate) fn oauth_expiry_secs(token: &[u8]) -> Option<i64> {
+pub fn oauth_expiry_secs(token: &[u8]) -> Option<i64> {
     const MAX_TOKEN_LEN: usize = 64 * 1024;
     let jwt = bearer_token(token.get(..MAX_TOKEN_LEN).unwrap_or(token))?;
     let encoded_claims = jwt.split(|byte| *byte == b'.').nth(1)?;

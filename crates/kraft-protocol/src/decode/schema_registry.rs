@@ -5,7 +5,7 @@
 //! bytes [can have one](split_prefix), and whether nothing else is [as likely](schema_id). Source: Confluent's
 //! documentation, "Wire format".
 
-use crate::bytes::reader::{ByteReader, zigzag_decode};
+use crate::bytes::{ByteReader, zigzag_decode};
 use crate::schema::CoordinatorTopic;
 
 /// The length of the prefix in bytes.

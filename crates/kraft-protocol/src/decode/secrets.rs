@@ -1,7 +1,7 @@
 //! Hides strings that turn out to be secret only once the message around them is decoded. The schema alone identifies
 //! all other secrets.
 
-use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
+use crate::bytes::{FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
 use crate::schema::{self, FieldStyle, MessageSpec, configs, values};
 
 /// The field of a config that marks it as secret, unless it is false.

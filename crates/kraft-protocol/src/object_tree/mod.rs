@@ -5,6 +5,10 @@
 //! |   +-- size int32 = 20 [0x0000, 4B]
 //! ```
 
+mod value;
+
+pub use value::Value;
+
 use std::borrow::Cow;
 use std::fmt::{self, Write};
 use std::ops::Index;
@@ -12,9 +16,8 @@ use std::ops::Index;
 use data_encoding::HEXLOWER;
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
-use super::value::Value;
-use crate::bytes::tape::{ByteRange, FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
-use crate::decode::message::ForwardedMessage;
+use crate::bytes::{ByteRange, FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
+use crate::decode::ForwardedMessage;
 use crate::schema::messages::{BATCHES, FRAME, REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, FieldSpec, FieldType, header};
@@ -23,10 +26,10 @@ use crate::util::text;
 /// The text shows at most this many bytes of a byte string.
 const MAX_BYTES_SHOWN: usize = 32;
 /// The memory in bytes that a field is assumed to take, in addition to the bytes of its value.
-pub(crate) const FIELD_COST: usize = 256;
+pub const FIELD_COST: usize = 256;
 
 /// The memory in bytes that the trees of one input may take: about a million fields.
-pub(crate) const TREE_BUDGET: usize = 256 << 20;
+pub const TREE_BUDGET: usize = 256 << 20;
 
 /// A node of the object tree: a value, or a struct or array with its children.
 ///
@@ -186,7 +189,10 @@ impl Serialize for DecodedField {
 }
 
 /// Writes a line for each field and its descendants. `indent` is the text before the branches.
-pub(super) fn write_fields(fields: &[DecodedField], indent: &mut String, out: &mut impl Write) -> fmt::Result {
+///
+/// # Errors
+/// If `out` cannot be written.
+pub fn write_fields(fields: &[DecodedField], indent: &mut String, out: &mut impl Write) -> fmt::Result {
     for (index, field) in fields.iter().enumerate() {
         write!(out, "{indent}+-- {}", field.name)?;
         if !field.details.is_empty() {
@@ -204,7 +210,7 @@ pub(super) fn write_fields(fields: &[DecodedField], indent: &mut String, out: &m
 }
 
 /// The name of a field in the tree. Kafka's protocol guide writes those around the body in lower case.
-pub(super) fn field_name(id: FieldId, field: &FieldSpec) -> Cow<'static, str> {
+pub fn field_name(id: FieldId, field: &FieldSpec) -> Cow<'static, str> {
     let is_around_body = header::is_framing(id.message) && !header::is_record_structure(id.message);
     if !is_around_body || id.is_root() {
         return field.name.into();
@@ -220,7 +226,7 @@ pub(super) fn field_name(id: FieldId, field: &FieldSpec) -> Cow<'static, str> {
 }
 
 /// Whether any message can have a field with this name in its tree.
-pub(super) fn is_field_name(name: &str) -> bool {
+pub fn is_field_name(name: &str) -> bool {
     // The name of an element ends with its index.
     let name = name.split_once('[').map_or(name, |(element, _)| element);
     schema::MESSAGES.iter().any(|message| {
@@ -238,15 +244,15 @@ struct OffsetBase<'a> {
 }
 
 /// Builds the object tree of one PDU.
-pub(super) struct ObjectTreeBuilder<'a> {
+pub struct ObjectTreeBuilder<'a> {
     tape: &'a Tape,
     api: Option<(i16, i16)>,
     forwarded: Option<ForwardedMessage>,
     added_prefix: u32,
     /// The memory in bytes that further fields may take. Those that do not fit are left out.
-    pub(super) budget: usize,
+    pub budget: usize,
     /// Whether a field was left out.
-    pub(super) is_cut: bool,
+    pub is_cut: bool,
 }
 
 impl<'a> ObjectTreeBuilder<'a> {
@@ -254,7 +260,7 @@ impl<'a> ObjectTreeBuilder<'a> {
     ///
     /// `api` is its API key and version, and `forwarded` the message inside it, if it is an Envelope. `added_prefix` is the
     /// length of a size prefix that the PDU has, but the user's bytes do not: 0 or 4. `budget` is in bytes of memory.
-    pub(super) fn new(
+    pub fn new(
         tape: &'a Tape,
         api: Option<(i16, i16)>,
         forwarded: Option<ForwardedMessage>,
@@ -275,7 +281,7 @@ impl<'a> ObjectTreeBuilder<'a> {
     ///
     /// # Errors
     /// If the tree would be incomplete. The error is the reason, in words that follow "The body".
-    pub(super) fn build_body(&mut self, pdu: &'a [u8]) -> Result<DecodedField, &'static str> {
+    pub fn build_body(&mut self, pdu: &'a [u8]) -> Result<DecodedField, &'static str> {
         if self.tape.stop().is_some() {
             return Err("is cut or malformed");
         }
@@ -292,7 +298,7 @@ impl<'a> ObjectTreeBuilder<'a> {
     }
 
     /// Returns the top-level fields: size prefix, header, body, and any bytes after it.
-    pub(super) fn build(&mut self, pdu: &'a [u8]) -> Vec<DecodedField> {
+    pub fn build(&mut self, pdu: &'a [u8]) -> Vec<DecodedField> {
         let mut events = self.tape.events();
         let starts_with_frame =
             matches!(events.first(), Some(TapeEvent::Open { field, .. }) if field.message == FRAME.id);
@@ -476,7 +482,7 @@ impl<'a> ObjectTreeBuilder<'a> {
 }
 
 /// The definition of a field on a tape.
-pub(super) fn spec_of(id: FieldId) -> &'static FieldSpec {
+pub fn spec_of(id: FieldId) -> &'static FieldSpec {
     schema::field(id).expect("the schema has all fields of a tape")
 }
 

@@ -1,4 +1,4 @@
-//! The value of a field in a [`Message`](super::message::Message).
+//! The value of a field in a `Message`.
 
 use std::fmt::{self, Debug, Display};
 use std::sync::LazyLock;

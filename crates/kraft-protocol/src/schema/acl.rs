@@ -4,21 +4,21 @@ use super::messages::{ACCESS_CONTROL_ENTRY_RECORD, ACCESS_CONTROL_RECORD, CREATE
 
 /// The ordinals of a struct that describes an ACL.
 #[derive(Clone, Copy)]
-pub(crate) struct AclFields {
+pub struct AclFields {
     /// The type of the resource, such as a topic or a group.
-    pub(crate) resource_type: u16,
+    pub resource_type: u16,
     /// The name or prefix of the resource.
-    pub(crate) resource_name: u16,
+    pub resource_name: u16,
     /// Whether the name is literal or a prefix (KIP-290).
-    pub(crate) pattern_type: u16,
+    pub pattern_type: u16,
     /// The principal to whom the ACL applies.
-    pub(crate) principal: u16,
+    pub principal: u16,
     /// The host from which the principal connects.
-    pub(crate) host: u16,
+    pub host: u16,
     /// The operation, such as READ.
-    pub(crate) operation: u16,
+    pub operation: u16,
     /// Whether the operation is allowed or denied.
-    pub(crate) permission: u16,
+    pub permission: u16,
 }
 
 /// Builds the [`AclFields`] of a message from the common prefix of their paths, and its name for the pattern type.
@@ -38,14 +38,13 @@ macro_rules! acl_fields {
 
 impl AclFields {
     /// The ACL in an AccessControlEntryRecord.
-    pub(crate) const OF_ENTRY_RECORD: AclFields = acl_fields!(ACCESS_CONTROL_ENTRY_RECORD, "", "PatternType");
+    pub const OF_ENTRY_RECORD: AclFields = acl_fields!(ACCESS_CONTROL_ENTRY_RECORD, "", "PatternType");
     /// The ACL in the older AccessControlRecord.
     pub(crate) const OF_OLD_RECORD: AclFields = acl_fields!(ACCESS_CONTROL_RECORD, "", "PatternType");
     /// An ACL that a CreateAcls request creates.
-    pub(crate) const OF_CREATION: AclFields =
-        acl_fields!(CREATE_ACLS_REQUEST, "Creations.Creation.", "ResourcePatternType");
+    pub const OF_CREATION: AclFields = acl_fields!(CREATE_ACLS_REQUEST, "Creations.Creation.", "ResourcePatternType");
     /// An ACL that matches a filter, in a DeleteAcls response.
-    pub(crate) const OF_DELETION: AclFields = acl_fields!(
+    pub const OF_DELETION: AclFields = acl_fields!(
         DELETE_ACLS_RESPONSE,
         "FilterResults.FilterResult.MatchingAcls.MatchingAcl.",
         "PatternType"

@@ -6,7 +6,7 @@
 use super::model::{CoordinatorRecordType, CoordinatorTopic};
 use super::tables::COORDINATOR_RECORDS;
 use super::tables::messages::{CONSUMER_OFFSETS_RECORDS, SHARE_GROUP_STATE_RECORDS, TRANSACTION_STATE_RECORDS};
-use crate::bytes::tape::FieldId;
+use crate::bytes::FieldId;
 
 /// The ids of the fields that surround the key and the value of a record in one topic.
 pub(crate) struct CoordinatorFraming {
@@ -43,7 +43,7 @@ impl CoordinatorTopic {
 
     /// The topic with this name, or `None` if it belongs to no coordinator. Source: Kafka's `Topic`.
     #[inline]
-    pub(crate) fn from_name(name: &[u8]) -> Option<CoordinatorTopic> {
+    pub fn from_name(name: &[u8]) -> Option<CoordinatorTopic> {
         match name {
             b"__consumer_offsets" => Some(CoordinatorTopic::ConsumerOffsets),
             b"__transaction_state" => Some(CoordinatorTopic::TransactionState),

@@ -48,7 +48,7 @@ impl ErrorCode {
 }
 
 /// The error code with this name, at compile time. The build fails if the name does not exist.
-pub(crate) const fn code(name: &str) -> i64 {
+pub const fn code(name: &str) -> i64 {
     let mut index = 0;
     while index < ERROR_CODES.len() {
         if bytes_equal(ERROR_CODES[index].name.as_bytes(), name.as_bytes()) {
@@ -70,7 +70,7 @@ const fn row(name: &'static str, reaction: ClientReaction, meaning: &'static str
 
 /// All error codes, starting with -1.
 #[rustfmt::skip]
-pub(crate) static ERROR_CODES: [ErrorCode; 138] = [
+pub static ERROR_CODES: [ErrorCode; 138] = [
     row("UNKNOWN_SERVER_ERROR", Fatal, "the server has failed unexpectedly",
         "The server log has the exception"),
     row("NONE", Routine, "there is no error", ""),

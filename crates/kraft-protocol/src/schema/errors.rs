@@ -4,20 +4,20 @@ use super::error_codes::{ClientReaction, ErrorCode, code};
 use super::messages::*;
 use super::model::MessageSpec;
 use super::values::ValueNames;
-use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
+use crate::bytes::{FieldValue, StructView, TapeEvent};
 
 /// An error code in a message.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ErrorCodeField {
+pub struct ErrorCodeField {
     /// The ordinal of the field.
     pub(crate) ord: u16,
     /// The code. 0 means success.
-    pub(crate) code: i64,
+    pub code: i64,
 }
 
 /// Iterates over the error codes in a message, including those that mean success. A message with neither an error nor a
 /// throttle time is not searched, and yields nothing.
-pub(crate) fn error_codes<'a>(
+pub fn error_codes<'a>(
     message: &'static MessageSpec,
     view: &StructView<'a>,
 ) -> impl Iterator<Item = ErrorCodeField> + use<'a> {

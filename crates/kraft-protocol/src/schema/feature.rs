@@ -1,4 +1,4 @@
 //! Names of features with special handling.
 
 /// The feature whose levels correspond to Kafka releases.
-pub(crate) const METADATA_VERSION: &[u8] = b"metadata.version";
+pub const METADATA_VERSION: &[u8] = b"metadata.version";

@@ -6,7 +6,7 @@
 
 use super::messages::{BATCHES, CONTROL_RECORDS, FRAME, REQUEST_HEADER, RESPONSE_HEADER, TAGS};
 use super::{Api, Versions};
-use crate::bytes::tape::FieldId;
+use crate::bytes::FieldId;
 
 /// The size prefix.
 pub const SIZE: FieldId = FRAME.id_of("Size");
@@ -21,13 +21,13 @@ pub const TAG: FieldId = TAGS.id_of("TaggedField.Tag");
 /// The size of a tagged field.
 pub const TAG_SIZE: FieldId = TAGS.id_of("TaggedField.Size");
 /// The undecoded value of an unknown tagged field.
-pub(crate) const TAG_DATA: FieldId = TAGS.id_of("TaggedField.Data");
+pub const TAG_DATA: FieldId = TAGS.id_of("TaggedField.Data");
 /// The API key in the request header.
-pub(crate) const API_KEY: FieldId = REQUEST_HEADER.id_of("RequestApiKey");
+pub const API_KEY: FieldId = REQUEST_HEADER.id_of("RequestApiKey");
 /// The API version in the request header.
-pub(crate) const API_VERSION: FieldId = REQUEST_HEADER.id_of("RequestApiVersion");
+pub const API_VERSION: FieldId = REQUEST_HEADER.id_of("RequestApiVersion");
 /// The client id in the request header.
-pub(crate) const CLIENT_ID: FieldId = REQUEST_HEADER.id_of("ClientId");
+pub const CLIENT_ID: FieldId = REQUEST_HEADER.id_of("ClientId");
 
 /// Whether a message id is that of a header or of a structure from `around.json`. These have the lowest ids.
 pub const fn is_framing(message: u16) -> bool {
@@ -35,7 +35,7 @@ pub const fn is_framing(message: u16) -> bool {
 }
 
 /// Whether a message id is that of the header of a request or response.
-pub(crate) const fn is_header(message: u16) -> bool {
+pub const fn is_header(message: u16) -> bool {
     message == REQUEST_HEADER.id || message == RESPONSE_HEADER.id
 }
 

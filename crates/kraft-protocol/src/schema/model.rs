@@ -8,8 +8,8 @@
 use std::ffi::CStr;
 
 use super::values::ValueNames;
-use crate::bytes::tape::FieldId;
-pub use crate::util::pdu::Direction;
+use crate::bytes::FieldId;
+use crate::util::Direction;
 use crate::util::text::bytes_equal;
 
 /// A range of versions, including both ends.
@@ -28,7 +28,7 @@ impl Versions {
     pub(crate) const ALL: Versions = Versions::range(0, i16::MAX);
 
     /// From `first` to `last` ("1-3").
-    pub(crate) const fn range(first: i16, last: i16) -> Versions {
+    pub const fn range(first: i16, last: i16) -> Versions {
         Versions { first, last }
     }
 
@@ -164,7 +164,7 @@ pub struct FieldSpec {
     /// The index of its filter in [`super::FILTERS`]; `None` for the message itself.
     pub filter: Option<u16>,
     /// The number of fields in its subtree, including itself. The next field starts that many `ord`s later.
-    pub(crate) span: u16,
+    pub span: u16,
 }
 
 impl FieldSpec {
@@ -178,7 +178,7 @@ impl FieldSpec {
     }
 
     /// The direct children of this field, each with its `ord`. `ord` is that of the field itself.
-    pub(crate) fn children_with_ords(&self, ord: u16) -> impl Iterator<Item = (u16, &'static FieldSpec)> + use<> {
+    pub fn children_with_ords(&self, ord: u16) -> impl Iterator<Item = (u16, &'static FieldSpec)> + use<> {
         let mut next_ord = ord + 1;
         self.children().iter().map(move |child| {
             let child_ord = next_ord;
@@ -194,7 +194,7 @@ impl FieldSpec {
     }
 
     /// The filter name, such as `kraft.broker_id`; `None` for the message itself.
-    pub(crate) fn filter_name(&self) -> Option<&'static str> {
+    pub fn filter_name(&self) -> Option<&'static str> {
         super::FILTER_NAMES.get(usize::from(self.filter?)).copied()
     }
 
@@ -211,15 +211,15 @@ pub struct FilterSpec {
     /// The filter name, such as `kraft.broker_id`.
     pub name: &'static CStr,
     /// The name in the tree, such as `Broker ID`.
-    pub(crate) title: &'static CStr,
+    pub title: &'static CStr,
     /// The description for the status bar. Empty if the title says enough.
-    pub(crate) description: &'static CStr,
+    pub description: &'static CStr,
     /// The type of the values.
     pub filter_type: FilterType,
     /// Names of its values.
     pub names: ValueNames,
     /// Singular and plural of what an array counts, if its name does not say so.
-    pub(crate) unit: Option<(&'static CStr, &'static CStr)>,
+    pub unit: Option<(&'static CStr, &'static CStr)>,
 }
 
 /// The kind of values that a filter compares, which determines Wireshark's field type.
@@ -269,7 +269,7 @@ pub struct MessageSpec {
     /// The index of `root` in [`super::FIELDS`].
     pub(crate) first: u16,
     /// Whether the message may contain secrets. If so, bytes that cannot be decoded are not shown.
-    pub(crate) secret: bool,
+    pub secret: bool,
     /// Whether the message contains config values, which may be secret.
     pub(crate) configs: bool,
 }
@@ -287,7 +287,7 @@ impl MessageSpec {
     /// does not exist.
     ///
     /// ```compile_fail
-    /// use kraft::internals::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+    /// use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
     /// const NO_SUCH_FIELD: u16 = REQUEST.ord("BrokerName");
     /// ```
     pub const fn ord(&self, path: &str) -> u16 {
@@ -393,7 +393,7 @@ pub struct CoordinatorRecordType {
     /// Kafka's name without `Key` or `Value`, such as `OffsetCommit`.
     pub name: &'static str,
     /// The topic that has such records.
-    pub topic: CoordinatorTopic,
+    pub(crate) topic: CoordinatorTopic,
     /// The key. [`MessageSpec::key`] is the number of the type.
     pub key: &'static MessageSpec,
     /// The definition of the record's value.
@@ -410,27 +410,27 @@ pub struct Api {
     /// The definition of the response, for all versions.
     pub response: &'static MessageSpec,
     /// Whether controllers support the API. If so, a connection to a controller may start with it.
-    pub(crate) on_controllers: bool,
+    pub on_controllers: bool,
     /// The lowest version that any release of Kafka 4 accepts (KIP-896), according to its message definitions. This is 0
     /// for the APIs of ZooKeeper clusters, which no client uses.
     pub(crate) lowest_in_kafka_4: i16,
     /// Differences from other APIs.
-    pub(crate) quirks: ApiQuirks,
+    pub quirks: ApiQuirks,
 }
 
 /// Differences from other APIs on the wire.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ApiQuirks {
+pub struct ApiQuirks {
     /// Responses always have header v0 (ApiVersions, because the client may not know the version yet; KIP-511).
     pub(crate) always_response_header_v0: bool,
     /// If the server does not know the version of the request, it responds in the oldest version with error 35
     /// (ApiVersions).
-    pub(crate) error_response_in_v0: bool,
+    pub error_response_in_v0: bool,
     /// Versions whose request header has no client id (ControlledShutdown v0).
     pub(crate) header_without_client_id: Versions,
     /// After a successful response in these versions, raw SASL tokens without a Kafka header follow (SaslHandshake v0,
     /// KIP-43).
-    pub(crate) raw_tokens_follow: Versions,
+    pub raw_tokens_follow: Versions,
 }
 
 impl ApiQuirks {

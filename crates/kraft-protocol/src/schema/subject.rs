@@ -10,12 +10,12 @@ use super::generated;
 use super::model::{FieldSpec, FilterSpec, FilterType};
 use super::tables::FILTERS;
 use super::values::ValueNames;
-use crate::bytes::tape::{FieldId, FieldValue, TapeEvent};
+use crate::bytes::{FieldId, FieldValue, TapeEvent};
 use crate::util::text::bytes_equal;
 
 /// The thing that a field identifies, regardless of its name in the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FieldSubject {
+pub enum FieldSubject {
     /// An error code.
     Error,
     /// A topic, by name or id.
@@ -30,10 +30,10 @@ pub(crate) enum FieldSubject {
 
 impl FieldSubject {
     /// The filter name of every topic.
-    pub(crate) const TOPIC_NAME: &str = "kraft.topic.name";
+    pub const TOPIC_NAME: &str = "kraft.topic.name";
 
     /// The filter name that the subject has in all messages.
-    pub(crate) const fn filter_name(self) -> &'static str {
+    pub const fn filter_name(self) -> &'static str {
         match self {
             FieldSubject::Error => generated::ERROR,
             FieldSubject::Topic => FieldSubject::TOPIC_NAME,
@@ -46,12 +46,12 @@ impl FieldSubject {
 
 /// A set of error codes, as a bitmap. The last bit stands for all codes outside the range that Kafka uses.
 #[derive(Debug, Default)]
-pub(crate) struct ErrorCodeSet([u64; 4]);
+pub struct ErrorCodeSet([u64; 4]);
 
 impl ErrorCodeSet {
     /// Adds a code. Returns whether it is an error (not 0) that was not yet in the set.
     #[inline]
-    pub(crate) fn insert(&mut self, code: i64) -> bool {
+    pub fn insert(&mut self, code: i64) -> bool {
         // Codes start at -1.
         let bit = usize::try_from(code + 1).unwrap_or(usize::MAX).min(255);
         let word = &mut self.0[bit / 64];
@@ -65,9 +65,7 @@ impl ErrorCodeSet {
 /// Iterates over the values that can have a subject, each as `(field, at, len, value)` like a [`TapeEvent::Leaf`].
 /// Records are skipped, because they are only the payload.
 #[inline]
-pub(crate) fn values_outside_records(
-    mut events: &[TapeEvent],
-) -> impl Iterator<Item = (FieldId, u32, u32, FieldValue)> {
+pub fn values_outside_records(mut events: &[TapeEvent]) -> impl Iterator<Item = (FieldId, u32, u32, FieldValue)> {
     iter::from_fn(move || {
         loop {
             let (first, rest) = events.split_first()?;
@@ -166,7 +164,7 @@ const fn last_part(name: &[u8]) -> &[u8] {
 
 /// The subject of a field, or `None` if it has none.
 #[inline]
-pub(crate) fn subject_of(field: &FieldSpec) -> Option<FieldSubject> {
+pub fn subject_of(field: &FieldSpec) -> Option<FieldSubject> {
     *SUBJECTS.get(usize::from(field.filter?))?
 }
 

@@ -1,5 +1,5 @@
 //! Names of values as Kafka writes them: API keys, error codes, security protocols, metadata.version levels, ACLs and
-//! other enumerations. `build/overlay.rs` assigns them to fields.
+//! other enumerations. `codegen/overlay.rs` assigns them to fields.
 //!
 //! The comment of each table names the Kafka class that it comes from.
 
@@ -13,7 +13,7 @@ pub enum ValueNames {
     None,
     /// The names of APIs, as in Kafka's `ApiKeys`.
     ApiKeys,
-    /// Error codes, see [`error_name`].
+    /// Error codes, see `error_name`.
     ErrorCodes,
     /// Log directory ids, see [`reserved_directory`].
     DirectoryIds,
@@ -31,12 +31,11 @@ pub enum ValueNames {
 pub(crate) type Enumeration = [(i64, &'static str)];
 
 /// Kafka's `SecurityProtocol`.
-pub(crate) static SECURITY_PROTOCOLS: &Enumeration =
-    &[(0, "PLAINTEXT"), (1, "SSL"), (2, "SASL_PLAINTEXT"), (3, "SASL_SSL")];
+pub static SECURITY_PROTOCOLS: &Enumeration = &[(0, "PLAINTEXT"), (1, "SSL"), (2, "SASL_PLAINTEXT"), (3, "SASL_SSL")];
 /// Kafka's `IsolationLevel`.
 pub(crate) static ISOLATION_LEVELS: &Enumeration = &[(0, "READ_UNCOMMITTED"), (1, "READ_COMMITTED")];
 /// Kafka's `ResourceType`, for ACLs.
-pub(crate) static RESOURCE_TYPES: &Enumeration = &[
+pub static RESOURCE_TYPES: &Enumeration = &[
     (0, "UNKNOWN"),
     (1, "ANY"),
     (2, "TOPIC"),
@@ -47,7 +46,7 @@ pub(crate) static RESOURCE_TYPES: &Enumeration = &[
     (7, "USER"),
 ];
 /// Kafka's `PatternType`.
-pub(crate) static PATTERN_TYPES: &Enumeration = &[
+pub static PATTERN_TYPES: &Enumeration = &[
     (0, "UNKNOWN"),
     (1, "ANY"),
     (2, "MATCH"),
@@ -55,9 +54,9 @@ pub(crate) static PATTERN_TYPES: &Enumeration = &[
     (4, "PREFIXED"),
 ];
 /// Kafka's `AclPermissionType`.
-pub(crate) static PERMISSION_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "ANY"), (2, "DENY"), (3, "ALLOW")];
+pub static PERMISSION_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "ANY"), (2, "DENY"), (3, "ALLOW")];
 /// Kafka's `AclOperation`.
-pub(crate) static ACL_OPERATIONS: &Enumeration = &[
+pub static ACL_OPERATIONS: &Enumeration = &[
     (0, "UNKNOWN"),
     (1, "ANY"),
     (2, "ALL"),
@@ -76,7 +75,7 @@ pub(crate) static ACL_OPERATIONS: &Enumeration = &[
     (15, "TWO_PHASE_COMMIT"),
 ];
 /// Kafka's `ConfigResource.Type`.
-pub(crate) static CONFIG_RESOURCES: &Enumeration = &[
+pub static CONFIG_RESOURCES: &Enumeration = &[
     (0, "UNKNOWN"),
     (2, "TOPIC"),
     (4, "BROKER"),
@@ -112,7 +111,7 @@ pub(crate) static CONFIG_TYPES: &Enumeration = &[
 /// The type of passwords in [`CONFIG_TYPES`].
 pub(crate) const PASSWORD: i64 = 9;
 /// Kafka's `AlterConfigOp.OpType`.
-pub(crate) static CONFIG_OPERATIONS: &Enumeration = &[(0, "SET"), (1, "DELETE"), (2, "APPEND"), (3, "SUBTRACT")];
+pub static CONFIG_OPERATIONS: &Enumeration = &[(0, "SET"), (1, "DELETE"), (2, "APPEND"), (3, "SUBTRACT")];
 /// Kafka's `FindCoordinatorRequest.CoordinatorType`.
 pub(crate) static COORDINATOR_TYPES: &Enumeration = &[(0, "GROUP"), (1, "TRANSACTION"), (2, "SHARE")];
 /// Kafka's `ElectionType`.
@@ -160,7 +159,7 @@ pub(crate) static FENCING_CHANGES: &Enumeration = &[(-1, "UNFENCE"), (0, "NONE")
 /// Kafka's `BrokerRegistrationInControlledShutdownChange`.
 pub(crate) static SHUTDOWN_CHANGES: &Enumeration = &[(0, "NONE"), (1, "IN_CONTROLLED_SHUTDOWN")];
 /// Kafka's `ZkMigrationState`, up to 3.9.
-pub(crate) static MIGRATION_STATES: &Enumeration = &[
+pub static MIGRATION_STATES: &Enumeration = &[
     (0, "NONE"),
     (1, "MIGRATION"),
     (2, "PRE_MIGRATION"),
@@ -220,7 +219,7 @@ pub(crate) static STREAMS_STATUS: &Enumeration = &[
     (6, "MISSING_CLIENT_TAGS"),
 ];
 /// The status of a streams group with this name, at compile time.
-pub(crate) const fn streams_status(name: &str) -> i64 {
+pub const fn streams_status(name: &str) -> i64 {
     let mut i = 0;
     while i < STREAMS_STATUS.len() {
         if bytes_equal(STREAMS_STATUS[i].1.as_bytes(), name.as_bytes()) {
@@ -296,7 +295,7 @@ pub fn reserved_directory(id: [u8; 16]) -> Option<&'static str> {
 }
 
 /// The Kafka release of a metadata.version level (Kafka's `MetadataVersion`), or `None` if the level is unknown.
-pub(crate) fn metadata_version(level: i64) -> Option<&'static str> {
+pub fn metadata_version(level: i64) -> Option<&'static str> {
     let index = usize::try_from(level.checked_sub(1)?).ok()?;
     METADATA_VERSIONS.get(index).copied()
 }

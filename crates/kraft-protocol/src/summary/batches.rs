@@ -1,8 +1,7 @@
 //! Summaries of whole `records` fields and of their batches: how many records they have, and at which offsets.
 
 use super::phrases::write_count;
-use crate::bytes::fault::Fault;
-use crate::bytes::tape::{FieldId, FieldValue, StructView, TapeEvent, node_events};
+use crate::bytes::{Fault, FieldId, FieldValue, StructView, TapeEvent, node_events};
 use crate::decode::records::{CHECKSUM_UNVERIFIED, OffsetRange, RECORD_BATCH, RECORD_OFFSET, RecordTally};
 use crate::schema::messages::{BATCHES, MESSAGE_SETS};
 use crate::util::text::write_number;
@@ -46,7 +45,7 @@ pub(crate) fn write_record_count(tally: &RecordTally, out: &mut String) {
 
 /// Writes the content of the decoded `records` field that `node` consists of: `3 records in 1 batch, offsets 5 to 7`.
 /// Bytes that are no complete batch are only counted. `is_produced` is whether the field is in a Produce request.
-pub(crate) fn write_field(node: &[TapeEvent], is_produced: bool, out: &mut String) {
+pub fn write_field(node: &[TapeEvent], is_produced: bool, out: &mut String) {
     let Some((&TapeEvent::Open { len, prefix, .. }, mut rest)) = node.split_first() else {
         return;
     };

@@ -6,7 +6,7 @@ use super::context::SummaryContext;
 use super::errors::write_errors;
 use super::partitions::PartitionFields;
 use super::{endpoint, feature, phrases};
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::*;
 use crate::schema::values::{UPGRADE_TYPES, ValueNames};
 use crate::util::text::write_text;

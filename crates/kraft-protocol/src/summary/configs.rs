@@ -2,7 +2,7 @@
 
 use super::errors::write_errors;
 use super::phrases;
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::*;
 use crate::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, ValueNames};
 

@@ -1,7 +1,7 @@
 //! The data from other messages that a summary may use.
 
-use crate::bytes::tape::FoundValue;
-use crate::util::name::NameTable;
+use crate::bytes::FoundValue;
+use crate::util::NameTable;
 
 /// The data from other messages that the summary of a message may use.
 #[derive(Clone, Copy)]

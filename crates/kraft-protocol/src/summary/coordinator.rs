@@ -6,10 +6,10 @@ use std::fmt::Write;
 
 use super::partition_sets::write_partitions_of;
 use super::phrases::{self, write_short};
-use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
+use crate::bytes::{FieldValue, StructView, TapeEvent};
 use crate::decode::records::RECORD_VALUE;
 use crate::schema::{CoordinatorRecordType, CoordinatorTopic, FieldSpec, FieldType, MessageSpec};
-use crate::util::name::NameTable;
+use crate::util::NameTable;
 use crate::util::text::write_number;
 
 /// How a field appears in a summary.

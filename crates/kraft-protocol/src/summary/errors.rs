@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::phrases::write_short;
-use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
+use crate::bytes::{FieldValue, StructView, TapeEvent};
 use crate::schema::errors::{ErrorCodeField, error_codes};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, FieldSpec, FieldType, MessageSpec};

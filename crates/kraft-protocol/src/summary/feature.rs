@@ -1,7 +1,6 @@
 //! Formats feature levels, in the same way for all summaries.
 
-use crate::schema::feature::METADATA_VERSION;
-use crate::schema::values;
+use crate::schema::{METADATA_VERSION, values};
 use crate::util::text::{write_number, write_text};
 
 /// Writes a feature with its level or range of levels: `group.version 1`. For `metadata.version`, the Kafka releases

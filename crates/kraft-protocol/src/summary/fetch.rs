@@ -7,7 +7,7 @@ use super::context::SummaryContext;
 use super::errors::write_errors;
 use super::partitions::{PartitionFields, PartitionList, tally_of};
 use super::{phrases, records};
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::{
     FETCH_REQUEST as REQUEST, FETCH_RESPONSE as RESPONSE, FETCH_SNAPSHOT_REQUEST as SNAPSHOT_REQUEST,
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT_RESPONSE,

@@ -6,10 +6,10 @@ use super::errors::{write_error_name, write_errors};
 use super::partition_sets::write_partitions_of;
 use super::phrases::{self, write_id, write_short};
 use super::{endpoint, feature};
-use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
+use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, FieldSpec, FieldStyle, FieldType, MessageSpec};
-use crate::util::name::NameTable;
+use crate::util::NameTable;
 use crate::util::text::{bytes_equal, write_number, write_text};
 
 /// The top-level fields that identify a message, each with the label before its value.

@@ -9,7 +9,7 @@ use super::context::SummaryContext;
 use super::errors::write_errors;
 use super::partition_sets::PartitionSet;
 use super::phrases::{self, write_member, write_named};
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::{
     CONSUMER_GROUP_HEARTBEAT_REQUEST as CONSUMER_REQUEST, CONSUMER_GROUP_HEARTBEAT_RESPONSE as CONSUMER_RESPONSE,
     SHARE_GROUP_HEARTBEAT_REQUEST as SHARE_REQUEST, SHARE_GROUP_HEARTBEAT_RESPONSE as SHARE_RESPONSE,

@@ -5,11 +5,11 @@ use super::errors::write_errors;
 use super::partition_sets::PartitionSet;
 use super::phrases::{self, write_member, write_member_id, write_named, write_short};
 use super::{endpoint, generic};
-use crate::bytes::tape::StructView;
-use crate::decode::find_coordinator::requested_keys;
+use crate::bytes::StructView;
+use crate::decode::requested_keys;
 use crate::schema::MessageSpec;
 use crate::schema::messages::*;
-use crate::util::name::NameTable;
+use crate::util::NameTable;
 
 const ASSIGNED: PartitionSet = PartitionSet {
     topics: CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions"),

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::errors::write_error;
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as REQUEST, BROKER_HEARTBEAT_RESPONSE as RESPONSE};
 
 const BROKER_ID: u16 = REQUEST.ord("BrokerId");

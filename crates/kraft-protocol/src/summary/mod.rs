@@ -3,42 +3,44 @@
 //! [`generic`] works for every message and struct. Where its result is not good enough, a specific function replaces
 //! it.
 
-pub(crate) mod batches;
-pub(crate) mod cluster;
-pub(crate) mod configs;
+pub mod batches;
+mod cluster;
+mod configs;
 mod context;
-pub(crate) mod coordinator;
+mod coordinator;
 mod endpoint;
-pub(crate) mod errors;
-pub(crate) mod feature;
-pub(crate) mod fetch;
+mod errors;
+mod feature;
+mod fetch;
 pub mod generic;
 mod group_heartbeats;
-pub(crate) mod groups;
-pub(crate) mod heartbeat;
+mod groups;
+mod heartbeat;
 mod offsets;
 mod partition_sets;
-pub(crate) mod partitions;
-pub(crate) mod phrases;
+mod partitions;
+mod phrases;
 mod produce;
-pub(crate) mod quorum;
-pub(crate) mod quotas;
+mod quorum;
+mod quotas;
 pub mod records;
-pub(crate) mod registration;
-pub(crate) mod sasl;
+mod registration;
+pub mod sasl;
 mod share;
-pub(crate) mod topics;
+mod topics;
 mod transactions;
-pub(crate) mod versions;
+mod versions;
+
+pub use context::{SentRecords, SummaryContext};
+pub use phrases::METADATA_TOPIC;
 
 use std::fmt::Write;
 
-pub use self::context::{SentRecords, SummaryContext};
-use crate::bytes::tape::{FieldId, FoundValue, StructView};
+use crate::bytes::{FieldId, FoundValue, StructView};
 use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, FieldSpec, FieldStyle, MessageSpec};
-use crate::util::name::NameTable;
+use crate::util::NameTable;
 use crate::util::text::write_number;
 
 /// Appends a short summary of a message or struct to a string.
@@ -235,7 +237,7 @@ pub fn write_message_summary(
 }
 
 /// Writes `, throttled for 1072 ms` if the broker asks the client to pause because of a quota.
-pub(crate) fn write_throttle(message: &MessageSpec, view: &StructView, out: &mut String) {
+pub fn write_throttle(message: &MessageSpec, view: &StructView, out: &mut String) {
     let Some(ord) = schema::throttle_time_ord(message) else {
         return;
     };
@@ -281,12 +283,12 @@ pub(crate) fn write_struct_summary(
 }
 
 /// Whether a numeric field needs an explanation that Wireshark's value strings cannot provide.
-pub(crate) fn needs_explanation(field: &FieldSpec) -> bool {
+pub fn needs_explanation(field: &FieldSpec) -> bool {
     matches!(field.names, ValueNames::Special(_)) || matches!(field.style, FieldStyle::Time | FieldStyle::Operations)
 }
 
 /// Writes the meaning of a number in parentheses, if it has one: ` (2023-11-14 22:13:20.000 UTC)`.
-pub(crate) fn write_explanation(field: &FieldSpec, number: i64, out: &mut String) {
+pub fn write_explanation(field: &FieldSpec, number: i64, out: &mut String) {
     if let Some(name) = field.names.name_of(number) {
         out.extend([" (", name, ")"]);
         return;

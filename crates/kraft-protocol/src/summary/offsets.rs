@@ -6,7 +6,7 @@ use super::generic;
 use super::partition_sets::write_partitions_of;
 use super::partitions::{PartitionFields, topic_name};
 use super::phrases::{self, write_member, write_named};
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::*;
 use crate::schema::{self, MessageSpec};
 use crate::util::text::write_number;

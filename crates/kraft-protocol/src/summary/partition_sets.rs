@@ -3,10 +3,10 @@
 use smallvec::SmallVec;
 
 use super::phrases::{write_and_more, write_short, write_topic};
-use crate::bytes::tape::{FieldId, StructView, TapeEvent};
-use crate::schema;
-use crate::schema::subject::{FieldSubject, subject_of};
-use crate::util::name::NameTable;
+use crate::bytes::{FieldId, StructView, TapeEvent};
+use crate::schema::subject::subject_of;
+use crate::schema::{self, FieldSubject};
+use crate::util::NameTable;
 use crate::util::text::write_number;
 
 /// The maximum number of ranges that are listed for one topic.

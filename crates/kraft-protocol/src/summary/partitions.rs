@@ -2,10 +2,10 @@
 
 use super::generic::write_partition;
 use super::phrases;
-use crate::bytes::tape::{FoundValue, StructView};
+use crate::bytes::{FoundValue, StructView};
 use crate::decode::records::RecordTally;
 use crate::schema::MessageSpec;
-use crate::util::name::NameTable;
+use crate::util::NameTable;
 
 /// The ordinals of the topic and partition fields in a message.
 pub(crate) struct PartitionFields {

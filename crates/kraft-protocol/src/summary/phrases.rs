@@ -1,11 +1,11 @@
 //! Phrases that many summaries share.
 
-use crate::bytes::tape::{FoundValue, StructView};
-use crate::util::name::NameTable;
+use crate::bytes::{FoundValue, StructView};
+use crate::util::NameTable;
 use crate::util::text::{self, kafka_uuid, write_text};
 
 /// The name of the metadata log's topic.
-pub(crate) const METADATA_TOPIC: &str = "__cluster_metadata";
+pub const METADATA_TOPIC: &str = "__cluster_metadata";
 /// The reserved id of the metadata log's topic (Kafka's `Uuid.METADATA_TOPIC_ID`).
 pub(crate) const METADATA_TOPIC_ID: [u8; 16] = 1u128.to_be_bytes();
 

@@ -5,7 +5,7 @@ use super::context::{SentRecords, SummaryContext};
 use super::errors::write_errors;
 use super::partitions::{PartitionFields, PartitionList, PartitionView};
 use super::phrases;
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::decode::records::OffsetRange;
 use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
 use crate::schema::values::{ACKS, ValueNames};

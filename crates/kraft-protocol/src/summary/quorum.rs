@@ -7,7 +7,7 @@ use super::errors::write_errors;
 use super::partitions::PartitionFields;
 use super::phrases::write_id;
 use super::{endpoint, feature, phrases};
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::*;
 use crate::util::text::write_number;
 

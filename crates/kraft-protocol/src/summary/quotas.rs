@@ -2,7 +2,7 @@
 
 use super::errors::write_error;
 use super::generic::write_entity;
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::*;
 
 /// Writes the entities of an entry, given the ordinals of their array, type and name.

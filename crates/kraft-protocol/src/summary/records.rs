@@ -5,13 +5,12 @@ use std::fmt::Write;
 use super::batches::{EntryContent, LEGACY_MESSAGE, batch_offsets, write_offsets};
 use super::phrases::{self, write_short};
 use super::{coordinator, feature, generic};
-use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent, node_events};
+use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent, node_events};
 use crate::decode::records::{CONTROL_RECORD, METADATA_RECORD, OFFSET_DELTA, RECORD_BATCH};
-use crate::schema::acl::AclFields;
 use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
-use crate::schema::{self, CoordinatorTopic, MessageSpec};
-use crate::util::name::NameTable;
+use crate::schema::{self, AclFields, CoordinatorTopic, MessageSpec};
+use crate::util::NameTable;
 use crate::util::text::{kafka_uuid, write_number, write_text};
 
 const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
@@ -298,7 +297,7 @@ fn write_key_and_value(view: &StructView, key: u16, value: u16, out: &mut String
 }
 
 /// The bytes as a string. Returns `None` unless they are printable UTF-8.
-pub(crate) fn as_printable_text(bytes: &[u8]) -> Option<&str> {
+pub fn as_printable_text(bytes: &[u8]) -> Option<&str> {
     std::str::from_utf8(bytes).ok().filter(|text| is_printable(text))
 }
 
@@ -307,7 +306,7 @@ fn is_printable(text: &str) -> bool {
 }
 
 /// Up to 100 bytes as a string. Returns `None` if they are empty or not printable UTF-8.
-pub(crate) fn printable_prefix(bytes: &[u8]) -> Option<&str> {
+pub fn printable_prefix(bytes: &[u8]) -> Option<&str> {
     // The limit may be in the middle of a character.
     let prefix = &bytes[..bytes.len().min(MAX_TEXT_LENGTH)];
     let text = match std::str::from_utf8(prefix) {

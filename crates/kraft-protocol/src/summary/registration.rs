@@ -2,7 +2,7 @@
 
 use super::errors::write_error;
 use super::{endpoint, feature};
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::{BROKER_REGISTRATION_REQUEST as REQUEST, BROKER_REGISTRATION_RESPONSE as RESPONSE};
 use crate::util::text::{write_number, write_text};
 

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::errors::write_error;
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::decode::sasl::{TokenInfo, token_info};
 use crate::schema::messages::{
     SASL_AUTHENTICATE_REQUEST as REQUEST, SASL_AUTHENTICATE_RESPONSE as RESPONSE, SASL_HANDSHAKE_REQUEST,
@@ -65,7 +65,7 @@ pub(crate) fn authenticate_response(response: &StructView, out: &mut String) {
 }
 
 /// Writes the user name or the error in a SASL token. Secrets are never written.
-pub(crate) fn write_token_claims(token: &[u8], out: &mut String) {
+pub fn write_token_claims(token: &[u8], out: &mut String) {
     let (prefix, text) = match token_info(token) {
         Some(TokenInfo::User(name)) => (", user ", name),
         Some(TokenInfo::Error(error)) => (", error ", error),

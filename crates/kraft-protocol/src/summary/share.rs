@@ -6,7 +6,7 @@ use super::errors::write_errors;
 use super::fetch::FetchedFields;
 use super::partitions::{PartitionFields, PartitionView};
 use super::phrases::{self, write_member, write_named};
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::decode::records::OffsetRange;
 use crate::schema::MessageSpec;
 use crate::schema::messages::{SHARE_ACKNOWLEDGE_REQUEST, SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE as RESPONSE};

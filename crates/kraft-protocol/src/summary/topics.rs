@@ -6,7 +6,7 @@ use super::context::SummaryContext;
 use super::errors::{write_error, write_errors};
 use super::partitions::write_topics;
 use super::{endpoint, phrases};
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::*;
 
 /// Summarizes a CreateTopics request: `, orders (3 partitions, replication 2) and 2 more topics, validate only`.

@@ -2,7 +2,7 @@
 
 use super::context::SummaryContext;
 use super::{generic, phrases};
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::{END_TXN_REQUEST, WRITE_TXN_MARKERS_REQUEST};
 use crate::util::text::write_number;
 

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::errors::write_error;
 use super::feature;
-use crate::bytes::tape::StructView;
+use crate::bytes::StructView;
 use crate::schema::messages::{API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE};
 use crate::schema::values::ValueNames;
 use crate::util::text::write_text;
@@ -68,8 +68,7 @@ pub(crate) fn response(response: &StructView, out: &mut String) {
         return;
     }
     let mut features = response.structs(FINALIZED).take(MAX_FEATURES);
-    if let Some(feature) = features.find(|feature| feature.text(NAME) == Some(crate::schema::feature::METADATA_VERSION))
-    {
+    if let Some(feature) = features.find(|feature| feature.text(NAME) == Some(crate::schema::METADATA_VERSION)) {
         out.push_str(", ");
         finalized_feature(&feature, out);
     }

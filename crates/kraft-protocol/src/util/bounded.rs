@@ -16,7 +16,7 @@ pub struct BoundedMap<K: Eq + Hash, V, const CAPACITY: usize> {
 
 /// A [`BoundedMap`] whose evictions are not reported, because they hide no problem: only recent entries matter, later
 /// traffic restores them, or the code that reads the map allows for their loss.
-pub(crate) type Cache<K, V, const CAPACITY: usize> = BoundedMap<K, V, CAPACITY>;
+pub type Cache<K, V, const CAPACITY: usize> = BoundedMap<K, V, CAPACITY>;
 
 impl<K: Eq + Hash, V, const CAPACITY: usize> Default for BoundedMap<K, V, CAPACITY> {
     fn default() -> Self {
@@ -29,22 +29,22 @@ impl<K: Eq + Hash, V, const CAPACITY: usize> Default for BoundedMap<K, V, CAPACI
 
 impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
     /// Returns the value of `key`. Reading does not protect an entry from eviction.
-    pub(crate) fn get(&self, key: &K) -> Option<&V> {
+    pub fn get(&self, key: &K) -> Option<&V> {
         self.entries.get(key)
     }
 
     /// Returns the value of `key` for modification, and marks the entry as the most recently modified.
-    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+    pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.entries.to_back(key)
     }
 
     /// Like [`get_mut`](Self::get_mut), but the entry keeps its place in the order.
-    pub(crate) fn peek_mut(&mut self, key: &K) -> Option<&mut V> {
+    pub fn peek_mut(&mut self, key: &K) -> Option<&mut V> {
         self.entries.get_mut(key)
     }
 
     /// Returns the value of `key` for modification, inserting `make_value()` if there is none. May evict an entry.
-    pub(crate) fn get_or_insert_with(&mut self, key: K, make_value: impl FnOnce() -> V) -> &mut V {
+    pub fn get_or_insert_with(&mut self, key: K, make_value: impl FnOnce() -> V) -> &mut V {
         self.evict_if_full(&key);
         match self.entries.raw_entry_mut().from_key(&key) {
             RawEntryMut::Occupied(mut entry) => {
@@ -67,19 +67,19 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
     }
 
     /// Sets the value of `key`. Returns the entry that was evicted for it, if any.
-    pub(crate) fn insert(&mut self, key: K, value: V) -> Option<(K, V)> {
+    pub fn insert(&mut self, key: K, value: V) -> Option<(K, V)> {
         let evicted = self.evict_if_full(&key);
         self.entries.insert(key, value);
         evicted
     }
 
     /// Whether inserting `key` would evict nothing.
-    pub(crate) fn has_room_for(&self, key: &K) -> bool {
+    pub fn has_room_for(&self, key: &K) -> bool {
         self.entries.len() < CAPACITY || self.entries.contains_key(key)
     }
 
     /// Evicts and returns the least recently modified entry if inserting `key` would exceed the capacity.
-    pub(crate) fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
+    pub fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
         if self.has_room_for(key) {
             return None;
         }
@@ -88,19 +88,19 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
     }
 
     /// Removes `key` and returns its value. A removal does not count as an eviction.
-    pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
+    pub fn remove(&mut self, key: &K) -> Option<V> {
         self.entries.remove(key)
     }
 
     /// Removes the entries for which `keep` is false, and returns their number. They do not count as evictions.
-    pub(crate) fn retain(&mut self, mut keep: impl FnMut(K, &V) -> bool) -> u64 {
+    pub fn retain(&mut self, mut keep: impl FnMut(K, &V) -> bool) -> u64 {
         let before = self.entries.len();
         self.entries.retain(|key, value| keep(*key, value));
         (before - self.entries.len()) as u64
     }
 
     /// Removes all entries. That does not count as an eviction either.
-    pub(crate) fn clear(&mut self) {
+    pub fn clear(&mut self) {
         self.entries.clear();
     }
 
@@ -110,12 +110,12 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
     }
 
     /// Iterates over the values, from the least to the most recently modified.
-    pub(crate) fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
+    pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
         self.entries.values()
     }
 
     /// Moves each entry to `new_key(key)`, if that differs. If the new key has an entry, `merge` adds the moved one to it.
-    pub(crate) fn merge_keys(&mut self, new_key: impl Fn(K) -> K, merge: impl Fn(&mut V, V)) {
+    pub fn merge_keys(&mut self, new_key: impl Fn(K) -> K, merge: impl Fn(&mut V, V)) {
         let keys = self.entries.keys().copied();
         let outdated: Vec<K> = keys.filter(|key| new_key(*key) != *key).collect();
         for key in outdated {
@@ -128,17 +128,17 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
     }
 
     /// Iterates over the values for modification. The entries keep their places in the order.
-    pub(crate) fn peek_all_mut(&mut self) -> impl Iterator<Item = &mut V> {
+    pub fn peek_all_mut(&mut self) -> impl Iterator<Item = &mut V> {
         self.entries.values_mut()
     }
 
     /// The number of entries.
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.entries.len()
     }
 
     /// Whether the map has no entries.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 

@@ -5,11 +5,11 @@ use std::cell::Cell;
 /// Remembers where the last search ended. Wireshark reads frames in order, so the next search nearly always ends at the
 /// same index or the next one. A binary search would touch memory all over the list.
 #[derive(Debug, Default)]
-pub(crate) struct SearchCursor(Cell<usize>);
+pub struct SearchCursor(Cell<usize>);
 
 impl SearchCursor {
     /// Returns the number of leading entries for which `is_before` is true, like [`slice::partition_point`].
-    pub(crate) fn partition_point<T>(&self, list: &[T], is_before: impl Fn(&T) -> bool) -> usize {
+    pub fn partition_point<T>(&self, list: &[T], is_before: impl Fn(&T) -> bool) -> usize {
         let is_partition_point = |index: usize| {
             if list.get(index).is_some_and(&is_before) {
                 return false;

@@ -1,11 +1,21 @@
 //! Building blocks that know no Kafka message: time, interned names, references to PDUs, and bounded collections.
 
-pub(crate) mod bounded;
-pub(crate) mod cursor;
-pub mod name;
-pub(crate) mod numbered;
-pub mod pdu;
-pub(crate) mod ranges;
-pub(crate) mod series;
+mod bounded;
+mod cursor;
+mod name;
+mod numbered;
+mod pdu;
+mod ranges;
+mod series;
 pub mod text;
-pub mod time;
+mod time;
+
+pub use bounded::{BoundedMap, Cache};
+pub use cursor::SearchCursor;
+pub use name::namespace::NameOrigin;
+pub use name::{Endpoint, Name, NameKind, NameTable, RedactableText, TextSink, is_loopback, truncate_name};
+pub use numbered::NumberedList;
+pub use pdu::{ConnectionId, Direction, FindingId, FrameRef, PduId, PduRef};
+pub use ranges::OffsetRanges;
+pub use series::{MAX_INTERVALS, MIN_STEP, Mergeable, StateSummary, TimeGrid, TimeSeries, merge_into};
+pub use time::{TimeDelta, Timestamp};

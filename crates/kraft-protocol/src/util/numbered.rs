@@ -9,7 +9,7 @@ const MAX_RESERVED: usize = 16_384;
 /// any packet again. The offline reader [retains](NumberedList::retain) only those that it still needs; their numbers
 /// do not change.
 #[derive(Debug)]
-pub(crate) struct NumberedList<T> {
+pub struct NumberedList<T> {
     /// The values that survived the last `retain`, sorted by number.
     retained: Vec<(u32, T)>,
     /// The result of the last search in `retained`. One packet looks up its connection dozens of times.
@@ -33,24 +33,24 @@ impl<T> Default for NumberedList<T> {
 
 impl<T> NumberedList<T> {
     /// The number that the next value will get.
-    pub(crate) fn next_number(&self) -> u32 {
+    pub fn next_number(&self) -> u32 {
         self.first_recent + self.recent.len() as u32
     }
 
     /// The number of values that are kept.
-    pub(crate) fn len(&self) -> usize {
+    pub fn kept_count(&self) -> usize {
         self.retained.len() + self.recent.len()
     }
 
     /// Adds a value, and returns its number.
-    pub(crate) fn push(&mut self, value: T) -> u32 {
+    pub fn push(&mut self, value: T) -> u32 {
         self.recent.push(value);
         self.next_number() - 1
     }
 
     /// Returns the value with this number, or `None` if it was dropped or never existed.
     #[inline]
-    pub(crate) fn get(&self, number: u32) -> Option<&T> {
+    pub fn get(&self, number: u32) -> Option<&T> {
         // A number below `first_recent` wraps around to an index that is out of range.
         if let Some(value) = self.recent.get(number.wrapping_sub(self.first_recent) as usize) {
             return Some(value);
@@ -61,7 +61,7 @@ impl<T> NumberedList<T> {
 
     /// Returns the value with this number for modification, or `None` if it was dropped or never existed.
     #[inline]
-    pub(crate) fn get_mut(&mut self, number: u32) -> Option<&mut T> {
+    pub fn get_mut(&mut self, number: u32) -> Option<&mut T> {
         if let Some(index) = number.checked_sub(self.first_recent) {
             return self.recent.get_mut(index as usize);
         }
@@ -84,18 +84,18 @@ impl<T> NumberedList<T> {
     }
 
     /// All values, in the order of their numbers.
-    pub(crate) fn values(&self) -> impl Iterator<Item = &T> {
+    pub fn values(&self) -> impl Iterator<Item = &T> {
         self.retained.iter().map(|(_, value)| value).chain(&self.recent)
     }
 
     /// All values with their numbers, in order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (u32, &T)> {
+    pub fn iter(&self) -> impl Iterator<Item = (u32, &T)> {
         let retained = self.retained.iter().map(|(number, value)| (*number, value));
         retained.chain((self.first_recent..).zip(&self.recent))
     }
 
     /// Drops the values for which `keep` returns false.
-    pub(crate) fn retain(&mut self, mut keep: impl FnMut(u32, &mut T) -> bool) {
+    pub fn retain(&mut self, mut keep: impl FnMut(u32, &mut T) -> bool) {
         let next_number = self.next_number();
         self.retained.retain_mut(|(number, value)| keep(*number, value));
         // Doubling the capacity would waste too much memory: a TCP stream has some hundred bytes.

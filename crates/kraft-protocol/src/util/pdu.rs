@@ -22,22 +22,23 @@ pub struct FrameRef {
 /// A reference to a PDU that includes its frame and time, because the PDU may have been dropped by the time that a rule
 /// cites it as evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PduRef {
-    pub(crate) pdu: PduId,
+pub struct PduRef {
+    /// The number of the PDU in the capture.
+    pub pdu: PduId,
     /// The number of the frame that completes the PDU.
-    pub(crate) frame: u32,
+    pub frame: u32,
     /// The capture time of that frame.
-    pub(crate) time: Timestamp,
+    pub time: Timestamp,
 }
 
 impl PduRef {
     /// Refers to a PDU that the given frame completes.
-    pub(crate) const fn new(pdu: PduId, FrameRef { frame, time }: FrameRef) -> PduRef {
+    pub const fn new(pdu: PduId, FrameRef { frame, time }: FrameRef) -> PduRef {
         PduRef { pdu, frame, time }
     }
 
     /// The frame that completes the PDU.
-    pub(crate) const fn frame_ref(self) -> FrameRef {
+    pub const fn frame_ref(self) -> FrameRef {
         FrameRef {
             frame: self.frame,
             time: self.time,
@@ -56,4 +57,4 @@ pub enum Direction {
 
 /// The number of a finding in this capture. The state keeps those of protocol violations, for the symptoms that follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FindingId(pub(crate) u32);
+pub struct FindingId(pub u32);

@@ -9,7 +9,7 @@ const MAX_RANGES: usize = 16;
 
 /// A set of offsets.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct OffsetRanges {
+pub struct OffsetRanges {
     /// In ascending order, and neither overlapping nor adjacent.
     ranges: SmallVec<[Range<i64>; 1]>,
     /// The end of the ranges that had to be forgotten. Nothing is known about the offsets before it.
@@ -18,7 +18,7 @@ pub(crate) struct OffsetRanges {
 
 impl OffsetRanges {
     /// The number of offsets in `range` that the set has. Returns `None` if that is no longer known.
-    pub(crate) fn overlap(&self, range: &Range<i64>) -> Option<u64> {
+    pub fn overlap(&self, range: &Range<i64>) -> Option<u64> {
         if self.forgotten_until.is_some_and(|end| range.start < end) {
             return None;
         }
@@ -33,7 +33,7 @@ impl OffsetRanges {
     }
 
     /// Adds the offsets in `range`.
-    pub(crate) fn insert(&mut self, mut range: Range<i64>) {
+    pub fn insert(&mut self, mut range: Range<i64>) {
         if range.is_empty() {
             return;
         }
@@ -52,7 +52,7 @@ impl OffsetRanges {
     }
 
     /// The offset after the highest one in the set. Returns `None` if the set is empty.
-    pub(crate) fn end(&self) -> Option<i64> {
+    pub fn end(&self) -> Option<i64> {
         self.ranges.last().map(|range| range.end)
     }
 }

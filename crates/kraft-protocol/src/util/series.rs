@@ -5,18 +5,18 @@ use std::collections::VecDeque;
 use super::time::{TimeDelta, Timestamp};
 
 /// The maximum number of intervals in a series.
-pub(crate) const MAX_INTERVALS: usize = 256;
+pub const MAX_INTERVALS: usize = 256;
 /// The length of the shortest interval. Repeated doubling gives whole seconds.
-pub(crate) const MIN_STEP: TimeDelta = TimeDelta::from_millis(125);
+pub const MIN_STEP: TimeDelta = TimeDelta::from_millis(125);
 
 /// A value that can be aggregated over an interval.
-pub(crate) trait Mergeable: Copy {
+pub trait Mergeable: Copy {
     /// Combines this value with a later one from the same interval.
     fn merge(self, later: Self) -> Self;
 }
 
 /// Merges a value into an interval, which may still be empty.
-pub(crate) fn merge_into<T: Mergeable>(interval: &mut Option<T>, later: T) {
+pub fn merge_into<T: Mergeable>(interval: &mut Option<T>, later: T) {
     *interval = match *interval {
         Some(earlier) => Some(earlier.merge(later)),
         None => Some(later),
@@ -25,16 +25,16 @@ pub(crate) fn merge_into<T: Mergeable>(interval: &mut Option<T>, later: T) {
 
 /// The states that something went through within one interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct StateSummary<S> {
+pub struct StateSummary<S> {
     /// The greatest state. Charts show it, however briefly it lasted.
-    pub(crate) max: S,
+    pub max: S,
     /// The state at the end of the interval.
-    pub(crate) last: S,
+    pub last: S,
 }
 
 impl<S: Copy> StateSummary<S> {
     /// The summary of a single state.
-    pub(crate) const fn new(state: S) -> StateSummary<S> {
+    pub const fn new(state: S) -> StateSummary<S> {
         StateSummary {
             max: state,
             last: state,
@@ -54,19 +54,19 @@ impl<S: Copy + Ord> Mergeable for StateSummary<S> {
 /// Consecutive intervals of equal length. They are aligned to multiples of that length since the Unix epoch, so the
 /// intervals of two grids never overlap partially.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TimeGrid {
+pub struct TimeGrid {
     /// The length of an interval.
-    pub(crate) step: TimeDelta,
+    pub step: TimeDelta,
     /// The start of the first interval, in steps since the Unix epoch.
     first: i64,
     /// The number of intervals.
-    pub(crate) len: usize,
+    pub len: usize,
 }
 
 impl TimeGrid {
     /// Returns the finest grid with at most `max_len` intervals that covers both times, which may be in either order.
     /// Its step is `min_step` times a power of two.
-    pub(crate) fn covering(one: Timestamp, other: Timestamp, min_step: TimeDelta, max_len: usize) -> TimeGrid {
+    pub fn covering(one: Timestamp, other: Timestamp, min_step: TimeDelta, max_len: usize) -> TimeGrid {
         let start = one.min(other);
         let end = one.max(other);
         let mut step = min_step;
@@ -85,7 +85,7 @@ impl TimeGrid {
     }
 
     /// The start of the interval with this index.
-    pub(crate) fn start_of(self, index: usize) -> Timestamp {
+    pub fn start_of(self, index: usize) -> Timestamp {
         let since_epoch = self.step * (self.first + index as i64);
         Timestamp(since_epoch.0)
     }
@@ -99,7 +99,7 @@ impl TimeGrid {
 
 /// Values aggregated by interval. The series has at most [`MAX_INTERVALS`] intervals, some of which may be empty.
 #[derive(Clone, Debug)]
-pub(crate) struct TimeSeries<T> {
+pub struct TimeSeries<T> {
     grid: TimeGrid,
     values: VecDeque<Option<T>>,
 }
@@ -119,7 +119,7 @@ impl<T> Default for TimeSeries<T> {
 
 impl<T: Mergeable> TimeSeries<T> {
     /// Merges a value into the interval that contains `time`. Times may come in any order.
-    pub(crate) fn add(&mut self, time: Timestamp, value: T) {
+    pub fn add(&mut self, time: Timestamp, value: T) {
         let index = match self.grid.index_of(time) {
             Some(index) => index,
             None => self.grow_to_cover(time),
@@ -128,7 +128,7 @@ impl<T: Mergeable> TimeSeries<T> {
     }
 
     /// Whether the interval that contains `time` has a value.
-    pub(crate) fn has_value_at(&self, time: Timestamp) -> bool {
+    pub fn has_value_at(&self, time: Timestamp) -> bool {
         self.grid
             .index_of(time)
             .is_some_and(|index| self.values[index].is_some())
@@ -154,7 +154,7 @@ impl<T: Mergeable> TimeSeries<T> {
     }
 
     /// Aggregates the values by the intervals of another grid. Values outside it go into its first or last interval.
-    pub(crate) fn resample(&self, grid: TimeGrid) -> Vec<Option<T>> {
+    pub fn resample(&self, grid: TimeGrid) -> Vec<Option<T>> {
         let mut resampled = vec![None; grid.len];
         for (index, value) in self.values.iter().enumerate() {
             let Some(value) = *value else { continue };

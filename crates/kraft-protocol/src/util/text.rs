@@ -21,7 +21,7 @@ pub(crate) const fn bytes_equal(a: &[u8], b: &[u8]) -> bool {
 /// Appends text from the wire in a form that is safe to display. Control characters become their visible pictures
 /// (U+2400 and following), because a terminal would execute them. Invalid UTF-8, and characters that break a line or
 /// change its direction, become U+FFFD.
-pub(crate) fn write_text(bytes: &[u8], out: &mut String) {
+pub fn write_text(bytes: &[u8], out: &mut String) {
     match std::str::from_utf8(bytes) {
         Ok(text) if is_printable_ascii(text) => out.push_str(text),
         _ => write_escaped_text(bytes, out),
@@ -29,12 +29,12 @@ pub(crate) fn write_text(bytes: &[u8], out: &mut String) {
 }
 
 /// Whether [`write_text`] leaves a text as it is.
-pub(crate) fn is_safe_to_print(text: &str) -> bool {
+pub fn is_safe_to_print(text: &str) -> bool {
     is_printable_ascii(text) || !text.contains(is_display_control)
 }
 
 /// Whether a character controls how text is shown, or is invisible.
-pub(crate) fn is_display_control(c: char) -> bool {
+pub fn is_display_control(c: char) -> bool {
     escape_char(c) != c
 }
 
@@ -46,12 +46,12 @@ fn is_printable_ascii(text: &str) -> bool {
 
 /// Whether bytes can be a client id. In a damaged request, the client id may extend into the following bytes, which may
 /// be secret.
-pub(crate) fn is_plausible_name(bytes: &[u8]) -> bool {
+pub fn is_plausible_name(bytes: &[u8]) -> bool {
     !bytes.iter().any(u8::is_ascii_control)
 }
 
 /// Returns at most `max_len` bytes from the start of `text`, without cutting a UTF-8 character.
-pub(crate) fn truncate_utf8(text: &[u8], max_len: usize) -> &[u8] {
+pub fn truncate_utf8(text: &[u8], max_len: usize) -> &[u8] {
     let is_continuation_byte = |byte: &u8| byte & 0xc0 == 0x80;
     let mut end = max_len.min(text.len());
     while end > 0 && text.get(end).is_some_and(is_continuation_byte) {
@@ -70,7 +70,7 @@ fn write_escaped_text(bytes: &[u8], out: &mut String) {
 }
 
 /// Appends an integer in decimal, without the overhead of `write!`.
-pub(crate) fn write_number(number: impl itoa::Integer, out: &mut String) {
+pub fn write_number(number: impl itoa::Integer, out: &mut String) {
     out.push_str(itoa::Buffer::new().format(number));
 }
 

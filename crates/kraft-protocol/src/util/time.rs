@@ -18,7 +18,8 @@ pub struct TimeDelta(pub i64);
 
 impl Timestamp {
     /// The earliest representable time.
-    pub(crate) const MIN: Timestamp = Timestamp(i64::MIN);
+    #[doc(hidden)]
+    pub const MIN: Timestamp = Timestamp(i64::MIN);
 
     /// Converts milliseconds since the Unix epoch, the unit of Kafka's timestamps.
     pub const fn from_millis(millis: i64) -> Timestamp {
@@ -31,16 +32,19 @@ impl Timestamp {
     }
 
     /// The date and the time of day, in UTC.
-    pub(crate) fn date_time(self) -> time::OffsetDateTime {
+    #[doc(hidden)]
+    pub fn date_time(self) -> time::OffsetDateTime {
         time::OffsetDateTime::UNIX_EPOCH + time::Duration::nanoseconds(self.0)
     }
 }
 
 impl TimeDelta {
     /// A duration of zero.
-    pub(crate) const ZERO: TimeDelta = TimeDelta(0);
+    #[doc(hidden)]
+    pub const ZERO: TimeDelta = TimeDelta(0);
     /// The longest representable duration.
-    pub(crate) const MAX: TimeDelta = TimeDelta(i64::MAX);
+    #[doc(hidden)]
+    pub const MAX: TimeDelta = TimeDelta(i64::MAX);
 
     /// A duration of `secs` seconds.
     pub const fn from_secs(secs: i64) -> TimeDelta {
@@ -53,17 +57,20 @@ impl TimeDelta {
     }
 
     /// The duration without its sign.
-    pub(crate) const fn abs(self) -> TimeDelta {
+    #[doc(hidden)]
+    pub const fn abs(self) -> TimeDelta {
         TimeDelta(self.0.saturating_abs())
     }
 
     /// The duration in milliseconds, rounded to the nearest.
-    pub(crate) fn rounded_millis(self) -> i32 {
+    #[doc(hidden)]
+    pub fn rounded_millis(self) -> i32 {
         (self.0 as f64 / NANOS_PER_MILLI as f64).round() as i32
     }
 
     /// This duration as a rounded percentage of `whole`, or 0 if `whole` is not positive.
-    pub(crate) fn percent_of(self, whole: TimeDelta) -> i64 {
+    #[doc(hidden)]
+    pub fn percent_of(self, whole: TimeDelta) -> i64 {
         if whole > TimeDelta::ZERO {
             (self.0 as f64 * 100.0 / whole.0 as f64).round() as i64
         } else {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use kraft::internals::decode::avro::{AvroDecoder, AvroPath, MAX_PATH_LEN};
+use kraft_protocol::decode::avro::{AvroDecoder, AvroPath, MAX_PATH_LEN};
 use serde_json::{Value as Json, json};
 
 use crate::support::avro::{bytes, long, prefixed, record};

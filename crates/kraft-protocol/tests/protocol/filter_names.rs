@@ -8,7 +8,7 @@ use std::env;
 use std::fs;
 use std::path::PathBuf;
 
-use kraft::internals::schema::{FILTERS, FilterType};
+use kraft_protocol::schema::{FILTERS, FilterType};
 
 #[test]
 fn every_name_keeps_its_type() {
@@ -83,5 +83,5 @@ fn type_of(filter_type: FilterType) -> String {
 }
 
 fn file() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("crates/kraft-protocol/src/schema/filter_names.txt")
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/schema/filter_names.txt")
 }

@@ -1,37 +1,37 @@
 //! Golden test: the two sample messages on the specification page of API key 62 must result in exactly the object tree on that
 //! page, including all offsets.
 
-/// The smallest legal request: all numbers are zero, all strings empty, and each array has one element (79 bytes).
-pub const REQUEST: &str = "0000004b 003e0004 00000000 0000 00 00000000 01 00000000000000000000000000000000 \
-                       02 01 01 0000 0000 00 02 01 0000 0000 00 01 00 02 00000000000000000000000000000000 \
-                       0000000000000000 00";
+use kraft_protocol::bytes::{ByteReader, Tape};
+use kraft_protocol::decode::{DecodeContext, decode_header_and_body, decode_size_prefix};
+use kraft_protocol::object_tree::{ObjectTreeBuilder, TREE_BUDGET, write_fields};
+use kraft_protocol::util::Direction;
 
-/// The smallest legal response (24 bytes).
-pub const RESPONSE: &str = "00000014 00000000 00 00000000 0000 0000000000000000 00";
+use crate::samples::{REQUEST, RESPONSE, bytes, request_tree, response_tree};
 
-pub fn bytes(hex: &str) -> Vec<u8> {
-    data_encoding::HEXLOWER
-        .decode(hex.replace(' ', "").as_bytes())
-        .expect("the samples are hex")
+/// BrokerRegistration v4.
+const API: Option<(i16, i16)> = Some((62, 4));
+
+#[test]
+fn the_request_has_the_object_tree_of_the_specification_page() {
+    assert_eq!(object_tree(Direction::Request, &bytes(REQUEST)), request_tree());
 }
 
 #[test]
-fn both_sample_messages_give_the_object_tree_of_the_specification_page() {
-    let decoded = kraft::decode(&[bytes(REQUEST), bytes(RESPONSE)].concat());
-    let trees: Vec<String> = decoded.messages.iter().map(ToString::to_string).collect();
-    assert_eq!(trees, [request_tree(), response_tree()]);
+fn the_response_has_the_object_tree_of_the_specification_page() {
+    assert_eq!(object_tree(Direction::Response, &bytes(RESPONSE)), response_tree());
 }
 
-pub fn request_tree() -> String {
-    without_descriptions(include_str!("specification/request.txt"))
-}
+fn object_tree(direction: Direction, pdu: &[u8]) -> String {
+    let mut reader = ByteReader::new(pdu, pdu.len() as u32);
+    let mut tape = Tape::new();
+    assert!(decode_size_prefix(&mut reader, &mut tape));
+    let body = decode_header_and_body(direction, API, &mut DecodeContext::default(), &mut reader, &mut tape)
+        .expect("the body should be decoded");
+    assert_eq!(tape.faults().count(), 0);
 
-pub fn response_tree() -> String {
-    without_descriptions(include_str!("specification/response.txt"))
-}
-
-/// Removes the descriptions that the page has after the offset of each field.
-fn without_descriptions(page: &str) -> String {
-    let end = |line: &str| line.find("B]").map_or(line.len(), |at| at + 2);
-    page.lines().map(|line| format!("{}\n", &line[..end(line)])).collect()
+    let fields = ObjectTreeBuilder::new(&tape, API, None, 0, TREE_BUDGET).build(pdu);
+    let name = body.message.name();
+    let mut text = format!("{name} message v{} [0x0000, {}B]\n", body.version, reader.pos());
+    write_fields(&fields, &mut String::new(), &mut text).expect("a string can be written");
+    text
 }

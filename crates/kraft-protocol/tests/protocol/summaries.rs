@@ -3,13 +3,11 @@
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::internals::bytes::reader::ByteReader;
-use kraft::internals::bytes::tape::{FoundValue, StructView, Tape, TapeEvent, node_events};
-use kraft::internals::decode::message::decode;
-use kraft::internals::schema::messages as schema;
-use kraft::internals::schema::{self as tables, FieldType, MessageSpec};
-use kraft::internals::summary::{self, SummaryContext};
-use kraft::internals::util::name::NameTable;
+use kraft_protocol::bytes::{ByteReader, FoundValue, StructView, Tape, TapeEvent, node_events};
+use kraft_protocol::decode::decode;
+use kraft_protocol::schema::{self as tables, FieldType, MessageSpec, messages as schema};
+use kraft_protocol::summary::{self, SummaryContext};
+use kraft_protocol::util::NameTable;
 use uuid::Uuid;
 
 /// The bytes of a message and their tape.

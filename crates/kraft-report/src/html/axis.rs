@@ -1,8 +1,9 @@
 //! The time axis that the lanes and the charts share.
 
-use crate::report::Report;
-use crate::report::text::lines::TimeFormat;
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_protocol::util::{TimeDelta, Timestamp};
+
+use crate::Report;
+use crate::text::lines::TimeFormat;
 
 /// The tick intervals below one day, in seconds. Longer intervals are 1, 2, 4, ... days.
 const TICK_INTERVALS: [i64; 17] = [

@@ -6,7 +6,7 @@ use plotters::prelude::*;
 use super::axis::TimeAxis;
 use super::limits::PageLimits;
 use super::section::PageSection;
-use crate::report::timeline::{Interval, Timeline};
+use crate::timeline::{Interval, Timeline};
 
 type DrawResult<T> = Result<T, DrawingAreaErrorKind<std::io::Error>>;
 

@@ -1,15 +1,14 @@
 //! The lists of problems and notes. Each entry shows its evidence as a sequence diagram.
 
+use kraft_diagnosis::Certainty;
 use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
-use crate::diagnosis::sentence::Certainty;
-use crate::report::Report;
-use crate::report::entry::EvidenceItem;
-
-use crate::report::text::lines::TimeFormat;
-use crate::report::text::report::{EntryList, with_full_stop};
+use crate::Report;
+use crate::entry::EvidenceItem;
+use crate::text::lines::TimeFormat;
+use crate::text::report::{EntryList, with_full_stop};
 
 /// The number of entries that are expanded at first. More would push the charts far down.
 const EXPANDED_ENTRIES: usize = 5;

@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use kraft_protocol::util::Timestamp;
 use maud::{Markup, html};
 
 use super::axis::TimeAxis;
 use super::entries::{StyledList, anchor, lists};
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
-use crate::report::Report;
-use crate::report::text::lines::pluralize;
-use crate::report::timeline::{Lane, LaneSegment, LaneState};
-use crate::util::time::Timestamp;
+use crate::Report;
+use crate::text::lines::pluralize;
+use crate::timeline::{Lane, LaneSegment, LaneState};
 
 /// The number of lanes of nodes and groups that are expanded at first.
 const EXPANDED_LANES: usize = 12;

@@ -4,9 +4,9 @@ use maud::{Markup, html};
 
 use super::limits::PageLimits;
 use super::section::PageSection;
-use crate::report::Report;
-use crate::report::cell::{Cell, Cells, ColumnType};
-use crate::report::text::lines::pluralize;
+use crate::Report;
+use crate::cell::{Cell, Cells, ColumnType};
+use crate::text::lines::pluralize;
 
 const MAX_BARS: usize = 12;
 /// The share of idle time and long polls from which a bar is folded. Its other phases would be too narrow to see.
@@ -185,7 +185,7 @@ fn bar_segment(phase: &PhaseStyle, percent: i64) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::PHASES;
-    use crate::report::tables::layouts;
+    use crate::tables::layouts;
 
     #[test]
     fn each_phase_of_the_table_has_a_color() {

@@ -1,12 +1,12 @@
 //! Limits on how much of a report a page shows.
 
+use kraft_protocol::util::text::truncate_utf8;
 use maud::{Markup, html};
 
-use crate::report::cell::{Cells, ColumnType};
-use crate::report::entry::MAX_ENTRIES_SHOWN;
-use crate::report::text::lines::{pluralize, sanitize};
-use crate::report::timeline::MAX_LANES;
-use crate::util::text::truncate_utf8;
+use crate::cell::{Cells, ColumnType};
+use crate::entry::MAX_ENTRIES_SHOWN;
+use crate::text::lines::{pluralize, sanitize};
+use crate::timeline::MAX_LANES;
 
 /// The limits for one attempt to render a page. If the page gets too large, they are halved.
 #[derive(Clone, Copy, Debug)]

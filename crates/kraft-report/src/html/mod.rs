@@ -14,6 +14,7 @@ mod tables;
 use std::io;
 use std::path::Path;
 
+use kraft_state::Frontend;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use self::axis::TimeAxis;
@@ -25,7 +26,6 @@ use super::overview::MAX_OVERVIEW_ROWS;
 use super::text::lines::pluralize;
 use super::text::report::{MASKED, with_full_stop};
 use super::{EVENTS_TABLE, Report, Verdict};
-use crate::state::capture::coverage::Frontend;
 
 /// The maximum size of a page in bytes. Ticket systems and mail servers accept that much.
 const MAX_PAGE_BYTES: usize = 1_900_000;

@@ -1,16 +1,16 @@
 //! The statistics tables in HTML.
 
+use kraft_diagnosis::Status;
 use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
-use crate::diagnosis::component::Status;
-use crate::report::Report;
-use crate::report::cell::Cells;
-use crate::report::overview::{MAX_OVERVIEW_ROWS, ShownColumn, all_columns, status_of};
-use crate::report::rows::{FILTER_COLUMN, PROBLEM_COLUMN};
-use crate::report::tables::{Layout, layouts};
-use crate::report::text::lines::pluralize;
+use crate::Report;
+use crate::cell::Cells;
+use crate::overview::{MAX_OVERVIEW_ROWS, ShownColumn, all_columns, status_of};
+use crate::rows::{FILTER_COLUMN, PROBLEM_COLUMN};
+use crate::tables::{Layout, layouts};
+use crate::text::lines::pluralize;
 
 /// A cell with more bytes than this may wrap.
 const MAX_UNWRAPPED_BYTES: usize = 28;

@@ -2,27 +2,27 @@
 
 use std::fmt::Write;
 
+use kraft_analysis::Analysis;
+use kraft_diagnosis::Argument;
+use kraft_protocol::schema::messages::{
+    BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION,
+};
+use kraft_protocol::util::{Direction, FrameRef, Name, RedactableText, TimeDelta, Timestamp};
+use kraft_state::{
+    BrokerChange, BrokerProcess, BrokerStatus, Change, MAX_PROCESSES, ProcessId, ProcessStatus, RegistrationStatus,
+    SessionEnd,
+};
+
 use super::failures;
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::diagnosis::sentence::Argument;
-use crate::report::cell::{Cell, ColumnType};
-use crate::report::filter;
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::cell::{Cell, ColumnType};
+use crate::filter;
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, data, number, optional_seconds, optional_timestamp,
     problem, status, text, total, write_cluster, write_name,
 };
-use crate::report::selection::TappedPdu;
-use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION};
-use crate::state::cluster::broker::BrokerStatus;
-use crate::state::cluster::heartbeat::SessionEnd;
-use crate::state::cluster::process::{BrokerProcess, MAX_PROCESSES, ProcessId, RegistrationStatus};
-use crate::state::cluster::status::ProcessStatus;
-use crate::state::timeline::changes::{BrokerChange, Change};
-use crate::util::name::{Name, RedactableText};
-use crate::util::pdu::{Direction, FrameRef};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::selection::TappedPdu;
 
 /// The counters of a broker process.
 #[derive(Debug)]

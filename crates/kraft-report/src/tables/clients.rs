@@ -4,31 +4,25 @@ use std::cmp::Reverse;
 use std::fmt::Write;
 use std::sync::LazyLock;
 
+use kraft_analysis::Analysis;
+use kraft_protocol::bytes::WorkBudget;
+use kraft_protocol::decode::Codec;
+use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
+use kraft_protocol::schema::{self, Api};
+use kraft_protocol::util::{ConnectionId, Direction, Name, RedactableText, TimeDelta};
+use kraft_state::facts::{ClientKey, ProducerSettings};
+use kraft_state::{ClientRole, Connection, State, is_regular_api};
+
 use super::counters::Period;
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::bytes::budget::WorkBudget;
-use crate::decode::compression::Codec;
-use crate::facts::client::ClientKey;
-use crate::facts::produce::ProducerSettings;
-use crate::report::cell::{Cell, ColumnType, Keys, keys};
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::cell::{Cell, ColumnType, Keys, keys};
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, data, optional_seconds, problem, status, text,
     to_total, total, write_name,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::schema;
-use crate::schema::Api;
-use crate::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::state::connection::parties::ClientRole;
-use crate::state::connection::usage::is_regular_api;
-use crate::util::name::{Name, RedactableText};
-use crate::util::pdu::{ConnectionId, Direction};
-use crate::util::time::TimeDelta;
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
 const SAMPLED_BATCHES: u32 = 64;

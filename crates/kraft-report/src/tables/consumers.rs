@@ -2,30 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kraft_analysis::Analysis;
+use kraft_diagnosis::Argument;
+use kraft_protocol::util::{ConnectionId, Direction, Name, Timestamp};
+use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
+use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
+
 use super::counters::{ClientTimes, TopicCounters, TopicsByClient, sum_of};
 use super::replication::ReaderPosition;
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::diagnosis::component::ReaderId;
-use crate::diagnosis::sentence::Argument;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::FetchConfig;
-use crate::report::cell::ColumnType;
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::cell::ColumnType;
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, cluster, data, observed, optional_seconds,
     optional_timestamp, status, text, to_total, total, write_client, write_name,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::state::State;
-use crate::state::connection::fetch::is_fetch_api;
-use crate::state::partition::reader_account::ReaderAccount;
-use crate::util::name::Name;
-use crate::util::pdu::ConnectionId;
-use crate::util::pdu::Direction;
-use crate::util::time::Timestamp;
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 /// The maximum number of connections whose fetches are counted.
 const MAX_CONNECTIONS: usize = 20_000;

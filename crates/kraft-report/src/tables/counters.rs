@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::analysis::Analysis;
-use crate::facts::client::ClientKey;
-use crate::facts::traffic::TopicTraffic;
-use crate::report::rows::CountedRows;
-use crate::report::selection::TappedPdu;
-use crate::util::name::Name;
-use crate::util::pdu::ConnectionId;
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_analysis::Analysis;
+use kraft_protocol::util::{ConnectionId, Name, TimeDelta, Timestamp};
+use kraft_state::facts::{ClientKey, TopicTraffic};
+
+use crate::rows::CountedRows;
+use crate::selection::TappedPdu;
 
 /// The times of the first and the last of some messages.
 #[derive(Clone, Copy, Debug)]

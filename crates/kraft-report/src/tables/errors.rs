@@ -3,28 +3,25 @@
 use std::fmt::Write;
 
 use hashlink::LinkedHashMap;
+use kraft_analysis::Analysis;
+use kraft_diagnosis::Argument;
+use kraft_protocol::schema;
+use kraft_protocol::schema::error_codes::ErrorCode;
+use kraft_protocol::schema::messages::ENVELOPE_REQUEST;
+use kraft_protocol::util::{Endpoint, Name, NameKind, RedactableText, Timestamp};
+use kraft_state::State;
+use kraft_state::facts::{ClientKey, CountedError, TopicPartition};
 
 use super::counters::Period;
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::diagnosis::sentence::Argument;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::traffic::CountedError;
-use crate::report::cell::{Cell, ColumnType};
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::cell::{Cell, ColumnType};
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, data, status, text, timestamp, write_client,
     write_name,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::schema;
-use crate::schema::error_codes::ErrorCode;
-use crate::schema::messages::ENVELOPE_REQUEST;
-use crate::state::State;
-use crate::util::name::{Endpoint, Name, NameKind, RedactableText};
-use crate::util::time::Timestamp;
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 /// The maximum number of rows. One response can have an error for each of thousands of topics.
 const MAX_ERROR_ROWS: usize = 2000;

@@ -6,17 +6,16 @@ use std::fmt::Write;
 use std::rc::Rc;
 
 use foldhash::HashSet;
+use kraft_analysis::Analysis;
+use kraft_diagnosis::{FailedConnections, Finding, LoggedFinding};
+use kraft_protocol::bytes::ExpertGroup;
+use kraft_protocol::util::Endpoint;
 
 use super::counters::Period;
-use crate::analysis::Analysis;
-use crate::bytes::expert::ExpertGroup;
-use crate::diagnosis::finding::{Finding, LoggedFinding};
-use crate::diagnosis::problems::FailedConnections;
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, status, text, timestamp, write_server_filter,
 };
-use crate::util::name::Endpoint;
 
 /// A server, and why connections to it fail.
 #[derive(Clone, Debug)]

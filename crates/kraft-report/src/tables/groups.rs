@@ -4,24 +4,23 @@ use std::cmp::Reverse;
 use std::sync::LazyLock;
 
 use foldhash::{HashMap, HashSet};
+use kraft_analysis::Analysis;
+use kraft_protocol::util::{Name, NameKind};
+use kraft_state::facts::TopicPartition;
+use kraft_state::{ConsumerGroup, GroupDescription, GroupState, State, total_lag};
 
 use super::counters::sum_of;
 use super::offsets::partitions_of;
 use super::rebalances::selected_rebalances;
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::facts::errors::TopicPartition;
-use crate::report::cell::{Cell, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::cell::{Cell, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, cluster, data, number, problem, status, text, total,
     write_filter, write_name,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::state::State;
-use crate::state::group::{ConsumerGroup, GroupDescription, GroupState, total_lag};
-use crate::util::name::{Name, NameKind};
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 #[derive(Debug)]
 pub(crate) struct GroupRow {

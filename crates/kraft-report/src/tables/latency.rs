@@ -5,23 +5,19 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use hdrhistogram::Histogram;
+use kraft_analysis::Analysis;
+use kraft_protocol::schema::{self, Api};
+use kraft_protocol::util::{Endpoint, TimeDelta};
+use kraft_state::facts::ClientKey;
+use kraft_state::{BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, RequestStats, State};
 
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::facts::client::ClientKey;
-use crate::report::rows::{
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, number, optional_seconds, seconds, text, total,
     write_client,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::schema::{self, Api};
-use crate::state::State;
-use crate::state::latency::breakdown::{
-    BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, RequestStats,
-};
-use crate::util::name::Endpoint;
-use crate::util::time::TimeDelta;
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 /// The length of the list of the slowest requests.
 const MAX_SLOWEST: usize = 10;

@@ -1,19 +1,19 @@
 //! The members table: the members that each group has at the end of the capture.
 
+use kraft_analysis::Analysis;
+use kraft_protocol::util::{Name, RedactableText};
+use kraft_state::{GroupMember, State};
+
 use super::rebalances::{format_partitions, partitions_cell};
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::report::cell::{Cell, ColumnType, PLAIN_LIST};
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::cell::{Cell, ColumnType, PLAIN_LIST};
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, cluster, data, optional_seconds, status, text, timestamp,
     write_client, write_name,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::state::State;
-use crate::state::group::GroupMember;
-use crate::util::name::{Name, RedactableText};
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 /// A member of a group.
 struct MemberRow {

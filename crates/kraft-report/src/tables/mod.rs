@@ -21,10 +21,11 @@ mod servers;
 pub(crate) mod table;
 mod topics;
 
+use kraft_analysis::Analysis;
+use kraft_diagnosis::Diagnosis;
+
 use super::rows::{TableContext, TableSection};
 use super::selection::Selection;
-use crate::analysis::Analysis;
-use crate::diagnosis::fold::Diagnosis;
 
 /// A constructor for each table, in the order of the overview.
 pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 14] = [

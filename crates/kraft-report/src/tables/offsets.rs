@@ -2,23 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kraft_analysis::Analysis;
+use kraft_diagnosis::Argument;
+use kraft_protocol::util::Name;
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::{ConsumerGroup, CurrentOffsets, GroupProgress, State};
+
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::diagnosis::sentence::Argument;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::MAX_ROWS;
-use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, cluster, optional_timestamp, status, text, total,
+use crate::row_entries::RowOwner;
+use crate::rows::{
+    Column, CountedRows, MAX_ROWS, Row, TableContext, TableSection, cluster, optional_timestamp, status, text, total,
     write_client, write_filter, write_name,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::state::State;
-use crate::state::group::offsets::CurrentOffsets;
-use crate::state::group::{ConsumerGroup, GroupProgress};
-use crate::util::name::Name;
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 /// A group in a partition.
 pub(super) struct OffsetRow {

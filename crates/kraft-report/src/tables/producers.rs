@@ -1,27 +1,24 @@
 //! The producers table: what has become of the records of each producer, by topic and by partition.
 
 use foldhash::HashMap;
+use kraft_analysis::Analysis;
+use kraft_diagnosis::Argument;
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
+use kraft_protocol::util::{Direction, Name};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::{ProducerAccount, State};
 
 use super::clients::write_acks;
 use super::counters::{ClientTimes, Durations, TopicCounters, TopicsByClient, sum_of};
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::diagnosis::sentence::Argument;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::report::cell::ColumnType;
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::cell::ColumnType;
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, cluster, data, observed, optional_seconds,
     optional_timestamp, status, text, to_total, total, write_client, write_name,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::schema::messages::PRODUCE_REQUEST;
-use crate::state::State;
-use crate::state::partition::producer_account::ProducerAccount;
-use crate::util::name::Name;
-use crate::util::pdu::Direction;
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 /// The counters of the requests of a producer that carry one topic.
 #[derive(Clone, Copy, Debug, Default)]

@@ -4,27 +4,22 @@ use std::fmt::Write;
 use std::ops::RangeInclusive;
 
 use foldhash::HashMap;
-
-use super::failures;
-use super::table::Table;
-use crate::analysis::Analysis;
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, total,
-    write_cluster, write_server_filter,
-};
-use crate::report::selection::TappedPdu;
-use crate::schema::messages::{
+use kraft_analysis::Analysis;
+use kraft_protocol::schema::messages::{
     BEGIN_QUORUM_EPOCH_REQUEST as BEGIN, CONTROLLER_REGISTRATION_REQUEST as REGISTER, END_QUORUM_EPOCH_REQUEST as END,
     FETCH_REQUEST as FETCH, FETCH_SNAPSHOT_REQUEST as SNAPSHOT, VOTE_REQUEST as VOTE,
 };
-use crate::state::State;
-use crate::state::cluster::quorum::QuorumRole;
-use crate::state::cluster::quorum_node::{QuorumNode, QuorumNodeId};
-use crate::state::timeline::changes::{Change, ChangeId, ElectionRound};
-use crate::util::name::{Endpoint, RedactableText};
-use crate::util::pdu::{Direction, FrameRef};
-use crate::util::time::Timestamp;
+use kraft_protocol::util::{Direction, Endpoint, FrameRef, RedactableText, Timestamp};
+use kraft_state::{Change, ChangeId, ElectionRound, QuorumNode, QuorumNodeId, QuorumRole, State};
+
+use super::failures;
+use super::table::Table;
+use crate::row_entries::RowOwner;
+use crate::rows::{
+    Column, CountedRows, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, total,
+    write_cluster, write_server_filter,
+};
+use crate::selection::TappedPdu;
 
 /// A request that quorum nodes send, and the field in which it has the sender's node id.
 struct NodeIdField {

@@ -3,21 +3,20 @@
 use std::fmt::Write;
 use std::sync::LazyLock;
 
+use kraft_analysis::Analysis;
+use kraft_protocol::util::{Name, RedactableText, TimeDelta, Timestamp};
+use kraft_state::facts::TopicPartition;
+use kraft_state::facts::group::CLASSIC_PROTOCOL;
+use kraft_state::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, State, TriggerKind};
+
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::facts::errors::TopicPartition;
-use crate::facts::group::CLASSIC_PROTOCOL;
-use crate::report::cell::{Cell, ColumnType, Keys, keys};
-use crate::report::rows::{
+use crate::cell::{Cell, ColumnType, Keys, keys};
+use crate::rows::{
     Column, MAX_ROWS, Row, TableContext, TableSection, cluster, data, optional_seconds, text, timestamp, total,
     write_filter,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::state::State;
-use crate::state::group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
-use crate::util::name::{Name, RedactableText};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 /// The length in bytes after which the text of an assignment leaves out the rest.
 const MAX_LENGTH: usize = 1_000;

@@ -4,19 +4,18 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use kraft_analysis::Analysis;
+use kraft_diagnosis::Argument;
+use kraft_protocol::util::{Endpoint, Timestamp};
+use kraft_state::facts::TopicPartition;
+use kraft_state::{ReaderAccount, ReaderId};
+
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::diagnosis::component::ReaderId;
-use crate::diagnosis::sentence::Argument;
-use crate::facts::errors::TopicPartition;
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, to_total, total,
 };
-use crate::report::selection::TappedPdu;
-use crate::state::partition::reader_account::ReaderAccount;
-use crate::util::name::Endpoint;
-use crate::util::time::Timestamp;
+use crate::selection::TappedPdu;
 
 /// How far a reader has got in a partition.
 #[derive(Clone, Copy, Debug)]

@@ -2,22 +2,20 @@
 //! the report blames.
 
 use foldhash::{HashMap, HashSet};
+use kraft_analysis::Analysis;
+use kraft_diagnosis::Component;
+use kraft_protocol::util::{Direction, Endpoint, TimeDelta, Timestamp};
+use kraft_state::State;
 
 use super::counters::Durations;
 use super::failures;
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::diagnosis::component::Component;
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, number, optional_seconds, optional_timestamp, problem,
     status, text, to_total, total, write_server_filter,
 };
-use crate::report::selection::TappedPdu;
-use crate::state::State;
-use crate::util::name::Endpoint;
-use crate::util::pdu::Direction;
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::selection::TappedPdu;
 
 /// The maximum number of rows.
 const MAX_SERVERS: usize = 2000;

@@ -1,8 +1,9 @@
 //! The interface of all statistics tables.
 
-use crate::analysis::Analysis;
-use crate::report::rows::{TableContext, TableSection};
-use crate::report::selection::TappedPdu;
+use kraft_analysis::Analysis;
+
+use crate::rows::{TableContext, TableSection};
+use crate::selection::TappedPdu;
 
 /// A statistics table. It counts the messages that pass a filter, and shows the state at the end of the capture. A
 /// table neither decodes nor diagnoses anything, so two tables cannot contradict each other.

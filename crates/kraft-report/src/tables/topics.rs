@@ -3,27 +3,22 @@
 use std::fmt::Write;
 
 use foldhash::HashSet;
+use kraft_analysis::Analysis;
+use kraft_protocol::util::text::rfc4122;
+use kraft_protocol::util::{Cache, FrameRef, Name, NameKind, RedactableText, TextSink, Timestamp};
+use kraft_state::State;
+use kraft_state::facts::{ClientKey, TopicLayout, TopicTraffic, TopicUse};
 
 use super::counters::Durations;
 use super::table::Table;
-use crate::analysis::Analysis;
-use crate::facts::client::ClientKey;
-use crate::facts::metadata::TopicLayout;
-use crate::facts::traffic::{TopicTraffic, TopicUse};
-use crate::report::cell::{Cell, ColumnType, PLAIN_LIST};
-use crate::report::row_entries::RowOwner;
-use crate::report::rows::{
+use crate::cell::{Cell, ColumnType, PLAIN_LIST};
+use crate::row_entries::RowOwner;
+use crate::rows::{
     Column, CountedRows, Row, TableContext, TableSection, cluster, count, data, observed, optional_seconds,
     optional_timestamp, problem, status, text, total, write_filter,
 };
-use crate::report::scope::Labels;
-use crate::report::selection::TappedPdu;
-use crate::state::State;
-use crate::util::bounded::Cache;
-use crate::util::name::{Name, NameKind, RedactableText, TextSink};
-use crate::util::pdu::FrameRef;
-use crate::util::text::rfc4122;
-use crate::util::time::Timestamp;
+use crate::scope::Labels;
+use crate::selection::TappedPdu;
 
 /// The maximum number of producers and consumers that all topics together list.
 const MAX_LISTED_CLIENTS: usize = 100_000;

@@ -3,11 +3,10 @@
 use std::borrow::Cow;
 use std::io::{self, IsTerminal};
 
+use kraft_protocol::util::Timestamp;
+use kraft_protocol::util::text::write_text;
 use terminal_size::{Height, Width, terminal_size_of};
 use textwrap::{Options, WordSplitter};
-
-use crate::util::text::write_text;
-use crate::util::time::Timestamp;
 
 /// How text is laid out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,9 +46,9 @@ impl Style {
 }
 
 /// The color and weight of a line.
-pub(crate) type TextStyle = anstyle::Style;
+pub type TextStyle = anstyle::Style;
 /// Most text.
-pub(crate) const NORMAL: TextStyle = TextStyle::new();
+pub const NORMAL: TextStyle = TextStyle::new();
 /// A heading.
 pub(crate) const BOLD: TextStyle = TextStyle::new().bold();
 /// Details that few readers need.
@@ -57,13 +56,13 @@ pub(crate) const FAINT: TextStyle = TextStyle::new().dimmed();
 
 /// A line or a paragraph.
 #[derive(Debug)]
-pub(crate) struct TextBlock {
+pub struct TextBlock {
     /// The color and weight.
-    pub(crate) text_style: TextStyle,
+    pub text_style: TextStyle,
     /// For a paragraph, the text before its first line. `None` for a line that must not be wrapped.
-    pub(crate) margin: Option<String>,
+    pub margin: Option<String>,
     /// The sanitized text.
-    pub(crate) text: String,
+    pub text: String,
     /// The number of columns at which a paragraph wraps in plain text.
     width: Option<usize>,
 }
@@ -91,14 +90,14 @@ impl TextBlock {
 /// Lines that are ready to be printed. All text is sanitized, because a report that was read from JSON may come from
 /// anywhere.
 #[derive(Debug)]
-pub(crate) struct Lines {
+pub struct Lines {
     style: Style,
     blocks: Vec<TextBlock>,
 }
 
 impl Lines {
     /// Creates an empty list of lines.
-    pub(crate) fn new(style: Style) -> Lines {
+    pub fn new(style: Style) -> Lines {
         Lines {
             style,
             blocks: Vec::new(),
@@ -121,12 +120,12 @@ impl Lines {
     }
 
     /// Adds a line without wrapping it.
-    pub(crate) fn line(&mut self, text_style: TextStyle, text: &str) {
+    pub fn line(&mut self, text_style: TextStyle, text: &str) {
         self.push(text_style, None, text);
     }
 
     /// Adds a wrapped text after `margin`. Further lines are indented by the width of the margin.
-    pub(crate) fn paragraph(&mut self, text_style: TextStyle, margin: &str, text: &str) {
+    pub fn paragraph(&mut self, text_style: TextStyle, margin: &str, text: &str) {
         self.push(text_style, Some(margin), text);
     }
 
@@ -152,8 +151,7 @@ impl Lines {
     }
 
     /// The lines and paragraphs, for a viewer that wraps them itself.
-    #[cfg(feature = "plugin")]
-    pub(crate) fn blocks(&self) -> &[TextBlock] {
+    pub fn blocks(&self) -> &[TextBlock] {
         &self.blocks
     }
 
@@ -161,7 +159,7 @@ impl Lines {
     ///
     /// # Errors
     /// Fails if `out` fails.
-    pub(crate) fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
+    pub fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
         for block in &self.blocks {
             let text_style = if self.style.color { block.text_style } else { NORMAL };
             for line in block.wrapped(block.width) {
@@ -173,14 +171,14 @@ impl Lines {
 }
 
 /// Escapes the characters that a terminal would interpret.
-pub(crate) fn sanitize(text: &str) -> String {
+pub fn sanitize(text: &str) -> String {
     let mut sanitized = String::new();
     write_text(text.as_bytes(), &mut sanitized);
     sanitized
 }
 
 /// The number of columns that a text takes.
-pub(crate) fn width_of(text: &str) -> usize {
+pub fn width_of(text: &str) -> usize {
     textwrap::core::display_width(text)
 }
 

@@ -3,7 +3,7 @@
 
 pub(crate) mod lines;
 mod overview;
-pub(super) mod report;
-pub(super) mod table;
+pub(crate) mod report;
+pub(crate) mod table;
 
 pub use self::lines::Style;

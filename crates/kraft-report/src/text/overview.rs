@@ -1,12 +1,12 @@
 //! The overview as text: tables that fit into a given width.
 
 use anstyle::AnsiColor::{Red, Yellow};
+use kraft_diagnosis::Status;
 use textwrap::{Options, WordSeparator, WordSplitter};
 
 use super::lines::{BOLD, FAINT, Lines, NORMAL, TextStyle, sanitize, width_of};
-use crate::diagnosis::component::Status;
-use crate::report::cell::{Cell, Cells, ColumnType};
-use crate::report::overview::{OverviewSection, ShownColumn, status_of};
+use crate::cell::{Cell, Cells, ColumnType};
+use crate::overview::{OverviewSection, ShownColumn, status_of};
 
 /// The width of the overview in a pipe, and its maximum width on a terminal.
 pub(super) const OVERVIEW_WIDTH: usize = 120;

@@ -5,19 +5,18 @@ use std::io;
 
 use anstyle::AnsiColor::{Green, Red, Yellow};
 use foldhash::HashSet;
+use kraft_diagnosis::{Certainty, ComponentKind, Status, without_hedge};
+use kraft_state::Frontend;
 
 use super::lines::{BOLD, FAINT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize, sanitize};
 use super::overview::{OVERVIEW_WIDTH, add_section};
-use crate::diagnosis::component::{ComponentKind, Status};
-use crate::diagnosis::sentence::{Certainty, without_hedge};
-use crate::report::entry::{Cause, Entry, MAX_ENTRIES_SHOWN, strip_prefixes};
-use crate::report::events::{Event, Importance, ShownEvent, split_by_importance};
-use crate::report::headline::Headline;
-use crate::report::overview::{MAX_OVERVIEW_ROWS, Overview};
-use crate::report::tables::layouts;
-use crate::report::updates::ProblemUpdate;
-use crate::report::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict, menu};
-use crate::state::capture::coverage::Frontend;
+use crate::entry::{Cause, Entry, MAX_ENTRIES_SHOWN, strip_prefixes};
+use crate::events::{Event, Importance, ShownEvent, split_by_importance};
+use crate::headline::Headline;
+use crate::overview::{MAX_OVERVIEW_ROWS, Overview};
+use crate::tables::layouts;
+use crate::updates::ProblemUpdate;
+use crate::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict, menu};
 
 const INDENT: &str = "  ";
 const SENTENCE_ENDS: [char; 2] = ['.', '?'];
@@ -44,7 +43,7 @@ pub(crate) const MASKED: &str =
 
 /// One of the lists of a report: problems, warnings, resolved problems or notes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct EntryList<'a> {
+pub struct EntryList<'a> {
     /// The heading.
     pub(crate) title: &'static str,
     /// The noun for one entry, in lower case.
@@ -53,7 +52,7 @@ pub(crate) struct EntryList<'a> {
     color: TextStyle,
     /// Whether the entries are shown with their numbers, by which the marks on packets refer to them.
     is_numbered: bool,
-    pub(crate) entries: &'a [Entry],
+    pub entries: &'a [Entry],
 }
 
 impl EntryList<'_> {
@@ -117,7 +116,8 @@ impl Report {
 
     /// The lines of Wireshark's Diagnosis window. `selected` is an index into
     /// [`numbered_entries`](Report::numbered_entries): that entry is shown before all others.
-    pub(crate) fn window_lines(&self, selected: usize) -> Lines {
+    #[doc(hidden)]
+    pub fn window_lines(&self, selected: usize) -> Lines {
         let mut writer = ReportWriter::new(self, Style::PLAIN);
         writer.frontend = Frontend::Gui;
         writer.add_verdict(Some(selected));
@@ -136,7 +136,8 @@ impl Report {
     }
 
     /// The problems, the warnings, the resolved problems and the notes.
-    pub(crate) fn lists(&self) -> [EntryList<'_>; 4] {
+    #[doc(hidden)]
+    pub fn lists(&self) -> [EntryList<'_>; 4] {
         [
             EntryList {
                 title: "Problems",
@@ -363,7 +364,8 @@ impl Entry {
     }
 
     /// The sentences of the statements and of the remedy. There is at least one.
-    pub(crate) fn sentences(&self) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn sentences(&self) -> Vec<String> {
         let text = self.to_string();
         sentences(&text)
             .into_iter()

@@ -4,10 +4,10 @@ use std::io;
 
 use super::lines::{BOLD, Lines, NORMAL, Style, sanitize, width_of};
 use super::report::add_not_read;
-use crate::report::cell::Cells;
-use crate::report::rows::{PROBLEM_COLUMN, TableSection, omitted_rows_text};
-use crate::report::tables::{TABLES, layouts};
-use crate::report::{EVENTS_TABLE, Report};
+use crate::cell::Cells;
+use crate::rows::{PROBLEM_COLUMN, TableSection, omitted_rows_text};
+use crate::tables::{TABLES, layouts};
+use crate::{EVENTS_TABLE, Report};
 
 /// The name that stands for all tables.
 const ALL: &str = "all";

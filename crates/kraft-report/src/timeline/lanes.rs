@@ -5,24 +5,16 @@
 
 use foldhash::{HashMap, HashSet};
 use hashlink::LinkedHashMap;
+use kraft_diagnosis::{Diagnosis, EntryGroup};
+use kraft_protocol::util::{Direction, Endpoint, Name, StateSummary, TimeGrid, TimeSeries, Timestamp, merge_into};
+use kraft_state::{BrokerChange, Change, GroupState, QuorumNodeId, Requester, State};
 
 use super::owner::{AffectedParties, LaneOwner, TrackKey};
 use super::{Lane, LaneSegment, LaneState, MAX_LANES};
-use crate::diagnosis::fold::Diagnosis;
-use crate::diagnosis::fold::EntryGroup;
-use crate::report::entry::MAX_ENTRIES_SHOWN;
-use crate::report::rows::Rows;
-use crate::report::scope::{Labels, Scope};
-use crate::report::selection::TappedPdu;
-use crate::state::State;
-use crate::state::cluster::quorum_node::QuorumNodeId;
-use crate::state::connection::parties::Requester;
-use crate::state::group::GroupState;
-use crate::state::timeline::changes::{BrokerChange, Change};
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::Direction;
-use crate::util::series::{StateSummary, TimeGrid, TimeSeries, merge_into};
-use crate::util::time::Timestamp;
+use crate::entry::MAX_ENTRIES_SHOWN;
+use crate::rows::Rows;
+use crate::scope::{Labels, Scope};
+use crate::selection::TappedPdu;
 
 /// The maximum number of senders that are tracked.
 const MAX_TRACKS: usize = 3_000;

@@ -2,14 +2,12 @@
 
 use std::cmp::Reverse;
 
+use kraft_protocol::util::{Mergeable, Name, TimeDelta, TimeGrid, TimeSeries};
+use kraft_state::{LagValue, State};
+
 use super::{GroupLag, Interval};
-use crate::report::entry::build_text;
-use crate::report::selection::{Selection, TappedPdu};
-use crate::state::State;
-use crate::state::group::LagValue;
-use crate::util::name::Name;
-use crate::util::series::{Mergeable, TimeGrid, TimeSeries};
-use crate::util::time::TimeDelta;
+use crate::entry::build_text;
+use crate::selection::{Selection, TappedPdu};
 
 /// The number of groups whose lag one chart can show.
 const MAX_LAG_GROUPS: usize = 5;

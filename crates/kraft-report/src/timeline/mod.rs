@@ -4,15 +4,14 @@ mod lanes;
 mod metrics;
 mod owner;
 
+use kraft_diagnosis::Diagnosis;
+use kraft_protocol::util::{MAX_INTERVALS, MIN_STEP, RedactableText, TimeDelta, TimeGrid, Timestamp};
+use kraft_state::State;
+
 use self::lanes::LaneBuilder;
 use self::metrics::MetricsBuilder;
 use super::scope::{Labels, Scope};
 use super::selection::{Selection, TappedPdu};
-use crate::diagnosis::fold::Diagnosis;
-use crate::state::State;
-use crate::util::name::RedactableText;
-use crate::util::series::{MAX_INTERVALS, MIN_STEP, TimeGrid};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of lanes in a report.
 pub(crate) const MAX_LANES: usize = 200;

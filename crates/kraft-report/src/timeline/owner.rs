@@ -1,17 +1,11 @@
 //! Determines which lane a sender belongs to, and which problems affect a lane.
 
 use foldhash::HashSet;
+use kraft_diagnosis::{Argument, EntryGroup, Sentence, say};
+use kraft_protocol::util::{Endpoint, Name, RedactableText, TimeDelta};
+use kraft_state::{ClusterKey, NodeId, ProcessId, QuorumNodeId, QuorumRole, State};
 
-use crate::diagnosis::fold::EntryGroup;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::report::entry::build_text;
-use crate::state::State;
-use crate::state::cluster::key::{ClusterKey, NodeId};
-use crate::state::cluster::process::ProcessId;
-use crate::state::cluster::quorum::QuorumRole;
-use crate::state::cluster::quorum_node::QuorumNodeId;
-use crate::util::name::{Endpoint, Name, RedactableText};
-use crate::util::time::TimeDelta;
+use crate::entry::build_text;
 
 /// A sender of messages whose state is tracked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -5,18 +5,14 @@
 
 use std::net::SocketAddr;
 
-use crate::net::decryption::{DecryptionFailure, DecryptionOutcome};
-use crate::net::framing::Framer;
-use crate::net::payload::SentPayload;
+use kraft_protocol::util::Endpoint;
+
+use crate::State;
+use crate::capture::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
+use crate::connection::Connection;
 use crate::net::ports::is_well_known_port;
-use crate::net::recognize::Side;
-use crate::net::streams::TcpStream;
-use crate::net::tls_session::TlsSession;
-use crate::state::State;
-use crate::state::capture::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
-use crate::state::connection::Connection;
+use crate::net::{DecryptionFailure, DecryptionOutcome, Framer, SentPayload, Side, TcpStream, TlsSession};
 use crate::thresholds::{PATIENCE, TRANSIT};
-use crate::util::name::Endpoint;
 
 impl State {
     /// The account of all bytes, as if the capture ended now.
@@ -34,7 +30,7 @@ impl State {
     }
 
     /// Settles and evicts the TCP streams for which `is_live` is false.
-    pub(crate) fn evict_streams(&mut self, is_live: impl Fn(u32) -> bool) {
+    pub fn evict_streams(&mut self, is_live: impl Fn(u32) -> bool) {
         let mut settled = std::mem::take(&mut self.capture.coverage.settled);
         for (_, stream) in self.connections.streams.iter().filter(|(index, _)| !is_live(*index)) {
             self.add_stream(stream, &mut settled);
@@ -136,7 +132,7 @@ impl State {
     }
 
     /// The result of decrypting a connection, if the offline reader has tried that.
-    pub(crate) fn decryption_of(&self, connection: &Connection) -> Option<DecryptionOutcome> {
+    pub fn decryption_of(&self, connection: &Connection) -> Option<DecryptionOutcome> {
         self.connections.streams.get(connection.transport.stream?)?.decryption
     }
 

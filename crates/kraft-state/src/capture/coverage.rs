@@ -3,41 +3,40 @@
 use std::collections::BTreeMap;
 
 use foldhash::HashSet;
+use kraft_protocol::util::{Endpoint, Name, Timestamp};
 
-use crate::net::decryption::DecryptionFailure;
-use crate::util::name::{Endpoint, Name};
-use crate::util::time::Timestamp;
+use crate::net::DecryptionFailure;
 
 /// The extent of a capture, and counters for everything that could not be analyzed.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Coverage {
+pub struct Coverage {
     /// The time of the first frame, whatever its protocol.
-    pub(crate) start: Timestamp,
+    pub start: Timestamp,
     /// The number of frames.
-    pub(crate) frames: u32,
+    pub frames: u32,
     /// Whether any request has had a readable header.
-    pub(crate) has_requests: bool,
+    pub has_requests: bool,
     /// The bytes whose category is final: those of messages, and all of evicted connections.
-    pub(crate) settled: ByteAccount,
+    pub settled: ByteAccount,
     /// The number of times that tshark has discarded the analysis of earlier frames (`-b` or `-M`).
-    pub(crate) session_resets: u64,
+    pub session_resets: u64,
     /// The kind of program that reads the capture.
-    pub(crate) frontend: Frontend,
+    pub frontend: Frontend,
     /// The number of messages of which the analysis lacks a part because of a limit, and the frame of the first one.
-    pub(crate) oversized_messages: Option<(u64, u32)>,
+    pub oversized_messages: Option<(u64, u32)>,
 
     /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
-    pub(crate) late_segments: Option<(u64, u32)>,
+    pub late_segments: Option<(u64, u32)>,
 
     /// The number of connections that were evicted while they were in use, or while a request was in flight.
-    pub(crate) evicted_connections: u64,
+    pub evicted_connections: u64,
     /// The number of requests that were evicted before their response could arrive.
-    pub(crate) evicted_requests: u64,
+    pub evicted_requests: u64,
 }
 
 /// How the user operates the program. Advice names either options or menus.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Frontend {
+pub enum Frontend {
     /// tshark, `kraftshark` or the library.
     #[default]
     CommandLine,
@@ -82,15 +81,15 @@ pub enum UnreadReason {
 
 /// The place of some unread bytes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct UnreadExample {
+pub struct UnreadExample {
     /// The client of the connection.
-    pub(crate) client: Endpoint,
+    pub client: Endpoint,
     /// The server of the connection.
-    pub(crate) server: Endpoint,
+    pub server: Endpoint,
     /// The frame, if the bytes are those of one message.
-    pub(crate) frame: Option<u32>,
+    pub frame: Option<u32>,
     /// The API key and version of that message, if they are known.
-    pub(crate) api: Option<(i16, i16)>,
+    pub api: Option<(i16, i16)>,
 }
 
 /// The bytes that were not read for one reason.
@@ -99,9 +98,9 @@ pub struct UnreadBytes {
     /// The number of bytes. It may be 0, because the capture does not always show how much it lacks.
     pub bytes: u64,
     /// The number of connections, places or messages.
-    pub(crate) count: u64,
+    pub count: u64,
     /// The first of them.
-    pub(crate) first: UnreadExample,
+    pub first: UnreadExample,
 }
 
 /// The TCP payload of a capture, in bytes. Each byte is in exactly one category, however often it was
@@ -121,20 +120,20 @@ pub struct ByteAccount {
     /// All other bytes.
     pub unread: BTreeMap<UnreadReason, UnreadBytes>,
     /// The number of connections that carry messages.
-    pub(crate) connections: u64,
+    pub connections: u64,
     /// The number of those without TCP headers.
-    pub(crate) without_tcp: u64,
+    pub without_tcp: u64,
     /// The number of TLS connections with data, decrypted or not.
-    pub(crate) tls_connections: u64,
+    pub tls_connections: u64,
     /// The hosts of the connections with messages that were captured in both directions.
-    pub(crate) two_way_hosts: HashSet<Name>,
+    pub two_way_hosts: HashSet<Name>,
     /// The hosts of those that lack a direction.
-    pub(crate) one_way_hosts: HashSet<Name>,
+    pub one_way_hosts: HashSet<Name>,
 }
 
 impl ByteAccount {
     /// Adds `count` occurrences of a reason, with this many bytes in total.
-    pub(crate) fn add_unread(&mut self, reason: UnreadReason, count: u64, bytes: u64, first: UnreadExample) {
+    pub fn add_unread(&mut self, reason: UnreadReason, count: u64, bytes: u64, first: UnreadExample) {
         let unread = self.unread.entry(reason).or_insert(UnreadBytes {
             bytes: 0,
             count: 0,
@@ -145,7 +144,7 @@ impl ByteAccount {
     }
 
     /// Whether the capture lacks packets, parts of them, or one direction of a connection.
-    pub(crate) fn has_gaps(&self) -> bool {
+    pub fn has_gaps(&self) -> bool {
         let reasons = [
             UnreadReason::Missing,
             UnreadReason::Truncated,
@@ -157,28 +156,28 @@ impl ByteAccount {
 
 /// The progress of reading one direction of a connection.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ReadProgress {
+pub struct ReadProgress {
     /// The number of bytes that are in [`Coverage::settled`].
-    pub(crate) settled: u64,
+    pub settled: u64,
     /// The number of bytes before the first request or matched response. `None` until there is one.
-    pub(crate) before_first_message: Option<u32>,
+    pub before_first_message: Option<u32>,
     /// The number of later bytes that were passed to the decoder, but are no such message.
-    pub(crate) unidentified: u32,
+    pub unidentified: u32,
     /// The number of messages that were evicted before their reassembly was complete.
-    pub(crate) evicted_messages: u32,
+    pub evicted_messages: u32,
     /// The time at which the last message began.
-    pub(crate) message_started_at: Timestamp,
+    pub message_started_at: Timestamp,
 }
 
 impl Coverage {
     /// Counts a segment that was captured after its acknowledgment.
-    pub(crate) fn count_late_segment(&mut self, frame: u32) {
+    pub fn count_late_segment(&mut self, frame: u32) {
         count_with_example(&mut self.late_segments, frame);
     }
 }
 
 /// Increments a counter that also remembers the first thing that it counted.
-pub(crate) fn count_with_example<T>(counter: &mut Option<(u64, T)>, example: T) {
+pub fn count_with_example<T>(counter: &mut Option<(u64, T)>, example: T) {
     let (count, _) = counter.get_or_insert((0, example));
     *count += 1;
 }

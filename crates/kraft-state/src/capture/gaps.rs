@@ -6,15 +6,13 @@
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
-use crate::facts::client::ClientKey;
-use crate::state::State;
-use crate::state::cluster::key::ClusterKey;
-use crate::state::group::GroupMember;
+use kraft_protocol::util::{Cache, ConnectionId, FrameRef, Name, Timestamp};
+
+use crate::State;
+use crate::cluster::key::ClusterKey;
+use crate::facts::ClientKey;
+use crate::group::GroupMember;
 use crate::thresholds::{SAME_EVENT, STALE};
-use crate::util::bounded::Cache;
-use crate::util::name::Name;
-use crate::util::pdu::{ConnectionId, FrameRef};
-use crate::util::time::Timestamp;
 
 /// The maximum number of hosts whose last gap is stored.
 const MAX_HOSTS: usize = 10_000;
@@ -23,7 +21,7 @@ const MAX_DROPS: usize = 1_000;
 
 /// The senders whose connections a claim depends on.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Senders {
+pub enum Senders {
     /// The clients on a host. A gap may hide the client id of a connection, so they count together.
     Host(Name),
     /// The brokers and controllers of a cluster, any of which may tell its state.
@@ -38,7 +36,7 @@ impl From<ClientKey> for Senders {
 
 /// The latest gaps in Kafka's connections: dropped packets, packets that a snap length has cut, and unreadable bytes.
 #[derive(Debug, Default)]
-pub(crate) struct RecentGaps {
+pub struct RecentGaps {
     /// For each client host, the frame that shows its last gap.
     by_host: Cache<Name, FrameRef, MAX_HOSTS>,
     /// The last gap of a host that was evicted from `by_host`.
@@ -49,7 +47,7 @@ pub(crate) struct RecentGaps {
 
 impl RecentGaps {
     /// Records that the capture has dropped packets at some time from `start` to `end`.
-    pub(crate) fn record_drop(&mut self, start: Timestamp, mut end: Timestamp) {
+    pub fn record_drop(&mut self, start: Timestamp, mut end: Timestamp) {
         // A connection that was idle for long does not tell when. Its drop is most likely that of the latest packets.
         let mut start = if end - start > STALE { end - SAME_EVENT } else { start };
         while let Some(previous) = self.drops.back().filter(|it| start - *it.end() < SAME_EVENT) {
@@ -73,7 +71,7 @@ impl RecentGaps {
 
 impl State {
     /// The frame that the capture has reached.
-    pub(crate) const fn latest_frame(&self) -> FrameRef {
+    pub const fn latest_frame(&self) -> FrameRef {
         FrameRef {
             frame: self.capture.coverage.frames,
             time: self.now,
@@ -81,7 +79,7 @@ impl State {
     }
 
     /// Records that the frame `at` shows a gap in a connection.
-    pub(crate) fn record_gap(&mut self, id: ConnectionId, at: FrameRef) {
+    pub fn record_gap(&mut self, id: ConnectionId, at: FrameRef) {
         let connection = self.connection_mut(id);
         connection.transport.gaps.last_gap_at = Some(at.time);
         if connection.is_copy() {
@@ -102,7 +100,7 @@ impl State {
     }
 
     /// The frame that ends the last gap in the connections of some senders. An interruption of the whole capture counts, too.
-    pub(crate) fn last_gap(&self, senders: Senders) -> Option<FrameRef> {
+    pub fn last_gap(&self, senders: Senders) -> Option<FrameRef> {
         let own = match senders {
             Senders::Host(host) => self
                 .capture
@@ -119,12 +117,12 @@ impl State {
     }
 
     /// The [last gap](State::last_gap), if it lies after `since`.
-    pub(crate) fn gap_after(&self, senders: Senders, since: FrameRef) -> Option<FrameRef> {
+    pub fn gap_after(&self, senders: Senders, since: FrameRef) -> Option<FrameRef> {
         self.last_gap(senders).filter(|gap| gap.frame > since.frame)
     }
 
     /// Whether the capture would have each message that some senders have sent or received after `since`.
-    pub(crate) fn would_show(&self, senders: Senders, since: FrameRef) -> bool {
+    pub fn would_show(&self, senders: Senders, since: FrameRef) -> bool {
         // Nodes keep exchanging messages, so a later segment of their own shows a drop. A client may just be gone.
         let may_lack_end = matches!(senders, Senders::Host(_)) && self.may_lack_end_after(since);
         !may_lack_end && self.gap_after(senders, since).is_none()
@@ -132,12 +130,12 @@ impl State {
 
     /// Whether the capture may have dropped the end of a connection whose last segment is `last`. Only a later segment
     /// shows a gap, so the other connections have to tell.
-    pub(crate) fn may_lack_end_after(&self, last: FrameRef) -> bool {
+    pub fn may_lack_end_after(&self, last: FrameRef) -> bool {
         self.capture.gaps.has_drop_between(last.time, last.time + STALE)
     }
 
     /// Whether the last captured request of a group member is really its last one.
-    pub(crate) fn would_show_requests_of(&self, member: &GroupMember) -> bool {
+    pub fn would_show_requests_of(&self, member: &GroupMember) -> bool {
         !self.has_lost_coordinator(member) && self.would_show(member.client.into(), member.last_request.frame_ref())
     }
 

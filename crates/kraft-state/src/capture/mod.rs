@@ -1,28 +1,28 @@
 //! The capture itself: its extent, its clock, and the traffic that it lacks.
 
 mod byte_account;
-pub mod coverage;
+pub(crate) mod coverage;
 pub(crate) mod gaps;
 
-use crate::net::clock::CaptureClock;
-use crate::net::pdus::PduIndex;
+use kraft_protocol::util::{TimeDelta, Timestamp};
+
+use crate::State;
+use crate::capture::coverage::Coverage;
+use crate::capture::gaps::RecentGaps;
 use crate::net::ports::Ports;
-use crate::state::State;
-use crate::state::capture::coverage::Coverage;
-use crate::state::capture::gaps::RecentGaps;
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::net::{CaptureClock, PduIndex};
 
 /// The facts about the capture as a whole, which tell how far its evidence can be trusted.
 #[derive(Debug, Default)]
 pub struct CaptureState {
     /// The ports on which the user expects Kafka.
-    pub(crate) ports: Ports,
+    pub ports: Ports,
     /// The faults of the capture's clock, and its interruptions.
-    pub(crate) clock: CaptureClock,
+    pub clock: CaptureClock,
     /// The extent of the capture, and the parts that could not be analyzed.
-    pub(crate) coverage: Coverage,
+    pub coverage: Coverage,
     /// The latest places at which the capture lacks traffic.
-    pub(crate) gaps: RecentGaps,
+    pub gaps: RecentGaps,
     /// The index of all PDUs.
     pub pdus: PduIndex,
 }
@@ -30,7 +30,7 @@ pub struct CaptureState {
 impl State {
     /// For how long nothing has been seen of something that last happened at `time`. The silence only counts from the
     /// last interruption of the capture.
-    pub(crate) fn silence_since(&self, time: Timestamp) -> TimeDelta {
+    pub fn silence_since(&self, time: Timestamp) -> TimeDelta {
         self.capture.clock.observed_time(time, self.now)
     }
 }

@@ -3,12 +3,11 @@
 use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
+use kraft_protocol::util::{
+    BoundedMap, Cache, ConnectionId, Endpoint, FrameRef, Name, NameTable, Timestamp, is_loopback,
+};
 
 use crate::thresholds::{MAX_LOOKUP_DELAY, MAX_SEARCH_DOMAIN_DELAY};
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
-use crate::util::pdu::{ConnectionId, FrameRef};
-use crate::util::time::Timestamp;
 
 /// The maximum number of hosts that are stored, of servers, and of pairs of both.
 const MAX_HOSTS: usize = 10_000;
@@ -16,56 +15,56 @@ const MAX_HOSTS: usize = 10_000;
 const MAX_LOOKUPS: usize = 1_000;
 
 /// Within this many requests, a client has sent ApiVersions, authenticated and requested metadata.
-pub(crate) const MAX_BOOTSTRAP_REQUESTS: u32 = 10;
+pub const MAX_BOOTSTRAP_REQUESTS: u32 = 10;
 
 /// The last exchange in which the clients of a host may have received the addresses of the brokers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BootstrapContact {
+pub struct BootstrapContact {
     /// The address of the server.
-    pub(crate) server: Endpoint,
+    pub server: Endpoint,
     /// The address of the server, with the host name from the client's SNI if it sent one.
-    pub(crate) server_by_name: Endpoint,
+    pub server_by_name: Endpoint,
     /// The time of the server's last response on a new connection; `None` if all connections predate the capture.
-    pub(crate) opened_at: Option<Timestamp>,
+    pub opened_at: Option<Timestamp>,
     /// The connection of that response.
-    pub(crate) connection: ConnectionId,
+    pub connection: ConnectionId,
     /// Whether the clients have moved on to another server, or opened a second connection while the first was open.
-    pub(crate) has_moved_on: bool,
+    pub has_moved_on: bool,
 }
 
 /// A host name that does not resolve, and that a broker may have advertised.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SuspectName {
+pub struct SuspectName {
     /// The name that does not resolve.
-    pub(crate) name: Name,
+    pub name: Name,
     /// The host of the client that may have received the name from a broker.
-    pub(crate) client_host: Name,
+    pub client_host: Name,
 }
 
 /// The DNS lookups of a name that does not exist.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FailedLookup {
+pub struct FailedLookup {
     /// The time of the first failure.
-    pub(crate) first: Timestamp,
+    pub first: Timestamp,
     /// The time of the last failure.
     last: Timestamp,
     /// The link to a Kafka client; `None` if the lookup has nothing to do with Kafka.
-    pub(crate) suspect: Option<SuspectName>,
+    pub suspect: Option<SuspectName>,
 }
 
 /// The state of all clients whose connections cannot be decrypted.
 #[derive(Debug, Default)]
-pub(crate) struct EncryptedClients {
+pub struct EncryptedClients {
     /// The client hosts that have completed a TLS handshake.
-    pub(crate) established: BoundedMap<Name, (), MAX_HOSTS>,
+    pub established: BoundedMap<Name, (), MAX_HOSTS>,
     /// The last contact of each client host.
-    pub(crate) contacts: BoundedMap<Name, BootstrapContact, MAX_HOSTS>,
+    pub contacts: BoundedMap<Name, BootstrapContact, MAX_HOSTS>,
     /// For each server that has responded, its address with the host name that clients use.
-    pub(crate) servers: BoundedMap<Endpoint, Endpoint, MAX_HOSTS>,
+    pub servers: BoundedMap<Endpoint, Endpoint, MAX_HOSTS>,
     /// For each client host and server, the idle connection on which a request was lost, and the frame that showed it.
-    pub(crate) lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, FrameRef), MAX_HOSTS>,
+    pub lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, FrameRef), MAX_HOSTS>,
     /// For each client host and server, the time at which a client last closed a connection with an overdue request.
-    pub(crate) abandoned_at: Cache<(Name, Endpoint), Timestamp, MAX_HOSTS>,
+    pub abandoned_at: Cache<(Name, Endpoint), Timestamp, MAX_HOSTS>,
     /// The failed lookups, by a hash of the first label, because a resolver tries a name with each search domain.
     lookups: Cache<u64, FailedLookup, MAX_LOOKUPS>,
 }
@@ -82,7 +81,7 @@ impl EncryptedClients {
     /// Records a response to a client on `host`.
     ///
     /// `is_parallel` is true if the previous contact was on another connection, and that connection is still open.
-    pub(crate) fn record_response(&mut self, host: Name, contact: BootstrapContact, is_parallel: bool) {
+    pub fn record_response(&mut self, host: Name, contact: BootstrapContact, is_parallel: bool) {
         self.servers.insert(contact.server, contact.server_by_name);
 
         let stored = self.contacts.get_or_insert_with(host, || contact);
@@ -97,7 +96,7 @@ impl EncryptedClients {
     ///
     /// A connection to localhost also comes from localhost, whichever address the machine used before. A loopback host
     /// without a contact of its own therefore gets the latest contact of any host.
-    pub(crate) fn contact_of(&self, host: Name, names: &NameTable) -> Option<&BootstrapContact> {
+    pub fn contact_of(&self, host: Name, names: &NameTable) -> Option<&BootstrapContact> {
         if let Some(contact) = self.contacts.get(&host) {
             return Some(contact);
         }
@@ -111,7 +110,7 @@ impl EncryptedClients {
 
     /// Returns `host` if it has just had a response on a new connection. If `host` is `None`, the host with the latest
     /// contact is checked.
-    pub(crate) fn recently_connected_host(&self, host: Option<Name>, now: Timestamp) -> Option<Name> {
+    pub fn recently_connected_host(&self, host: Option<Name>, now: Timestamp) -> Option<Name> {
         let host = match host {
             Some(host) => host,
             None => self.contacts.iter().next_back()?.0,
@@ -125,7 +124,7 @@ impl EncryptedClients {
     }
 
     /// Records that a DNS server does not know `name`. `find_suspect` is only called for the first failure.
-    pub(crate) fn record_nxdomain(
+    pub fn record_nxdomain(
         &mut self,
         name: &[u8],
         now: Timestamp,
@@ -148,7 +147,7 @@ impl EncryptedClients {
     ///
     /// A suspect is cleared if `is_same_name` accepts it, or if the resolver has just retried it with another search
     /// domain or with none.
-    pub(crate) fn record_resolved(
+    pub fn record_resolved(
         &mut self,
         name: &[u8],
         now: Timestamp,
@@ -168,7 +167,7 @@ pub(crate) fn first_label(name: &[u8]) -> &[u8] {
 }
 
 /// Whether a host name suggests a broker.
-pub(crate) fn is_like_broker(name: &[u8]) -> bool {
+pub fn is_like_broker(name: &[u8]) -> bool {
     let label = String::from_utf8_lossy(first_label(name));
     label.contains("kafka") || label.contains("broker")
 }
@@ -180,8 +179,9 @@ pub(crate) fn lookup_key(name: &[u8]) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::NameKind;
+
     use super::*;
-    use crate::util::name::NameKind;
 
     /// Whether a name that has failed is still a suspect after `resolved` has resolved, `millis` later.
     fn is_suspect_after(resolved: &[u8], millis: i64) -> bool {

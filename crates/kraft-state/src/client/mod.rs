@@ -1,75 +1,70 @@
 //! The state of the clients of brokers: producers, consumers and admin tools.
 
 pub(crate) mod encrypted;
-pub(super) mod update_client;
+pub(crate) mod update_client;
 
 use foldhash::HashSet;
+use kraft_protocol::util::{
+    BoundedMap, Cache, ConnectionId, Endpoint, Name, NameTable, PduId, PduRef, TimeDelta, Timestamp,
+};
 use smallvec::SmallVec;
 
-use crate::facts::client::ClientKey;
-use crate::facts::group::MemberId;
-use crate::facts::group::MemberTimeouts;
-use crate::facts::library::Library;
-use crate::facts::metadata::BrokerList;
-use crate::net::recognize::Side;
-use crate::state::State;
-use crate::state::client::encrypted::EncryptedClients;
-use crate::state::connection::Connection;
-use crate::state::connection::parties::ClientRole;
-use crate::state::connection::usage::Activity;
-use crate::state::occurrences::{Occurrences, UsualDelay};
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Endpoint, Name, NameTable};
-use crate::util::pdu::{ConnectionId, PduId, PduRef};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::State;
+use crate::client::encrypted::EncryptedClients;
+use crate::connection::Connection;
+use crate::connection::parties::ClientRole;
+use crate::connection::usage::Activity;
+use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts};
+use crate::net::Side;
+use crate::occurrences::{Occurrences, UsualDelay};
 
 /// The maximum number of clients that are stored, and of transactional ids.
 const MAX_CLIENTS: usize = 100_000;
 /// The maximum number of clients whose [`OutdatedRequests`] are stored.
 const MAX_OUTDATED_CLIENTS: usize = 1_000;
 /// The number of connections that are stored per client. The newest are kept, and open ones are preferred.
-pub(super) const MAX_CONNECTIONS: usize = 8;
+pub(crate) const MAX_CONNECTIONS: usize = 8;
 
 /// The state of one client, which is identified by its host and its client id.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Client {
+pub struct Client {
     /// The most recent connections, newest first.
-    pub(crate) connections: SmallVec<[ConnectionId; MAX_CONNECTIONS]>,
+    pub connections: SmallVec<[ConnectionId; MAX_CONNECTIONS]>,
     /// The role that its requests have proven. A node stays one.
-    pub(super) role: Option<ClientRole>,
+    pub(crate) role: Option<ClientRole>,
     /// The topic in the last Metadata request that named exactly one.
-    pub(crate) topic: Option<Name>,
+    pub topic: Option<Name>,
     /// The last group whose coordinator or offsets the client has requested.
-    pub(crate) coordinator_group: Option<Name>,
+    pub coordinator_group: Option<Name>,
     /// The latest run of Metadata requests without long pauses.
-    pub(crate) bootstrap: Option<BootstrapAttempts>,
+    pub bootstrap: Option<BootstrapAttempts>,
     /// The group membership, if the client has sent a request to a group.
-    pub(crate) membership: Option<Membership>,
+    pub membership: Option<Membership>,
     /// The client library, according to the last ApiVersions request.
     pub(crate) library: Library,
     /// The brokers in the last Metadata response.
-    pub(crate) brokers: Option<BrokerList>,
+    pub brokers: Option<BrokerList>,
     /// The response with those brokers.
-    pub(crate) brokers_seen_in: Option<PduRef>,
+    pub brokers_seen_in: Option<PduRef>,
     /// The time at which the number of those brokers has last changed.
-    pub(crate) brokers_changed_at: Option<Timestamp>,
+    pub brokers_changed_at: Option<Timestamp>,
     /// The cluster id in the first Metadata response.
-    pub(crate) cluster: Option<Name>,
+    pub cluster: Option<Name>,
     /// Set if a later Metadata response had another cluster id.
-    pub(crate) other_cluster: Option<Box<OtherCluster>>,
+    pub other_cluster: Option<Box<OtherCluster>>,
     /// Whether the client has obtained a producer id or a coordinator, and so is not just a tool that inspects the
     /// cluster.
-    pub(crate) has_producer_id_or_coordinator: bool,
+    pub has_producer_id_or_coordinator: bool,
     /// Whether a server has responded to more than ApiVersions and SASL authentication.
-    pub(crate) is_served: bool,
+    pub is_served: bool,
     /// The controller listener that has responded to the client's ApiVersions requests, and those responses.
-    pub(crate) controller_contact: Option<Box<(Endpoint, Occurrences<PduRef>)>>,
+    pub controller_contact: Option<Box<(Endpoint, Occurrences<PduRef>)>>,
     /// The Fetch responses to the client.
-    pub(crate) fetches: Option<FetchHistory>,
+    pub fetches: Option<FetchHistory>,
     /// The last PDU that ended a transaction of the client: an EndTxn request or an InitProducerId response.
     pub(crate) transaction_end: PduId,
     /// For a broker: the last request that it forwarded to a controller, if that was rejected.
-    pub(crate) rejected_forward: Option<RejectedForward>,
+    pub rejected_forward: Option<RejectedForward>,
 }
 
 impl Client {
@@ -112,22 +107,22 @@ impl Client {
     }
 
     /// The client's group, or `None` unless it is a member of exactly one. [`State::group_on`] finds it in a cluster.
-    pub(crate) fn group(&self) -> Option<Name> {
+    pub fn group(&self) -> Option<Name> {
         self.membership?.group
     }
 }
 
 /// The requests of a client in versions that Kafka 4 has removed, but that their server has accepted.
 #[derive(Clone, Debug)]
-pub(crate) struct OutdatedRequests {
+pub struct OutdatedRequests {
     /// The API keys in ascending order, each with the first such version.
-    pub(crate) apis: Vec<(i16, i16)>,
-    pub(crate) requests: Occurrences<PduRef>,
+    pub apis: Vec<(i16, i16)>,
+    pub requests: Occurrences<PduRef>,
 }
 
 impl Clients {
     /// Records an accepted request of a client with an API key and a version that Kafka 4 has removed.
-    pub(crate) fn record_outdated(&mut self, client: ClientKey, (key, version): (i16, i16), request: PduRef) {
+    pub fn record_outdated(&mut self, client: ClientKey, (key, version): (i16, i16), request: PduRef) {
         let outdated = self.outdated.get_or_insert_with(client, || OutdatedRequests {
             apis: Vec::new(),
             requests: Occurrences::empty_at(request),
@@ -141,55 +136,55 @@ impl Clients {
 
 /// The Fetch responses that a consumer has received.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FetchHistory {
+pub struct FetchHistory {
     /// The last response.
-    pub(crate) last: PduRef,
+    pub last: PduRef,
     /// The connection of the last response; `None` after an error, when the consumer may move to another broker.
-    pub(crate) connection: Option<ConnectionId>,
+    pub connection: Option<ConnectionId>,
     /// The time between two responses.
-    pub(crate) usual_pause: UsualDelay,
+    pub usual_pause: UsualDelay,
 }
 
 /// A second cluster from which a client gets Metadata responses.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OtherCluster {
+pub struct OtherCluster {
     /// The id of the second cluster.
-    pub(crate) id: Name,
+    pub id: Name,
     /// The first Metadata response with that id.
-    pub(crate) first_response: PduRef,
+    pub first_response: PduRef,
     /// The topic that the client last produced to in the first cluster, and in the second.
     pub(crate) last_produced: [Option<Name>; 2],
     /// A topic that the client has produced to in both clusters.
-    pub(crate) topic_in_both: Option<Name>,
+    pub topic_in_both: Option<Name>,
 }
 
 /// A run of Metadata requests with which a client tries to find the brokers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BootstrapAttempts {
+pub struct BootstrapAttempts {
     /// The time of the first response.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
     /// The time of the last response.
     pub(crate) last_at: Timestamp,
     /// The number of responses.
-    pub(crate) count: u32,
+    pub count: u32,
 }
 
 impl BootstrapAttempts {
     /// Whether a response at `now` continues the run. A working client refreshes its metadata less often than this.
-    pub(crate) fn is_ongoing(&self, now: Timestamp) -> bool {
+    pub fn is_ongoing(&self, now: Timestamp) -> bool {
         now - self.last_at <= TimeDelta::from_secs(10)
     }
 }
 
 /// A request that a broker has forwarded to a controller that is not the active one.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RejectedForward {
+pub struct RejectedForward {
     /// The Envelope request.
-    pub(crate) request: PduId,
+    pub request: PduId,
     /// The controller that rejected the request.
-    pub(crate) server: Endpoint,
+    pub server: Endpoint,
     /// The time of the rejection.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
 }
 
 /// A single rejoin may be that of an application that unsubscribes and subscribes again.
@@ -197,19 +192,19 @@ const MIN_REJOINS_OF_LOOP: u8 = 2;
 
 /// The state of a client as a group member. Several processes on one host may count as one client.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Membership {
+pub struct Membership {
     /// The group; `None` if the client has used several.
     group: Option<Name>,
     /// The client's last request to any group.
-    pub(crate) last_request: PduId,
+    pub last_request: PduId,
     /// The connection on which the client left without giving a reason, after a long time as a member.
-    pub(crate) leave_connection: Option<ConnectionId>,
+    pub leave_connection: Option<ConnectionId>,
     /// The member id with which the client has last left.
     pub(crate) left_as: Option<MemberId>,
     /// The time at which the client has last asked to join or to leave.
-    pub(crate) changed_at: Option<Timestamp>,
+    pub changed_at: Option<Timestamp>,
     /// The number of times that the client has joined.
-    pub(crate) join_count: u32,
+    pub join_count: u32,
     /// The number of times that the client has ever rejoined on the connection on which it had left without a reason.
     rejoin_count: u8,
     /// Whether the group lacks something that the client needs, such as the source topics of a streams application.
@@ -247,17 +242,17 @@ impl Membership {
     }
 
     /// Whether the client has repeatedly left without a reason and rejoined.
-    pub(crate) const fn is_in_rejoin_loop(&self) -> bool {
+    pub const fn is_in_rejoin_loop(&self) -> bool {
         self.rejoin_count >= MIN_REJOINS_OF_LOOP
     }
 
     /// Whether a request to join on `connection` begins or continues a [rejoin loop](Self::is_in_rejoin_loop).
-    pub(crate) fn would_rejoin_in_loop(&self, connection: ConnectionId) -> bool {
+    pub fn would_rejoin_in_loop(&self, connection: ConnectionId) -> bool {
         self.leave_connection == Some(connection) && self.rejoin_count >= MIN_REJOINS_OF_LOOP - 1
     }
 
     /// Whether the client has left without giving a reason, after a long time as a member, and has not rejoined yet.
-    pub(crate) const fn has_left_without_reason(&self) -> bool {
+    pub const fn has_left_without_reason(&self) -> bool {
         self.leave_connection.is_some()
     }
 
@@ -304,42 +299,42 @@ impl Membership {
     }
 
     /// Whether the client has stayed in its group long enough to count as a stable member.
-    pub(crate) fn is_stable(&self, now: Timestamp) -> bool {
+    pub fn is_stable(&self, now: Timestamp) -> bool {
         self.stable_from.is_some_and(|stable_from| now >= stable_from)
     }
 }
 
 /// The last producer that has initialized a transactional id.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TransactionalProducer {
-    pub(crate) client: ClientKey,
+pub struct TransactionalProducer {
+    pub client: ClientKey,
     /// The InitProducerId response.
-    pub(crate) response: PduId,
+    pub response: PduId,
     /// Whether the previous producer with this transactional id was the same client.
-    pub(crate) is_repeated: bool,
+    pub is_repeated: bool,
 }
 
 /// The state of all clients.
 #[derive(Debug, Default)]
-pub(crate) struct Clients {
+pub struct Clients {
     /// The clients, by host and client id.
-    pub(crate) all: BoundedMap<ClientKey, Client, MAX_CLIENTS>,
+    pub all: BoundedMap<ClientKey, Client, MAX_CLIENTS>,
     /// The clients whose connections cannot be decrypted.
-    pub(crate) encrypted: EncryptedClients,
+    pub encrypted: EncryptedClients,
     /// The transactional producers, by transactional id.
-    pub(crate) producers: BoundedMap<Name, TransactionalProducer, MAX_CLIENTS>,
+    pub producers: BoundedMap<Name, TransactionalProducer, MAX_CLIENTS>,
     /// For each client host and server, the last request that was lost on an idle connection.
-    pub(crate) lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, PduId), MAX_CLIENTS>,
+    pub lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, PduId), MAX_CLIENTS>,
     /// The clients that use versions which Kafka 4 has removed.
-    pub(crate) outdated: Cache<ClientKey, OutdatedRequests, MAX_OUTDATED_CLIENTS>,
+    pub outdated: Cache<ClientKey, OutdatedRequests, MAX_OUTDATED_CLIENTS>,
     /// The users that have authenticated with SASL, each with whether that was within one host. That a node accepts its own
     /// password says nothing about other nodes.
-    pub(crate) users: BoundedMap<(Name, bool), (), MAX_CLIENTS>,
+    pub users: BoundedMap<(Name, bool), (), MAX_CLIENTS>,
 }
 
 impl Clients {
     /// The state of a client, or `None` if the client is unknown or was evicted.
-    pub(crate) fn get(&self, client: ClientKey) -> Option<&Client> {
+    pub fn get(&self, client: ClientKey) -> Option<&Client> {
         self.all.get(&client)
     }
 
@@ -361,7 +356,7 @@ impl Clients {
 impl State {
     /// Adds a connection to the client on `side` that has sent its last request, unless that has been done before,
     /// or no request has shown yet whether the client has an id.
-    pub(crate) fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
+    pub fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
         let connection = self.connection_mut(id);
         let Some(client_id) = connection.parties.client_ids.last() else {
             return;
@@ -385,7 +380,7 @@ impl State {
     }
 
     /// The most recent connections of a client, newest first.
-    pub(crate) fn connections_of(&self, key: ClientKey) -> impl Iterator<Item = &Connection> {
+    pub fn connections_of(&self, key: ClientKey) -> impl Iterator<Item = &Connection> {
         let ids: &[ConnectionId] = match self.clients.get(key) {
             Some(client) => &client.connections,
             None => &[],
@@ -396,14 +391,14 @@ impl State {
     }
 
     /// The client ids that several hosts use.
-    pub(crate) fn shared_client_ids(&self) -> HashSet<Name> {
+    pub fn shared_client_ids(&self) -> HashSet<Name> {
         let mut seen = HashSet::default();
         let ids = self.client_keys().filter_map(|client| client.id);
         ids.filter(|id| !seen.insert(*id)).collect()
     }
 
     /// The role of a client. Its client id only decides until a request on any of its connections proves one.
-    pub(crate) fn role_of(&self, key: ClientKey) -> ClientRole {
+    pub fn role_of(&self, key: ClientKey) -> ClientRole {
         let client = self.clients.get(key);
         if client.is_none() && self.clients.all.evictions() == 0 {
             // The client has no connection of its own: a broker has forwarded its request.
@@ -414,7 +409,7 @@ impl State {
     }
 
     /// The library of a client. An unknown client counts as the Java client.
-    pub(crate) fn library_of(&self, client: ClientKey) -> Library {
+    pub fn library_of(&self, client: ClientKey) -> Library {
         self.clients
             .get(client)
             .map(|client| client.library)
@@ -422,7 +417,7 @@ impl State {
     }
 
     /// The most recent connections on which a client has sent workload requests, each with those requests.
-    pub(crate) fn activity_of<'a>(&'a self, client: &'a Client) -> impl Iterator<Item = (&'a Connection, Activity)> {
+    pub fn activity_of<'a>(&'a self, client: &'a Client) -> impl Iterator<Item = (&'a Connection, Activity)> {
         client
             .connections
             .iter()

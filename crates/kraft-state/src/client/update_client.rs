@@ -3,18 +3,15 @@
 use std::cell::OnceCell;
 
 use foldhash::HashSet;
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_REQUEST, OFFSET_FETCH_REQUEST};
+use kraft_protocol::util::{Endpoint, Name, NameKind, TimeDelta};
 
 use super::{BootstrapAttempts, RejectedForward, TransactionalProducer};
-use crate::facts::message::{Facts, RequestInfo};
-use crate::facts::metadata::{self, BrokerAddress, BrokerList, TopicIdFields};
-use crate::facts::replicas::IsrUpdate;
-use crate::schema::error_codes::code;
-use crate::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_REQUEST, OFFSET_FETCH_REQUEST};
-use crate::state::State;
-use crate::state::partition::replicas::{IsrReport, IsrSource};
-use crate::state::partition::topic::{PERSISTENT_ERRORS, TopicSize, UNKNOWN_TOPIC};
-use crate::util::name::{Endpoint, Name, NameKind};
-use crate::util::time::TimeDelta;
+use crate::State;
+use crate::facts::{BrokerAddress, BrokerList, Facts, IsrUpdate, RequestInfo, TopicIdFields, metadata};
+use crate::partition::replicas::{IsrReport, IsrSource};
+use crate::partition::topic::{PERSISTENT_ERRORS, TopicSize, UNKNOWN_TOPIC};
 
 /// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
 pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo {

@@ -1,105 +1,108 @@
 //! The state of a broker, as shown by its registrations and heartbeats (KIP-631).
 
+use kraft_protocol::util::{ConnectionId, PduId, PduRef, TimeDelta, Timestamp};
+
 use super::heartbeat::HeartbeatHistory;
 use super::starts::StartSeries;
-use crate::facts::client::ClientKey;
-use crate::facts::registration::{Directories, RegistrationOrigin};
-use crate::state::occurrences::Occurrences;
-use crate::state::timeline::changes::BrokerChange;
-use crate::util::pdu::{ConnectionId, PduId, PduRef};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::facts::{ClientKey, Directories, RegistrationOrigin};
+use crate::occurrences::Occurrences;
+use crate::timeline::changes::BrokerChange;
 
 /// A BrokerRegistration request that the controller has accepted.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AcceptedRegistration {
-    pub(crate) request: PduId,
-    pub(crate) response: PduId,
+pub struct AcceptedRegistration {
+    /// The PDU with the request.
+    pub request: PduId,
+    /// The PDU with the controller's response.
+    pub response: PduId,
     /// The incarnation id of the broker.
-    pub(crate) incarnation: [u8; 16],
+    pub incarnation: [u8; 16],
     /// The new broker epoch.
-    pub(crate) epoch: i64,
+    pub epoch: i64,
     /// The addresses of the registering broker.
-    pub(crate) origin: RegistrationOrigin,
+    pub origin: RegistrationOrigin,
 }
 
 /// A BrokerRegistration request. Consecutive unsuccessful attempts of one incarnation form a series.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RegistrationAttempt {
-    pub(crate) request: PduId,
+pub struct RegistrationAttempt {
+    /// The PDU with the request.
+    pub request: PduId,
     /// The time of the request.
-    pub(crate) time: Timestamp,
+    pub time: Timestamp,
     /// The incarnation id of the broker.
-    pub(crate) incarnation: [u8; 16],
+    pub incarnation: [u8; 16],
     /// The first request of the series.
-    pub(crate) first: PduId,
+    pub first: PduId,
     /// The time of the first request of the series.
     pub(crate) first_time: Timestamp,
     /// The number of earlier attempts in the series, up to 255.
-    pub(crate) retries: u8,
+    pub retries: u8,
     /// Whether the controller accepted this attempt.
-    pub(crate) is_accepted: bool,
+    pub is_accepted: bool,
     /// The connection that carried the request.
-    pub(crate) connection: ConnectionId,
+    pub connection: ConnectionId,
     /// The addresses of the registering broker.
-    pub(crate) origin: RegistrationOrigin,
+    pub origin: RegistrationOrigin,
     /// The error code in the response; `None` until there is a response.
-    pub(crate) error: Option<i64>,
+    pub error: Option<i64>,
 }
 
 /// The last heartbeat of a broker, with what is known about earlier ones.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LastHeartbeat {
-    pub(crate) request: PduId,
+pub struct LastHeartbeat {
+    /// The PDU with the request.
+    pub request: PduId,
     /// The intervals of the heartbeats.
-    pub(crate) history: HeartbeatHistory,
+    pub history: HeartbeatHistory,
 }
 
 /// A period during which a broker stays fenced.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FencedPeriod {
+pub struct FencedPeriod {
     /// The first heartbeat response that reported the broker as fenced.
-    pub(crate) response: PduId,
+    pub response: PduId,
     /// The time of `response`.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
     /// The broker epoch.
-    pub(crate) epoch: i64,
+    pub epoch: i64,
     /// The metadata offset of the broker when the period began.
-    pub(crate) offset: i64,
+    pub offset: i64,
 }
 
 /// The state of one broker id in one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Broker {
     /// The last accepted registration.
-    pub(crate) accepted: Option<AcceptedRegistration>,
+    pub accepted: Option<AcceptedRegistration>,
     /// The last attempt to register.
-    pub(crate) last_attempt: Option<RegistrationAttempt>,
+    pub last_attempt: Option<RegistrationAttempt>,
     /// The error in the last response to a registration, which may precede `last_attempt`.
-    pub(crate) registration_error: Option<i64>,
+    pub registration_error: Option<i64>,
     /// The last attempt of the previous incarnation that tried to register.
-    pub(crate) previous_incarnation: Option<RegistrationAttempt>,
+    pub previous_incarnation: Option<RegistrationAttempt>,
     /// The client that sends the heartbeats.
-    pub(crate) client: Option<ClientKey>,
+    pub client: Option<ClientKey>,
     /// The last heartbeat.
-    pub(crate) heartbeat: Option<LastHeartbeat>,
+    pub heartbeat: Option<LastHeartbeat>,
     /// The status according to the last controller response, the broker's own shutdown request, or the metadata log.
-    pub(crate) status: BrokerStatus,
+    pub status: BrokerStatus,
     /// The last successful heartbeat response, and its time.
     pub(crate) last_heartbeat_response: Option<(PduId, Timestamp)>,
     /// The time of the last heartbeat response that reported the broker as unfenced.
-    pub(crate) running_at: Option<Timestamp>,
+    pub running_at: Option<Timestamp>,
     /// Set if the broker is fenced and not shutting down.
-    pub(crate) fenced: Option<FencedPeriod>,
+    pub fenced: Option<FencedPeriod>,
     /// The first heartbeat that requested a controlled shutdown, and its time, while that request is pending.
-    pub(crate) shutting_down: Option<(PduId, Timestamp)>,
+    pub shutting_down: Option<(PduId, Timestamp)>,
     /// The broker epoch in which the controller allowed a shutdown, and the response that allowed it.
-    pub(crate) shutdown_granted: Option<(i64, PduId)>,
+    pub shutdown_granted: Option<(i64, PduId)>,
     /// The latest starts, if a registration was captured.
-    pub(crate) starts: Option<Box<StartSeries>>,
+    pub starts: Option<Box<StartSeries>>,
     /// The latest heartbeats, if they have equal gaps and the metadata log has fenced the broker in each gap.
-    pub(crate) evenly_late_heartbeats: Option<Box<Occurrences<PduRef>>>,
+    pub evenly_late_heartbeats: Option<Box<Occurrences<PduRef>>>,
     /// The offline log directories in the last heartbeat.
-    pub(crate) offline_directories: Directories,
+    pub offline_directories: Directories,
     /// The log directories in the last accepted registration.
     pub(crate) directories: Directories,
 }
@@ -154,7 +157,7 @@ impl Broker {
     }
 
     /// Whether the registered process may still be alive: its session has not timed out, and it has not shut down.
-    pub(crate) fn may_be_alive(&self, now: Timestamp, session_timeout: TimeDelta) -> bool {
+    pub fn may_be_alive(&self, now: Timestamp, session_timeout: TimeDelta) -> bool {
         let (Some(accepted), Some(heartbeat)) = (self.accepted, self.heartbeat) else {
             return false;
         };
@@ -164,7 +167,7 @@ impl Broker {
 
     /// The last heartbeat of the registered process, if it was sent after another process had tried to register with
     /// the same broker id. Such a heartbeat proves that both processes are running.
-    pub(crate) fn heartbeat_despite_duplicate(&self) -> Option<LastHeartbeat> {
+    pub fn heartbeat_despite_duplicate(&self) -> Option<LastHeartbeat> {
         let accepted = self.accepted?;
         let attempt = self.last_attempt?;
         if attempt.incarnation == accepted.incarnation {
@@ -179,7 +182,7 @@ impl Broker {
 
 /// The stage of its life cycle that a broker is in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum BrokerStatus {
+pub enum BrokerStatus {
     /// Nothing is known yet.
     #[default]
     Unknown,
@@ -202,7 +205,7 @@ impl BrokerStatus {
     }
 
     /// The name of the status in tables.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             BrokerStatus::Unknown => "unknown",
             BrokerStatus::Fenced => "fenced",
@@ -216,9 +219,9 @@ impl BrokerStatus {
 
 /// A node that fetches the metadata log but has sent neither a registration nor a heartbeat.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LogReader {
+pub struct LogReader {
     /// The first successful response to the node.
-    pub(crate) first: PduId,
+    pub first: PduId,
     /// The time of that response.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
 }

@@ -5,14 +5,15 @@
 //! controller fences a silent broker one session timeout after its last heartbeat. If a broker is silent and the log
 //! does not fence it, the timeout is longer than that silence.
 
+use kraft_protocol::util::{TimeDelta, Timestamp};
+
 use crate::thresholds::{FENCING_DELAY, MAX_LOG_AGE};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The heartbeats of one broker in one broker epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct HeartbeatHistory {
+pub struct HeartbeatHistory {
     /// The last heartbeat.
-    pub(crate) last: Heartbeat,
+    pub last: Heartbeat,
     /// The time of the last successful response, if that response reported the broker as unfenced.
     unfenced_at: Option<Timestamp>,
     /// The shortest time between two heartbeats of the unfenced broker. A starting broker sends them faster.
@@ -23,15 +24,15 @@ pub(crate) struct HeartbeatHistory {
 
 /// One BrokerHeartbeat request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Heartbeat {
+pub struct Heartbeat {
     /// The time of the request.
-    pub(crate) time: Timestamp,
+    pub time: Timestamp,
     /// The broker epoch. Each registration begins a new one.
-    pub(crate) epoch: i64,
+    pub epoch: i64,
     /// The offset up to which the broker has read the metadata log.
     pub(crate) offset: i64,
     /// Whether the broker requests to be fenced or to shut down.
-    pub(crate) is_leaving: bool,
+    pub is_leaving: bool,
 }
 
 impl Heartbeat {
@@ -44,7 +45,7 @@ impl Heartbeat {
 
 /// The reason why the session of a broker has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SessionEnd {
+pub enum SessionEnd {
     /// The metadata record at this offset fenced the broker.
     FencedInLog(i64),
     /// The broker was silent for longer than this timeout.

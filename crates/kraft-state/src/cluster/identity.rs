@@ -2,46 +2,44 @@
 //!
 //! The state of brokers and quorums is stored under the cluster id that their messages claim, or under a placeholder. All
 //! names of one cluster have the same [`ClusterKey`]. A message without an id belongs to the cluster of its server, or else
-//! to that of the [related hosts](crate::state::endpoint::hosts).
+//! to that of the [related hosts](crate::endpoint::hosts).
 
 use foldhash::HashSet;
+use kraft_protocol::util::{ConnectionId, Endpoint, Name, NameKind, PduId};
 
 use super::key::{ClusterKey, NodeId};
 use super::quorum::Quorum;
-use crate::facts::client::raft_node_id;
-use crate::facts::message::Facts;
-use crate::state::State;
-use crate::state::endpoint::hosts::HostSet;
-use crate::util::name::{Endpoint, Name, NameKind};
-use crate::util::pdu::{ConnectionId, PduId};
+use crate::State;
+use crate::endpoint::hosts::HostSet;
+use crate::facts::{Facts, raft_node_id};
 
 /// The keys of clusters.
 impl State {
     /// The key of a cluster id or a placeholder.
-    pub(crate) fn cluster_key(&self, cluster: Name) -> ClusterKey {
+    pub fn cluster_key(&self, cluster: Name) -> ClusterKey {
         let known = self.cluster.keys.by_name.get(&cluster);
         known.copied().unwrap_or(ClusterKey(cluster))
     }
 
     /// The node with this `node.id` in a cluster whose name may be a placeholder.
-    pub(crate) fn node_in(&self, cluster: Name, id: i32) -> NodeId {
+    pub fn node_in(&self, cluster: Name, id: i32) -> NodeId {
         self.cluster_key(cluster).node(id)
     }
 
     /// The name under which the quorum and the metadata log of a cluster are stored: its id, or else a placeholder.
-    pub(crate) fn cluster_name(&self, key: ClusterKey) -> Name {
+    pub fn cluster_name(&self, key: ClusterKey) -> Name {
         self.cluster.keys.ids.get(&key).copied().unwrap_or(key.0)
     }
 
     /// The broker ids that several clusters use.
-    pub(crate) fn shared_node_ids(&self) -> HashSet<i32> {
+    pub fn shared_node_ids(&self) -> HashSet<i32> {
         let mut seen = HashSet::default();
         let ids = self.cluster.life_cycles.iter().map(|(node, _)| node.id);
         ids.filter(|id| !seen.insert(*id)).collect()
     }
 
     /// The id of a cluster, if it is known, and is needed to tell the nodes of several clusters apart.
-    pub(crate) fn distinct_cluster_id(&self, key: ClusterKey) -> Option<Name> {
+    pub fn distinct_cluster_id(&self, key: ClusterKey) -> Option<Name> {
         if self.cluster.keys.ids.len() < 2 {
             return None;
         }
@@ -58,12 +56,12 @@ impl State {
     }
 
     /// Stands for a cluster if nothing tells which one is meant.
-    pub(crate) fn unknown_cluster(&self) -> ClusterKey {
+    pub fn unknown_cluster(&self) -> ClusterKey {
         ClusterKey(self.names.intern(NameKind::Cluster, b""))
     }
 
     /// A host that is related to the nodes of a cluster. Returns `None` for the [unknown cluster](State::unknown_cluster).
-    pub(in crate::state) fn host_in(&self, cluster: ClusterKey) -> Option<Name> {
+    pub(crate) fn host_in(&self, cluster: ClusterKey) -> Option<Name> {
         if cluster.is_host() {
             return Some(cluster.0);
         }
@@ -71,7 +69,7 @@ impl State {
     }
 
     /// The state of a cluster's quorum, or `None` if no message was about it.
-    pub(crate) fn quorum_of(&self, cluster: ClusterKey) -> Option<&Quorum> {
+    pub fn quorum_of(&self, cluster: ClusterKey) -> Option<&Quorum> {
         self.cluster.quorums.get(self.cluster_name(cluster))
     }
 }
@@ -79,7 +77,7 @@ impl State {
 /// The clusters of servers and connections.
 impl State {
     /// The cluster of a server. If no message shows its id, this is the cluster of the related hosts.
-    pub(crate) fn cluster_at(&self, server: Endpoint) -> ClusterKey {
+    pub fn cluster_at(&self, server: Endpoint) -> ClusterKey {
         if let Some(id) = self.endpoints.cluster_of_server(server) {
             return self.key_for_id(id, server.host);
         }
@@ -93,7 +91,7 @@ impl State {
     }
 
     /// The cluster that a client wants to reach at a server. If nothing ties that to Kafka, it is the client's own.
-    pub(crate) fn cluster_on_path(&self, client_host: Name, server: Endpoint) -> ClusterKey {
+    pub fn cluster_on_path(&self, client_host: Name, server: Endpoint) -> ClusterKey {
         if self.host_facts(server.host).has_requests {
             self.cluster_at(server)
         } else {
@@ -116,7 +114,7 @@ impl State {
     /// The cluster of a registration or a heartbeat without a cluster id: that of an earlier message on the connection, or
     /// else that of the server. Returns `None` if the server has several, or if its cluster has accepted no registration
     /// during the capture.
-    pub(crate) fn cluster_of(&self, id: ConnectionId) -> Option<Name> {
+    pub fn cluster_of(&self, id: ConnectionId) -> Option<Name> {
         let connection = self.connection(id);
         if connection.session.cluster.is_some() {
             return connection.session.cluster;
@@ -142,7 +140,7 @@ impl State {
 
     /// The cluster of a message between a node and a controller. The name may be a placeholder. Returns `None` for other
     /// messages.
-    pub(crate) fn cluster_of_node(&self, message: &Facts) -> Option<Name> {
+    pub fn cluster_of_node(&self, message: &Facts) -> Option<Name> {
         if let Some((cluster, _)) = message.broker() {
             return Some(cluster);
         }
@@ -157,7 +155,7 @@ impl State {
     ///
     /// If the registration was not captured, this is a placeholder that is different for each connection. The
     /// placeholder cannot collide with a real cluster id, because it is not valid UTF-8.
-    pub(crate) fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
+    pub fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
         if let Some(cluster) = self.cluster_of(connection) {
             return cluster;
         }
@@ -171,7 +169,7 @@ impl State {
 impl State {
     /// Gives the cluster of a node's message its key, before anything is stored under that. `cluster` is the id that the node
     /// claims, which may be wrong, or a placeholder.
-    pub(crate) fn record_claimed_cluster(&mut self, cluster: Name, server: Endpoint) {
+    pub fn record_claimed_cluster(&mut self, cluster: Name, server: Endpoint) {
         let key = match self.cluster.keys.by_name.get(&cluster) {
             Some(key) => *key,
             None => self.add_cluster_name(cluster, server),
@@ -188,7 +186,7 @@ impl State {
     }
 
     /// Records a cluster id that a server has given or accepted.
-    pub(in crate::state) fn record_confirmed_cluster(&mut self, id: Name, server: Endpoint) {
+    pub(crate) fn record_confirmed_cluster(&mut self, id: Name, server: Endpoint) {
         let key = self.key_for_id(id, server.host);
         self.cluster.keys.hosts.entry(key).or_insert(server.host);
         self.host_facts_mut(server.host).cluster = Some(key);

@@ -2,16 +2,15 @@
 //! have no cluster id, so a placeholder stands for the cluster until a message names it.
 
 use foldhash::HashMap;
-
-use crate::util::name::{Name, NameKind};
+use kraft_protocol::util::{Name, NameKind};
 
 /// Identifies a cluster for the whole capture: by its id, or by one of its hosts if its nodes were seen before that id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct ClusterKey(pub(super) Name);
+pub struct ClusterKey(pub(super) Name);
 
 impl ClusterKey {
     /// The node with this `node.id` in the cluster.
-    pub(crate) const fn node(self, id: i32) -> NodeId {
+    pub const fn node(self, id: i32) -> NodeId {
         NodeId { id, cluster: self }
     }
 
@@ -23,10 +22,11 @@ impl ClusterKey {
 
 /// A broker or a controller, across its processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct NodeId {
+pub struct NodeId {
     /// The `node.id`.
-    pub(crate) id: i32,
-    pub(crate) cluster: ClusterKey,
+    pub id: i32,
+    /// The cluster in which the `node.id` is unique.
+    pub cluster: ClusterKey,
 }
 
 /// The keys of all clusters. No entry ever changes. The name table bounds their number, so none is evicted.

@@ -3,17 +3,15 @@
 //! A `Broker` only exists if its requests were captured, and there is one for each connection while the cluster is
 //! unknown. A life cycle also follows the brokers that only the metadata log shows.
 
+use kraft_protocol::util::{BoundedMap, PduRef, Timestamp};
 use smallvec::SmallVec;
 
 use super::broker::BrokerStatus;
-use crate::state::cluster::key::NodeId;
+use crate::cluster::key::NodeId;
 use crate::thresholds::FAILED_START;
-use crate::util::bounded::BoundedMap;
-use crate::util::pdu::PduRef;
-use crate::util::time::Timestamp;
 
 /// The maximum number of brokers that are followed. The largest clusters have some hundreds.
-pub(crate) const MAX_LIFE_CYCLES: usize = 2000;
+pub const MAX_LIFE_CYCLES: usize = 2000;
 /// The number of incarnations that are remembered for each broker. Its request and its record show the same start.
 const MAX_INCARNATIONS: usize = 4;
 
@@ -25,60 +23,60 @@ pub(crate) type LifeCycles = BoundedMap<NodeId, LifeCycle, MAX_LIFE_CYCLES>;
 
 /// The unfencing of a broker.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Unfencing {
+pub struct Unfencing {
     /// The PDU that shows it.
-    pub(crate) at: PduRef,
+    pub at: PduRef,
     /// The start of the outage that it ends; `None` unless the broker was fenced while it was running.
-    pub(crate) down_since: Option<PduRef>,
+    pub down_since: Option<PduRef>,
 }
 
 /// A controlled shutdown after which the broker has come back.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct PlannedRestart {
+pub struct PlannedRestart {
     /// The start of the shutdown, at which the broker hands its partitions over.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
     /// The unfencing of the next process.
-    pub(crate) ended: Timestamp,
+    pub ended: Timestamp,
 }
 
 /// The steps of a life cycle that one message or record shows.
 #[derive(Clone, Copy, Debug, PartialEq, Default)]
-pub(crate) struct LifeCycleSteps {
+pub struct LifeCycleSteps {
     /// The unfencing of a new process that has gone on running.
-    pub(crate) completed_start: Option<Unfencing>,
+    pub completed_start: Option<Unfencing>,
     /// The unfencing of a new process that has requested a shutdown at once.
-    pub(crate) aborted_start: Option<Unfencing>,
+    pub aborted_start: Option<Unfencing>,
     /// The unfencing of a process that is not new.
-    pub(crate) resumed: Option<Unfencing>,
+    pub resumed: Option<Unfencing>,
     /// The restart that an unfencing completes.
     pub(crate) restart: Option<PlannedRestart>,
     /// Whether a new process has registered.
-    pub(crate) has_registered: bool,
+    pub has_registered: bool,
     /// Whether the broker is unfenced.
-    pub(crate) is_running: bool,
+    pub is_running: bool,
 }
 
 /// The life cycle of one broker.
 #[derive(Debug)]
-pub(crate) struct LifeCycle {
+pub struct LifeCycle {
     /// The status. A broker that is catching up counts as fenced.
-    pub(crate) status: BrokerStatus,
+    pub status: BrokerStatus,
     /// The first PDU that shows the status.
-    pub(crate) since: PduRef,
+    pub since: PduRef,
     /// The last PDU that shows the status.
-    pub(crate) confirmed: PduRef,
+    pub confirmed: PduRef,
     /// Whether the broker is fenced, and was running until then.
-    pub(crate) is_down: bool,
+    pub is_down: bool,
     /// The unfencing of a new process that has not yet shown that it goes on running.
-    pub(crate) fresh_start: Option<Unfencing>,
+    pub fresh_start: Option<Unfencing>,
     /// The start of a controlled shutdown, until the broker is unfenced again.
-    pub(crate) shutdown_at: Option<Timestamp>,
+    pub shutdown_at: Option<Timestamp>,
     /// The latest planned restarts, oldest first.
-    pub(crate) restarts: Vec<PlannedRestart>,
+    pub restarts: Vec<PlannedRestart>,
     /// The time of its registration, if it was the first broker of a new cluster.
-    pub(crate) first_start: Option<Timestamp>,
+    pub first_start: Option<Timestamp>,
     /// The offset in the metadata log that the broker had reached at its last heartbeat.
-    pub(in crate::state) reached_offset: i64,
+    pub(crate) reached_offset: i64,
     /// Whether the broker has registered and has not been unfenced since.
     is_starting: bool,
     incarnations: SmallVec<[[u8; 16]; 1]>,
@@ -86,7 +84,7 @@ pub(crate) struct LifeCycle {
 
 impl LifeCycle {
     /// Starts the life cycle of a broker that is first seen in this PDU.
-    pub(in crate::state) fn new(at: PduRef) -> LifeCycle {
+    pub(crate) fn new(at: PduRef) -> LifeCycle {
         LifeCycle {
             status: BrokerStatus::Unknown,
             since: at,
@@ -103,7 +101,7 @@ impl LifeCycle {
     }
 
     /// Applies an accepted registration. Returns `None` if the process is known.
-    pub(in crate::state) fn on_registration(&mut self, incarnation: [u8; 16], at: PduRef) -> Option<LifeCycleSteps> {
+    pub(crate) fn on_registration(&mut self, incarnation: [u8; 16], at: PduRef) -> Option<LifeCycleSteps> {
         if self.incarnations.contains(&incarnation) {
             return None;
         }
@@ -119,7 +117,7 @@ impl LifeCycle {
     }
 
     /// Applies the status that a heartbeat or a record shows. Returns `None` if it says nothing new.
-    pub(in crate::state) fn on_status(&mut self, status: BrokerStatus, at: PduRef) -> Option<LifeCycleSteps> {
+    pub(crate) fn on_status(&mut self, status: BrokerStatus, at: PduRef) -> Option<LifeCycleSteps> {
         let previous = self.status;
         let is_just_unfenced = self.is_just_unfenced(at);
         match status {
@@ -148,14 +146,14 @@ impl LifeCycle {
     }
 
     /// Notes the start of a controlled shutdown. That of a broker which is not running anyway is no planned one.
-    pub(in crate::state) fn on_shutdown_request(&mut self, at: PduRef) {
+    pub(crate) fn on_shutdown_request(&mut self, at: PduRef) {
         if matches!(self.status, BrokerStatus::Running | BrokerStatus::Unknown) {
             self.shutdown_at.get_or_insert(at.time);
         }
     }
 
     /// Applies a record that fences the broker.
-    pub(in crate::state) fn on_fencing_record(&mut self, at: PduRef) -> Option<LifeCycleSteps> {
+    pub(crate) fn on_fencing_record(&mut self, at: PduRef) -> Option<LifeCycleSteps> {
         match self.status {
             BrokerStatus::ShuttingDown => return self.on_status(BrokerStatus::Gone, at),
             // Only a running broker can be fenced by a record.
@@ -166,7 +164,7 @@ impl LifeCycle {
     }
 
     /// Whether the broker has started, and was unfenced a moment before `now`.
-    pub(in crate::state) fn is_just_unfenced(&self, now: PduRef) -> bool {
+    pub(crate) fn is_just_unfenced(&self, now: PduRef) -> bool {
         self.fresh_start
             .is_some_and(|start| now.time - start.at.time < FAILED_START)
     }

@@ -4,14 +4,11 @@
 //! order, and a node that fetches old records later changes nothing. The records of a snapshot describe the state at
 //! its end, so they all count as the last record before the end offset.
 
+use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, PduId, Timestamp};
+
 use super::broker::BrokerStatus;
-use crate::facts::log::{LogEntry, LogRecord};
-use crate::facts::registration::RegistrationOrigin;
 use crate::facts::versions::MAX_FEATURES;
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{ConnectionId, PduId};
-use crate::util::time::Timestamp;
+use crate::facts::{LogEntry, LogRecord, RegistrationOrigin};
 
 /// The maximum number of brokers that are stored per cluster.
 const MAX_BROKERS: usize = 100_000;
@@ -20,13 +17,13 @@ const MAX_BROKERS: usize = 100_000;
 #[derive(Clone, Debug)]
 pub struct BrokerRecord {
     /// The incarnation id.
-    pub(crate) incarnation: [u8; 16],
+    pub incarnation: [u8; 16],
     /// The broker epoch.
     pub epoch: i64,
     /// The first listener of the broker, and the PDU with its registration record.
-    pub(crate) registered: (RegistrationOrigin, PduId),
+    pub registered: (RegistrationOrigin, PduId),
     /// Whether the broker is fenced.
-    pub(crate) fenced: bool,
+    pub fenced: bool,
     /// Whether the broker is in controlled shutdown.
     pub(crate) shutting_down: bool,
     /// Whether the broker was unregistered.
@@ -55,7 +52,7 @@ impl BrokerRecord {
 
 /// The position up to which a metadata log has been applied. Several replicas fetch the same records.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LogProgress {
+pub struct LogProgress {
     /// The offset after the last applied record.
     next_offset: i64,
     /// The connection of the last applied record, if that was part of a snapshot. All records of a snapshot count as
@@ -65,7 +62,7 @@ pub(crate) struct LogProgress {
 
 impl LogProgress {
     /// Whether a record has not been applied yet.
-    pub(crate) fn is_new(&self, entry: &LogEntry, connection: ConnectionId) -> bool {
+    pub fn is_new(&self, entry: &LogEntry, connection: ConnectionId) -> bool {
         if entry.offset >= self.next_offset {
             return true;
         }
@@ -90,21 +87,21 @@ impl LogProgress {
 #[derive(Debug, Default)]
 pub struct MetadataLog {
     /// The position up to which records have been applied.
-    pub(crate) progress: LogProgress,
+    pub progress: LogProgress,
     /// The offset from which the changes of partitions, topics, configs and ACLs have not been applied yet.
     pub(crate) next_change_offset: i64,
     /// The first captured high watermark. The records before it are the state at that time, and not events.
-    pub(in crate::state) live_from: Option<i64>,
+    pub(crate) live_from: Option<i64>,
     /// Whether any record was applied.
-    pub(in crate::state) has_records: bool,
+    pub(crate) has_records: bool,
     /// Whether a broker has begun a controlled shutdown during the capture, and none was unfenced since.
-    pub(in crate::state) has_shutdown: bool,
+    pub(crate) has_shutdown: bool,
     /// The registered brokers, by id.
     pub brokers: BoundedMap<i32, BrokerRecord, MAX_BROKERS>,
     /// The finalized level of each feature, and the PDU with the record.
     pub feature_levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
     /// The PDU, and its time, with the record that says that the migration from ZooKeeper is waiting for brokers.
-    pub(crate) waits_for_migration: Option<(PduId, Timestamp)>,
+    pub waits_for_migration: Option<(PduId, Timestamp)>,
 }
 
 impl MetadataLog {

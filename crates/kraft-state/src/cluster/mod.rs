@@ -7,33 +7,30 @@ pub(crate) mod key;
 pub(crate) mod life_cycle;
 pub(crate) mod log;
 pub(crate) mod process;
-pub mod quorum;
+pub(crate) mod quorum;
 pub(crate) mod quorum_node;
-pub(crate) mod raft;
+pub mod raft;
 pub(crate) mod starts;
 pub(crate) mod status;
-pub(super) mod update_broker;
-pub(super) mod update_log;
-pub(super) mod update_quorum;
+pub(crate) mod update_broker;
+pub(crate) mod update_log;
+pub(crate) mod update_quorum;
 
+use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, TimeDelta};
 use smallvec::SmallVec;
 
 use self::broker::BrokerStatus;
-use crate::net::snapshots::SnapshotReassembler;
-use crate::state::cluster::broker::{Broker, LogReader};
-use crate::state::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
-use crate::state::cluster::key::{ClusterKey, ClusterKeys, NodeId};
-use crate::state::cluster::life_cycle::{LifeCycle, LifeCycleSteps, LifeCycles};
-use crate::state::cluster::log::MetadataLog;
-use crate::state::cluster::process::BrokerProcesses;
-use crate::state::cluster::quorum::{Leader, Quorums};
-use crate::state::cluster::quorum_node::QuorumNodes;
-use crate::state::timeline::changes::{BrokerChange, Change};
-use crate::state::{State, Transition};
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{PduId, PduRef};
-use crate::util::time::TimeDelta;
+use crate::cluster::broker::{Broker, LogReader};
+use crate::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
+use crate::cluster::key::{ClusterKey, ClusterKeys, NodeId};
+use crate::cluster::life_cycle::{LifeCycle, LifeCycleSteps, LifeCycles};
+use crate::cluster::log::MetadataLog;
+use crate::cluster::process::BrokerProcesses;
+use crate::cluster::quorum::{Leader, Quorums};
+use crate::cluster::quorum_node::QuorumNodes;
+use crate::net::SnapshotReassembler;
+use crate::timeline::changes::{BrokerChange, Change};
+use crate::{State, Transition};
 
 /// The maximum number of log directories that are stored per cluster.
 const MAX_DIRECTORIES: usize = 100_000;
@@ -48,7 +45,7 @@ const MAX_BROKERS: usize = 5_000;
 const MAX_CLUSTERS: usize = 10_000;
 
 /// Kafka's default of `broker.session.timeout.ms`.
-pub(crate) const DEFAULT_SESSION_TIMEOUT: TimeDelta = TimeDelta::from_secs(9);
+pub const DEFAULT_SESSION_TIMEOUT: TimeDelta = TimeDelta::from_secs(9);
 
 /// The state of all clusters in the capture. In the keys, a [`Name`] is a cluster id or its placeholder.
 #[derive(Debug, Default)]
@@ -58,34 +55,34 @@ pub struct ClusterState {
     /// The key of each cluster.
     keys: ClusterKeys,
     /// The metadata snapshots that are being fetched.
-    pub(crate) snapshots: SnapshotReassembler,
+    pub snapshots: SnapshotReassembler,
     /// The broker processes.
-    pub(crate) processes: BrokerProcesses,
+    pub processes: BrokerProcesses,
     /// The brokers, by cluster and broker id.
     pub brokers: BoundedMap<(Name, i32), Broker, MAX_BROKERS>,
     /// The life cycle of each broker id.
-    pub(crate) life_cycles: LifeCycles,
+    pub life_cycles: LifeCycles,
     /// For a broker whose heartbeats do not reveal its cluster, the placeholder of the connection with the latest one.
-    pub(super) placeholders: BoundedMap<NodeId, Name, MAX_BROKERS>,
+    pub(crate) placeholders: BoundedMap<NodeId, Name, MAX_BROKERS>,
     /// The nodes that fetch the metadata log. The value is `None` once a node is known to be a broker or a controller.
-    pub(super) log_readers: BoundedMap<NodeId, Option<LogReader>, MAX_BROKERS>,
+    pub(crate) log_readers: BoundedMap<NodeId, Option<LogReader>, MAX_BROKERS>,
     /// The voters and observers of all quorums.
-    pub(crate) quorum_nodes: QuorumNodes,
+    pub quorum_nodes: QuorumNodes,
     /// The quorum of each cluster.
     pub quorums: Quorums,
     /// For each cluster, the log directories that its brokers have registered, and the last broker with a rack.
-    pub(crate) registrations: BoundedMap<Name, Cluster, MAX_CLUSTERS>,
+    pub registrations: BoundedMap<Name, Cluster, MAX_CLUSTERS>,
     /// For each cluster, the controllers that respond to registrations and heartbeats.
-    pub(crate) controllers: BoundedMap<Name, Controllers, MAX_CLUSTERS>,
+    pub controllers: BoundedMap<Name, Controllers, MAX_CLUSTERS>,
     /// For each cluster, the bounds that the capture puts on the session timeout.
-    pub(super) timeouts: BoundedMap<ClusterKey, SessionTimeoutBounds, MAX_CLUSTERS>,
+    pub(crate) timeouts: BoundedMap<ClusterKey, SessionTimeoutBounds, MAX_CLUSTERS>,
     /// The metadata log of each cluster.
-    pub(super) logs: BoundedMap<Name, MetadataLog, MAX_CLUSTERS>,
+    pub(crate) logs: BoundedMap<Name, MetadataLog, MAX_CLUSTERS>,
 }
 
 impl ClusterState {
     /// The number of evicted entries about single brokers and quorum nodes.
-    pub(super) fn node_evictions(&self) -> u64 {
+    pub(crate) fn node_evictions(&self) -> u64 {
         self.brokers.evictions()
             + self.life_cycles.evictions()
             + self.processes.evicted()
@@ -96,7 +93,7 @@ impl ClusterState {
     }
 
     /// The number of evicted entries about whole clusters and their metadata.
-    pub(super) fn cluster_evictions(&self) -> u64 {
+    pub(crate) fn cluster_evictions(&self) -> u64 {
         let mut count = self.registrations.evictions()
             + self.controllers.evictions()
             + self.timeouts.evictions()
@@ -113,14 +110,14 @@ impl ClusterState {
 
 /// Facts from the registrations of all brokers of a cluster.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Cluster {
+pub struct Cluster {
     /// Whether the capture has a response that accepts a registration.
-    pub(super) has_accepted: bool,
+    pub(crate) has_accepted: bool,
     /// The last broker that registered with a rack, and its request.
-    pub(crate) with_rack: Option<(i32, PduId)>,
+    pub with_rack: Option<(i32, PduId)>,
     /// The broker that owns each log directory, and the registration that proves it. The key is the directory id as a
     /// number, for a fast lookup.
-    pub(crate) directories: BoundedMap<u128, (i32, PduId), MAX_DIRECTORIES>,
+    pub directories: BoundedMap<u128, (i32, PduId), MAX_DIRECTORIES>,
 }
 
 /// A controller that has responded to a broker.
@@ -133,7 +130,7 @@ struct RespondingController {
 
 /// The controllers of a cluster that have responded to registrations or heartbeats.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Controllers {
+pub struct Controllers {
     nodes: SmallVec<[RespondingController; 4]>,
     /// The first NOT_CONTROLLER response since any controller last returned something else.
     first_not_controller: Option<PduId>,
@@ -165,7 +162,7 @@ impl Controllers {
     /// If all controllers, including `server`, return NOT_CONTROLLER: their number and the first such response.
     ///
     /// Returns `None` if only one controller is known, because the active one may simply not be captured.
-    pub(crate) fn all_not_controller(&self, server: Endpoint) -> Option<(usize, PduId)> {
+    pub fn all_not_controller(&self, server: Endpoint) -> Option<(usize, PduId)> {
         let are_all_inactive = self.nodes.len() > 1 && self.nodes.iter().all(|node| node.is_inactive);
         if !are_all_inactive || !self.contains(server) {
             return None;
@@ -186,15 +183,15 @@ impl State {
     }
 
     /// The state of a broker under its cluster id, or else that on the latest connection of its heartbeats.
-    pub(crate) fn latest_broker(&self, node: NodeId) -> Option<&Broker> {
+    pub fn latest_broker(&self, node: NodeId) -> Option<&Broker> {
         let by_id = self.broker(self.cluster_name(node.cluster), node.id);
         by_id.or_else(|| self.broker(*self.cluster.placeholders.get(&node)?, node.id))
     }
 
-    /// The key in [`ClusterState::brokers`] of the broker that a record in the metadata log of `cluster` names.
+    /// The key in `ClusterState::brokers` of the broker that a record in the metadata log of `cluster` names.
     ///
     /// Returns `None` if no matching broker has sent a registration or heartbeat.
-    pub(crate) fn broker_key_for_log(&self, cluster: Name, id: i32) -> Option<(Name, i32)> {
+    pub fn broker_key_for_log(&self, cluster: Name, id: i32) -> Option<(Name, i32)> {
         let by_id = self.broker(cluster, id);
         // Another process may have tried to register, while the one that runs is only known by its heartbeats.
         let has_run = by_id.is_some_and(|broker| broker.accepted.is_some() || broker.heartbeat.is_some());
@@ -205,7 +202,7 @@ impl State {
     }
 
     /// The message that shows the end of a broker's controlled shutdown, unless another process has registered since.
-    pub(crate) fn completed_shutdown(&self, cluster: Name, id: i32) -> Option<PduId> {
+    pub fn completed_shutdown(&self, cluster: Name, id: i32) -> Option<PduId> {
         let life = self.cluster.life_cycles.get(&self.node_in(cluster, id))?;
         if life.status == BrokerStatus::Gone {
             Some(life.since.pdu)
@@ -235,7 +232,7 @@ impl State {
     }
 
     /// The best estimate of a cluster's `broker.session.timeout.ms`.
-    pub(crate) fn session_timeout_of(&self, cluster: Name) -> TimeDelta {
+    pub fn session_timeout_of(&self, cluster: Name) -> TimeDelta {
         self.timeout_bounds(cluster).estimate(self.assumed_session_timeout())
     }
 
@@ -246,7 +243,7 @@ impl State {
     }
 
     /// Why the session of a broker in `cluster` has ended by now. Returns `None` if the capture does not show that.
-    pub(crate) fn session_end(&self, cluster: Name, history: &HeartbeatHistory) -> Option<SessionEnd> {
+    pub fn session_end(&self, cluster: Name, history: &HeartbeatHistory) -> Option<SessionEnd> {
         let bounds = self.timeout_bounds(cluster);
         match history.session_end(self.now, &bounds, self.assumed_session_timeout())? {
             SessionEnd::TimedOut(timeout) if self.silence_since(history.last.time) < timeout => None,
@@ -255,7 +252,7 @@ impl State {
     }
 
     /// The session timeout to use unless the capture shows another one: the user's setting, or Kafka's default.
-    pub(crate) fn assumed_session_timeout(&self) -> TimeDelta {
+    pub fn assumed_session_timeout(&self) -> TimeDelta {
         self.cluster.assumed_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT)
     }
 
@@ -272,14 +269,14 @@ impl State {
 
     /// Whether a node may be a broker. One whose fetch was rejected is taken for one, unless it turns out to be a
     /// controller.
-    pub(crate) fn may_be_broker(&self, node: NodeId) -> bool {
+    pub fn may_be_broker(&self, node: NodeId) -> bool {
         let id = self.cluster.processes.of_broker(node, self.capture.pdus.next_id());
         id.and_then(|id| self.cluster.processes.get(id))
             .is_some_and(|process| self.is_broker(process))
     }
 
     /// A node that fetches the metadata log, or `None` if its messages or the log show what kind of node it is.
-    pub(crate) fn unidentified_log_reader(&self, node: NodeId) -> Option<LogReader> {
+    pub fn unidentified_log_reader(&self, node: NodeId) -> Option<LogReader> {
         let reader = (*self.cluster.log_readers.get(&node)?)?;
         let is_registered = self.logged_status(node).is_some();
         if is_registered { None } else { Some(reader) }
@@ -289,7 +286,7 @@ impl State {
 /// The quorum and the metadata log.
 impl State {
     /// The last known leader of a cluster's quorum, or `None` if there was none or the quorum has no leader now.
-    pub(crate) fn last_leader(&self, cluster: Name) -> Option<Leader> {
+    pub fn last_leader(&self, cluster: Name) -> Option<Leader> {
         let quorum = self.quorum_of(self.cluster_key(cluster))?;
         if quorum.leaderless().is_some() {
             return None;

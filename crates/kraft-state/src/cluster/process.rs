@@ -1,16 +1,14 @@
 //! Broker processes. Each start of a broker is a new process with a new incarnation id. If two running brokers have the
 //! same `node.id`, each is a process of its own.
 
+use kraft_protocol::schema::error_codes;
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, PduId};
 use smallvec::SmallVec;
 
-use crate::schema::error_codes;
-use crate::state::cluster::key::NodeId;
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::PduId;
+use crate::cluster::key::NodeId;
 
 /// The maximum number of processes that are stored.
-pub(crate) const MAX_PROCESSES: usize = 5_000;
+pub const MAX_PROCESSES: usize = 5_000;
 /// The number of recent processes per broker id that a lookup considers.
 const MAX_CANDIDATES: usize = 64;
 
@@ -20,7 +18,7 @@ pub struct ProcessId(u32);
 
 /// The outcome of the registration of a broker process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RegistrationStatus {
+pub enum RegistrationStatus {
     /// The registration was not captured.
     NotCaptured,
     /// The broker has sent a registration. If there was a response, it had an error after which the broker retries.
@@ -33,18 +31,19 @@ pub(crate) enum RegistrationStatus {
 
 /// One run of a broker, from its start to its end.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BrokerProcess {
-    pub(crate) node: NodeId,
+pub struct BrokerProcess {
+    /// The broker that the process runs as.
+    pub node: NodeId,
     /// The cluster id, if the messages of the process or the metadata log show it.
-    pub(crate) cluster: Option<Name>,
+    pub cluster: Option<Name>,
     /// The incarnation id, if the registration request or its metadata record was captured.
-    pub(crate) incarnation: Option<[u8; 16]>,
+    pub incarnation: Option<[u8; 16]>,
     /// The last known broker epoch.
-    pub(crate) epoch: Option<i64>,
+    pub epoch: Option<i64>,
     /// The first listener.
-    pub(crate) listener: Endpoint,
+    pub listener: Endpoint,
     /// The outcome of the registration.
-    pub(crate) registration: RegistrationStatus,
+    pub registration: RegistrationStatus,
     /// Whether the process has sent a registration or a heartbeat. Otherwise, it is only known from metadata records,
     /// or from its fetches of the metadata log.
     has_sent_request: bool,
@@ -53,19 +52,19 @@ pub(crate) struct BrokerProcess {
     /// The first PDU that shows the process.
     first_pdu: PduId,
     /// The first response that accepted the registration, and the broker epoch in it.
-    pub(crate) accepted: Option<(PduId, i64)>,
+    pub accepted: Option<(PduId, i64)>,
 }
 
 impl BrokerProcess {
     /// Whether nothing but a rejected fetch of the metadata log shows the process.
-    pub(crate) fn is_only_known_by_fetch(&self) -> bool {
+    pub fn is_only_known_by_fetch(&self) -> bool {
         !self.has_sent_request && self.incarnation.is_none() && self.registration == RegistrationStatus::Rejected
     }
 }
 
 /// All broker processes.
 #[derive(Debug, Default)]
-pub(crate) struct BrokerProcesses {
+pub struct BrokerProcesses {
     all: BoundedMap<ProcessId, BrokerProcess, MAX_PROCESSES>,
     /// The recent processes of each broker, oldest first.
     by_broker: Cache<NodeId, SmallVec<[ProcessId; 2]>, MAX_PROCESSES>,
@@ -85,12 +84,12 @@ pub(crate) fn is_final_error(error: i64) -> bool {
 
 impl BrokerProcesses {
     /// The process with this id, or `None` if it was evicted.
-    pub(crate) fn get(&self, id: ProcessId) -> Option<&BrokerProcess> {
+    pub fn get(&self, id: ProcessId) -> Option<&BrokerProcess> {
         self.all.get(&id)
     }
 
     /// The newest process of each broker id.
-    pub(crate) fn newest(&self) -> impl Iterator<Item = (ProcessId, &BrokerProcess)> {
+    pub fn newest(&self) -> impl Iterator<Item = (ProcessId, &BrokerProcess)> {
         self.by_broker.values().filter_map(|ids| {
             let id = *ids.last()?;
             Some((id, self.get(id)?))
@@ -104,7 +103,7 @@ impl BrokerProcesses {
     }
 
     /// Whether the newest process of a broker has sent a registration that was neither accepted nor rejected.
-    pub(crate) fn is_registering(&self, node: NodeId) -> bool {
+    pub fn is_registering(&self, node: NodeId) -> bool {
         let newest = self.candidates(node).next();
         newest.is_some_and(|(_, process)| process.registration == RegistrationStatus::Requested)
     }
@@ -117,7 +116,7 @@ impl BrokerProcesses {
     /// The process of a broker that was accepted last, or else its newest process; `None` if it has none.
     ///
     /// Only PDUs up to `pdu` count, so that the result is the same in every pass.
-    pub(crate) fn of_broker(&self, node: NodeId, pdu: PduId) -> Option<ProcessId> {
+    pub fn of_broker(&self, node: NodeId, pdu: PduId) -> Option<ProcessId> {
         let acceptance = |process: &BrokerProcess| process.accepted.filter(|(response, _)| *response <= pdu);
         let (id, _) = self
             .candidates(node)
@@ -300,7 +299,7 @@ impl BrokerProcesses {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::cluster::key::ClusterKey;
+    use crate::cluster::key::ClusterKey;
 
     const CLUSTER: Option<Name> = Some(Name::cluster(7));
     const BROKER: NodeId = ClusterKey(Name::cluster(7)).node(1);

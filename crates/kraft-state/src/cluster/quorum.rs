@@ -4,16 +4,13 @@
 
 use std::collections::VecDeque;
 
+use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, FrameRef, Name, PduId, TimeDelta, Timestamp};
 use smallvec::SmallVec;
 
-use crate::facts::quorum::{Vote, VoterChange};
-use crate::state::occurrences::Occurrences;
-use crate::state::timeline::changes::{Change, ElectionRound};
+use crate::facts::{Vote, VoterChange};
+use crate::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, LONG_FETCH_PAUSE, STOP_AFTER_REMOVAL};
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{ConnectionId, FrameRef, PduId};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::timeline::changes::{Change, ElectionRound};
 
 /// A normal election has fewer rejected votes than this.
 const MANY_REJECTED_VOTES: u32 = 4;
@@ -38,14 +35,14 @@ pub struct Leader {
     /// The `node.id` of the leader.
     pub node: i32,
     /// The message that names the leader.
-    pub(crate) pdu: PduId,
+    pub pdu: PduId,
     /// The time of that message.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
 }
 
 /// The result of comparing the leader in a message with the known leaders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LeaderUpdate {
+pub enum LeaderUpdate {
     /// The leader is already known, or there is a later one.
     Known,
     /// There is a new leader.
@@ -77,7 +74,7 @@ pub enum QuorumRole {
 
 impl QuorumRole {
     /// The name of the role in tables.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             QuorumRole::Replica => "replica",
             QuorumRole::Observer => "observer",
@@ -93,28 +90,28 @@ impl QuorumRole {
 
 /// The progress of a node in fetching the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NodeProgress {
+pub struct NodeProgress {
     /// The last fetch offset.
-    pub(crate) offset: i64,
+    pub offset: i64,
     /// The first request with this offset.
-    pub(crate) since: PduId,
+    pub since: PduId,
     /// The last request.
-    pub(crate) last: PduId,
+    pub last: PduId,
     /// The time of the last request.
-    pub(crate) last_at: Timestamp,
+    pub last_at: Timestamp,
     /// The time of the successful response to the last request; `None` while the request is in flight.
-    pub(crate) response_at: Option<Timestamp>,
+    pub response_at: Option<Timestamp>,
     /// The first request with this offset after the log had grown beyond it, and its time.
-    pub(crate) behind: Option<(PduId, Timestamp)>,
+    pub behind: Option<(PduId, Timestamp)>,
     /// The number of successful responses since the request in `behind`, or else since the offset last changed.
-    pub(crate) responses: u32,
+    pub responses: u32,
     /// The high watermark at the time of the last request.
     high_watermark: Option<i64>,
 }
 
 impl NodeProgress {
     /// The high watermark at the node's last request, and the current one. Returns `None` unless the log has grown.
-    pub(crate) fn growth(&self, quorum: &Quorum) -> Option<(i64, i64)> {
+    pub fn growth(&self, quorum: &Quorum) -> Option<(i64, i64)> {
         let then = self.high_watermark?;
         let now = quorum.high_watermark?;
         if now > then { Some((then, now)) } else { None }
@@ -124,17 +121,17 @@ impl NodeProgress {
 /// A Fetch request for the metadata log. Its correlation id identifies the process, because each process uses one
 /// counter for all its connections.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LogFetch {
-    pub(crate) connection: ConnectionId,
+pub struct LogFetch {
+    pub connection: ConnectionId,
     /// The server of the connection.
     pub(crate) server: Endpoint,
     pub(crate) correlation_id: i32,
-    pub(crate) request: PduId,
+    pub request: PduId,
 }
 
 /// The last Fetch requests of a `node.id` on its last two connections. They reveal restarts and duplicate processes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LastLogFetches {
+pub struct LastLogFetches {
     /// The last request.
     last: Option<LogFetch>,
     /// The last request on another connection than that of `last`.
@@ -163,7 +160,7 @@ impl LastLogFetches {
     }
 
     /// The last request of another process with the same `node.id`, if `fetch` completes the proof that there are two.
-    pub(crate) fn newly_proven_duplicate(&self, fetch: LogFetch) -> Option<LogFetch> {
+    pub fn newly_proven_duplicate(&self, fetch: LogFetch) -> Option<LogFetch> {
         if self.duplicate_proofs + 1 != REQUIRED_DUPLICATE_PROOFS {
             return None;
         }
@@ -171,7 +168,7 @@ impl LastLogFetches {
     }
 
     /// The last request, if two processes are proven to use this `node.id`.
-    pub(crate) fn proof_of_two_processes(&self) -> Option<PduId> {
+    pub fn proof_of_two_processes(&self) -> Option<PduId> {
         if self.duplicate_proofs != REQUIRED_DUPLICATE_PROOFS {
             return None;
         }
@@ -186,7 +183,7 @@ impl LastLogFetches {
     }
 
     /// Whether `fetch` comes from a new process: it is on a new connection, and the correlation id has started again.
-    pub(crate) fn is_restart(&self, fetch: LogFetch) -> bool {
+    pub fn is_restart(&self, fetch: LogFetch) -> bool {
         self.last
             .is_some_and(|last| last.connection != fetch.connection && fetch.correlation_id <= last.correlation_id)
     }
@@ -221,24 +218,24 @@ struct DeniedVote {
 
 /// A snapshot that a node is fetching (KIP-630).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SnapshotFetch {
+pub struct SnapshotFetch {
     /// The end offset of the snapshot.
-    pub(crate) end_offset: i64,
+    pub end_offset: i64,
     /// The first FetchSnapshot request.
-    pub(crate) first_request: PduId,
+    pub first_request: PduId,
     /// The time of `first_request`.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
 }
 
 /// The ControllerRegistration requests of a controller that have not succeeded.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ControllerRegistrations {
+pub struct ControllerRegistrations {
     /// The first request.
-    pub(crate) first: PduId,
+    pub first: PduId,
     /// The number of requests.
-    pub(crate) attempts: u32,
+    pub attempts: u32,
     /// The error code in the last response; `None` if there was no response.
-    pub(crate) last_error: Option<i64>,
+    pub last_error: Option<i64>,
 }
 
 /// The state of one node of a quorum.
@@ -251,41 +248,41 @@ pub struct NodeState {
     /// The log end offset of the node, if it is known.
     pub log_end_offset: Option<i64>,
     /// The node's last message.
-    pub(crate) last_pdu: PduId,
+    pub last_pdu: PduId,
     /// The time of `last_pdu`.
     pub(crate) last_seen_at: Timestamp,
     /// Whether the last Fetch response for the node had an error.
-    pub(crate) has_fetch_error: bool,
+    pub has_fetch_error: bool,
     /// The progress in fetching the log.
-    pub(crate) progress: Option<NodeProgress>,
+    pub progress: Option<NodeProgress>,
     /// The latest successful Fetch responses for the node, since the last long pause between two of them.
-    pub(crate) served: Option<Occurrences>,
+    pub served: Option<Occurrences>,
     /// The last Fetch requests.
-    pub(crate) fetches: LastLogFetches,
+    pub fetches: LastLogFetches,
     /// The leader that the node was last redirected to, and has not fetched from since.
     pub(crate) redirected_to: Option<i32>,
     /// The leader that the node was redirected to just before its process ended.
-    pub(crate) stopped_after_redirect_to: Option<i32>,
+    pub stopped_after_redirect_to: Option<i32>,
     /// The epoch and the request of the node's last candidacy. Pre-votes do not count.
-    pub(crate) candidacy: Option<(i32, PduId)>,
+    pub candidacy: Option<(i32, PduId)>,
     /// The votes that the node has received in its latest successful round.
     granted_votes: GrantedVotes,
     /// The last vote that each voter has denied to the node.
     denied_votes: SmallVec<[DeniedVote; 4]>,
     /// The votes rejected by voters that follow another leader, since the node last fetched or received a vote.
-    pub(crate) rejected_votes: Option<RejectedVotes>,
+    pub rejected_votes: Option<RejectedVotes>,
     /// The last epoch in which the node stopped being the leader without announcing it.
     stepped_down_epoch: i32,
     /// The last epoch that the node ended with an EndQuorumEpoch request.
     ended_epoch: i32,
     /// The snapshot that the node is fetching.
-    pub(crate) snapshot: Option<SnapshotFetch>,
+    pub snapshot: Option<SnapshotFetch>,
     /// The number of times that the node has requested the start of that snapshot.
-    pub(crate) snapshot_starts: u32,
+    pub snapshot_starts: u32,
     /// The request that removed the node from the voters, and the time of its response.
-    pub(crate) removed: Option<(PduId, Timestamp)>,
+    pub removed: Option<(PduId, Timestamp)>,
     /// The unsuccessful attempts of the node to register as a controller.
-    pub(crate) registering: Option<ControllerRegistrations>,
+    pub registering: Option<ControllerRegistrations>,
 }
 
 impl NodeState {
@@ -320,18 +317,18 @@ impl NodeState {
     }
 
     /// Whether a message at `now` means that the node was not stopped after its removal from the voters.
-    pub(crate) fn is_running_after_removal(&self, now: Timestamp) -> bool {
+    pub fn is_running_after_removal(&self, now: Timestamp) -> bool {
         self.removed
             .is_some_and(|(_, removed_at)| now - removed_at >= STOP_AFTER_REMOVAL)
     }
 
     /// Whether the node has given up its leadership in `epoch` or later, with or without announcing it.
-    pub(crate) fn has_resigned(&self, epoch: i32) -> bool {
+    pub fn has_resigned(&self, epoch: i32) -> bool {
         self.stepped_down_epoch >= epoch || self.has_ended_epoch(epoch)
     }
 
     /// Whether the node has sent an EndQuorumEpoch request for `epoch` or a later one.
-    pub(crate) fn has_ended_epoch(&self, epoch: i32) -> bool {
+    pub fn has_ended_epoch(&self, epoch: i32) -> bool {
         self.ended_epoch >= epoch
     }
 
@@ -357,7 +354,7 @@ impl NodeState {
     }
 
     /// Whether the same voter has rejected this same vote before.
-    pub(crate) fn was_rejected(&self, vote: &Vote) -> bool {
+    pub fn was_rejected(&self, vote: &Vote) -> bool {
         let Some(voter) = vote.voter else { return false };
         self.denied_votes.contains(&DeniedVote {
             voter,
@@ -367,7 +364,7 @@ impl NodeState {
     }
 
     /// The number of votes or pre-votes that the node has received in `epoch`, without its own.
-    pub(crate) fn votes(&self, epoch: i32, pre_vote: bool) -> u32 {
+    pub fn votes(&self, epoch: i32, pre_vote: bool) -> u32 {
         let granted = self.granted_votes;
         if granted.epoch == epoch && granted.pre_vote == pre_vote {
             granted.count
@@ -379,7 +376,7 @@ impl NodeState {
     /// The time for which the node has fetched the same offset successfully, although the log is longer.
     ///
     /// Returns `None` if the node is not behind, or has had at most one response since it fell behind.
-    pub(crate) fn stalled_for(&self, now: Timestamp) -> Option<TimeDelta> {
+    pub fn stalled_for(&self, now: Timestamp) -> Option<TimeDelta> {
         let progress = self.progress.filter(|progress| progress.responses > 1)?;
         let (_, behind_since) = progress.behind?;
         Some(now - behind_since)
@@ -388,9 +385,9 @@ impl NodeState {
 
 /// The votes that a node has requested in vain, because the voters follow another leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RejectedVotes {
+pub struct RejectedVotes {
     /// The first rejected request.
-    pub(crate) since: PduId,
+    pub since: PduId,
     /// The time of the first rejection.
     pub(crate) began: Timestamp,
     /// The number of rejections.
@@ -399,31 +396,31 @@ pub(crate) struct RejectedVotes {
 
 impl RejectedVotes {
     /// Whether there have been enough rejections, over a long enough time, to report them.
-    pub(crate) fn is_long(&self, now: Timestamp) -> bool {
+    pub fn is_long(&self, now: Timestamp) -> bool {
         self.count >= MANY_REJECTED_VOTES && now - self.began >= LONG_FETCH_PAUSE
     }
 }
 
 /// A period in which a quorum has no leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LeaderlessPeriod {
+pub struct LeaderlessPeriod {
     /// The first message that shows that there is no leader.
-    pub(crate) since: PduId,
+    pub since: PduId,
     /// The time of that message.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
     /// The first known epoch without a leader.
-    pub(crate) first_epoch: i32,
+    pub first_epoch: i32,
     /// The last known epoch without a leader.
-    pub(crate) last_epoch: i32,
+    pub last_epoch: i32,
 }
 
 /// A leader that has given up its leadership.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Resignation {
+pub struct Resignation {
     /// The `node.id` of the former leader.
-    pub(crate) node: i32,
+    pub node: i32,
     /// The epoch in which it was the leader.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
     /// Whether it has sent EndQuorumEpoch. Otherwise, it has only responded to a fetch with NOT_LEADER_OR_FOLLOWER.
     pub(crate) is_announced: bool,
 }
@@ -445,12 +442,12 @@ pub struct Quorum {
     electors: SmallVec<[i32; 8]>,
     leaderless: Option<LeaderlessPeriod>,
     /// The first response with UNKNOWN_SERVER_ERROR, as long as no leader is known.
-    pub(crate) first_server_error: Option<PduId>,
+    pub first_server_error: Option<PduId>,
 }
 
 impl Quorum {
     /// Compares `leader` with the known leaders, without recording it.
-    pub(crate) fn compare_leader(&self, leader: Leader) -> LeaderUpdate {
+    pub fn compare_leader(&self, leader: Leader) -> LeaderUpdate {
         if self.leader().is_none_or(|newest| newest.epoch < leader.epoch) {
             return LeaderUpdate::New;
         }
@@ -485,12 +482,12 @@ impl Quorum {
     }
 
     /// The leader of the highest known epoch, or `None` if no message has named a leader.
-    pub(crate) fn leader(&self) -> Option<Leader> {
+    pub fn leader(&self) -> Option<Leader> {
         self.leaders.back().copied()
     }
 
     /// The leader of `epoch`, or `None` if it is unknown or was evicted.
-    pub(crate) fn leader_of(&self, epoch: i32) -> Option<Leader> {
+    pub fn leader_of(&self, epoch: i32) -> Option<Leader> {
         let index = self.leaders.binary_search_by_key(&epoch, |leader| leader.epoch).ok()?;
         self.leaders.get(index).copied()
     }
@@ -501,7 +498,7 @@ impl Quorum {
     }
 
     /// Whether the leader has been in office for [`BRIEF`], or is the first one that the capture shows.
-    pub(crate) fn has_lasting_leader(&self, now: Timestamp) -> bool {
+    pub fn has_lasting_leader(&self, now: Timestamp) -> bool {
         self.leaders.len() <= 1 || self.leader().is_some_and(|leader| now - leader.began >= BRIEF)
     }
 
@@ -520,7 +517,7 @@ impl Quorum {
     }
 
     /// The high watermark of the latest epoch, or `None` if no response has had one.
-    pub(crate) fn high_watermark(&self) -> Option<i64> {
+    pub fn high_watermark(&self) -> Option<i64> {
         self.high_watermark
     }
 
@@ -530,7 +527,7 @@ impl Quorum {
     }
 
     /// Whether a node is a voter, has led the quorum, or has taken part in an election.
-    pub(crate) fn is_controller(&self, node: i32) -> bool {
+    pub fn is_controller(&self, node: i32) -> bool {
         self.voters.contains(&node)
             || self.electors.contains(&node)
             || self.leader().is_some_and(|leader| leader.node == node)
@@ -546,7 +543,7 @@ impl Quorum {
     }
 
     /// Whether no voters are known and no node has taken part in an election.
-    pub(crate) fn lacks_voters(&self) -> bool {
+    pub fn lacks_voters(&self) -> bool {
         self.voters.is_empty() && self.electors.is_empty()
     }
 
@@ -593,7 +590,7 @@ impl Quorum {
     }
 
     /// The current period without a leader, or `None` if the quorum is not known to lack one.
-    pub(crate) fn leaderless(&self) -> Option<LeaderlessPeriod> {
+    pub fn leaderless(&self) -> Option<LeaderlessPeriod> {
         self.leaderless
     }
 
@@ -691,7 +688,7 @@ impl Quorums {
     }
 
     /// Whether a voter of a known quorum may still be starting: one has not been seen yet, or the voters are unknown.
-    pub(crate) fn awaits_voter(&self, cluster: Name) -> bool {
+    pub fn awaits_voter(&self, cluster: Name) -> bool {
         self.get(cluster).is_some_and(|quorum| {
             quorum.voters.is_empty() || quorum.voters.iter().any(|voter| self.node(cluster, *voter).is_none())
         })

@@ -7,9 +7,9 @@
 //! - The process opens a connection while another one is fetching the log. Each process uses one correlation id counter
 //!   for all its connections, so the ids show which process has sent a request.
 
+use kraft_protocol::util::{BoundedMap, Cache, Name};
+
 use super::quorum::{LogFetch, QuorumRole};
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::Name;
 
 /// The maximum number of nodes in all clusters: controllers, and brokers as observers.
 const MAX_NODES: usize = 100_000;
@@ -17,17 +17,17 @@ const MAX_NODES: usize = 100_000;
 /// Identifies a [`QuorumNode`]. Ids are assigned in order of appearance, and stay the same when the cluster id becomes
 /// known. This is not Kafka's `node.id`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct QuorumNodeId(pub(crate) u32);
+pub struct QuorumNodeId(pub(crate) u32);
 
 /// A process that takes part in the quorum of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct QuorumNode {
+pub struct QuorumNode {
     /// The cluster id, or a placeholder as long as that is unknown.
-    pub(crate) cluster: Name,
+    pub cluster: Name,
     /// The `node.id`.
-    pub(crate) node: i32,
+    pub node: i32,
     /// Whether this is the second process with this `node.id`.
-    pub(crate) is_duplicate: bool,
+    pub is_duplicate: bool,
 }
 
 impl QuorumNode {
@@ -52,7 +52,7 @@ impl QuorumNode {
 
 /// The last Fetch request of a duplicate node.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::state) struct DuplicateProgress {
+pub(crate) struct DuplicateProgress {
     /// The leader epoch in the request.
     pub(crate) epoch: i32,
     /// The fetch offset.
@@ -63,15 +63,15 @@ pub(in crate::state) struct DuplicateProgress {
 
 /// The status of a node at the end of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct QuorumNodeStatus {
+pub struct QuorumNodeStatus {
     /// The role in the quorum.
-    pub(crate) role: QuorumRole,
+    pub role: QuorumRole,
     /// The last epoch that the node knows.
-    pub(crate) epoch: Option<i32>,
+    pub epoch: Option<i32>,
     /// The log end offset of the node.
-    pub(crate) log_end_offset: Option<i64>,
+    pub log_end_offset: Option<i64>,
     /// The number of records that the node was behind at its last fetch; `None` for a leader, which does not fetch.
-    pub(crate) lag: Option<i64>,
+    pub lag: Option<i64>,
 }
 
 /// The data that is stored per process, in addition to the state of its `node.id` in the quorum.
@@ -85,7 +85,7 @@ struct QuorumNodeEntry {
 
 /// The nodes of all quorums.
 #[derive(Debug, Default)]
-pub(crate) struct QuorumNodes {
+pub struct QuorumNodes {
     all: BoundedMap<QuorumNodeId, QuorumNodeEntry, MAX_NODES>,
     ids: Cache<QuorumNode, QuorumNodeId, MAX_NODES>,
     next_id: u32,
@@ -108,12 +108,12 @@ impl QuorumNodes {
     }
 
     /// The node with this id, or `None` if it was evicted.
-    pub(crate) fn get(&self, id: QuorumNodeId) -> Option<QuorumNode> {
+    pub fn get(&self, id: QuorumNodeId) -> Option<QuorumNode> {
         Some(self.all.get(&id)?.node)
     }
 
     /// The id of the original process with this `node.id`, or `None` if there is none.
-    pub(crate) fn find(&self, cluster: Name, node: i32) -> Option<QuorumNodeId> {
+    pub fn find(&self, cluster: Name, node: i32) -> Option<QuorumNodeId> {
         self.ids.get(&QuorumNode::original(cluster, node)).copied()
     }
 
@@ -148,14 +148,14 @@ impl QuorumNodes {
     }
 
     /// Records the content of a Fetch request of a duplicate node.
-    pub(in crate::state) fn record_duplicate_fetch(&mut self, id: QuorumNodeId, progress: DuplicateProgress) {
+    pub(crate) fn record_duplicate_fetch(&mut self, id: QuorumNodeId, progress: DuplicateProgress) {
         if let Some(entry) = self.all.get_mut(&id) {
             entry.duplicate_progress = Some(progress);
         }
     }
 
     /// The progress of a duplicate node, or `None` if the node is not a duplicate.
-    pub(in crate::state) fn duplicate_progress(&self, id: QuorumNodeId) -> Option<DuplicateProgress> {
+    pub(crate) fn duplicate_progress(&self, id: QuorumNodeId) -> Option<DuplicateProgress> {
         self.all.get(&id)?.duplicate_progress
     }
 

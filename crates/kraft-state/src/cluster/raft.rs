@@ -1,27 +1,24 @@
 //! Interprets a quorum message in the light of the state before it. Both the checks and the state updates use this.
 
+use kraft_protocol::schema::error_codes;
+use kraft_protocol::util::{ConnectionId, Name, NameKind, Timestamp};
 use smallvec::SmallVec;
 
 use super::quorum::{Leader, LeaderlessPeriod, LogFetch, NodeProgress, Resignation};
 use super::quorum_node::QuorumNode;
-use crate::facts::message::Facts;
-use crate::facts::quorum::{LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
-use crate::schema::error_codes;
-use crate::state::State;
-use crate::state::connection::parties::Requester;
+use crate::State;
+use crate::connection::parties::Requester;
+use crate::facts::{Facts, LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
 use crate::thresholds::{LONG_FETCH_PAUSE, MAX_ELECTION_TIME, MAX_ELECTION_TIME_WITHOUT_MAJORITY, MAX_FETCH_INTERVAL};
-use crate::util::name::{Name, NameKind};
-use crate::util::pdu::ConnectionId;
-use crate::util::time::Timestamp;
 
 /// Kafka's error for a node that is not the leader.
 pub(crate) const NOT_LEADER: i64 = error_codes::code("NOT_LEADER_OR_FOLLOWER");
 
 /// A controller that needs this many attempts to register is reported.
-pub(crate) const MANY_REGISTRATION_ATTEMPTS: u32 = 4;
+pub const MANY_REGISTRATION_ATTEMPTS: u32 = 4;
 
 /// The cluster that a message is about: the one that it names, or else the best guess from the state.
-pub(crate) fn cluster_of_message(message: &QuorumMessage, connection: ConnectionId, state: &State) -> Name {
+pub fn cluster_of_message(message: &QuorumMessage, connection: ConnectionId, state: &State) -> Name {
     match message.cluster {
         Some(id) => state.names.intern(NameKind::Cluster, id),
         None => state.cluster_of_log(connection),
@@ -29,7 +26,7 @@ pub(crate) fn cluster_of_message(message: &QuorumMessage, connection: Connection
 }
 
 /// The leader that a message names, or `None` if its sender knows no leader.
-pub(crate) fn named_leader(named: LeaderAndEpoch, facts: &Facts) -> Option<Leader> {
+pub fn named_leader(named: LeaderAndEpoch, facts: &Facts) -> Option<Leader> {
     Some(Leader {
         epoch: named.epoch,
         node: named.node?,
@@ -39,7 +36,7 @@ pub(crate) fn named_leader(named: LeaderAndEpoch, facts: &Facts) -> Option<Leade
 }
 
 /// Detects a Fetch response in which a server names itself as the leader, but returns NOT_LEADER_OR_FOLLOWER.
-pub(crate) fn resigned_leader(facts: &Facts, message: &QuorumMessage, state: &State) -> Option<Resignation> {
+pub fn resigned_leader(facts: &Facts, message: &QuorumMessage, state: &State) -> Option<Resignation> {
     if message.error != NOT_LEADER || !matches!(message.content, QuorumContent::FetchResponse { .. }) {
         return None;
     }
@@ -68,7 +65,7 @@ pub(crate) fn shows_no_leader(facts: &Facts, message: &QuorumMessage, state: &St
 /// Returns `None` if the remaining voters are still a majority, or if `message` is not a successful Fetch response: only
 /// that proves that the leader is still running. Voters without any captured message are ignored, because their traffic
 /// may not be captured.
-pub(crate) fn silent_voters<'a>(
+pub fn silent_voters<'a>(
     message: &QuorumMessage,
     cluster: Name,
     now: Timestamp,
@@ -110,15 +107,15 @@ pub(crate) fn silent_voters<'a>(
 }
 
 /// A quorum that has been without a leader for too long.
-pub(crate) struct LostLeader {
+pub struct LostLeader {
     /// The period without a leader.
-    pub(crate) period: LeaderlessPeriod,
+    pub period: LeaderlessPeriod,
     /// The voters that have sent nothing in that period. Empty unless they are known to leave no majority.
-    pub(crate) silent_voters: SmallVec<[i32; 8]>,
+    pub silent_voters: SmallVec<[i32; 8]>,
 }
 
 /// Detects a message that shows that the quorum has been without a leader for too long.
-pub(crate) fn lost_leader(facts: &Facts, message: &QuorumMessage, cluster: Name, state: &State) -> Option<LostLeader> {
+pub fn lost_leader(facts: &Facts, message: &QuorumMessage, cluster: Name, state: &State) -> Option<LostLeader> {
     let quorum = state.cluster.quorums.get(cluster)?;
     let period = quorum.leaderless()?;
     if !shows_no_leader(facts, message, state) {
@@ -164,13 +161,7 @@ pub(crate) fn lost_leader(facts: &Facts, message: &QuorumMessage, cluster: Name,
 }
 
 /// Whether `message` is a Fetch request from a second process with the `node.id` `node`.
-pub(crate) fn is_duplicate_node(
-    facts: &Facts,
-    message: &QuorumMessage,
-    cluster: Name,
-    node: i32,
-    state: &State,
-) -> bool {
+pub fn is_duplicate_node(facts: &Facts, message: &QuorumMessage, cluster: Name, node: i32, state: &State) -> bool {
     let QuorumContent::FetchRequest { epoch, .. } = message.content else {
         return false;
     };
@@ -188,7 +179,7 @@ pub(crate) fn is_duplicate_node(
 }
 
 /// Whether the server of a message has the `node.id` `node`. No controller fetches from itself.
-pub(crate) fn fetches_from_itself(facts: &Facts, cluster: Name, node: i32, state: &State) -> bool {
+pub fn fetches_from_itself(facts: &Facts, cluster: Name, node: i32, state: &State) -> bool {
     let Some(server) = state.endpoints.servers.get(facts.server).node else {
         return false;
     };
@@ -237,12 +228,12 @@ fn runs_beside_original(facts: &Facts, cluster: Name, node: i32, state: &State) 
 }
 
 /// Whether a Vote response names a leader other than the candidate.
-pub(crate) fn follows_another_leader(message: &QuorumMessage, vote: Vote) -> bool {
+pub fn follows_another_leader(message: &QuorumMessage, vote: Vote) -> bool {
     message.leader_id().is_some_and(|leader| leader != vote.candidate)
 }
 
 /// The connection and correlation id of a Fetch request, or `None` if the message is not a request.
-pub(crate) fn log_fetch(facts: &Facts) -> Option<LogFetch> {
+pub fn log_fetch(facts: &Facts) -> Option<LogFetch> {
     Some(LogFetch {
         connection: facts.connection,
         server: facts.server,

@@ -3,20 +3,19 @@
 //! The stages follow Kafka's `BrokerServer.startup`: a broker registers, catches up with the metadata log, loads its logs
 //! while it asks to stay fenced, is unfenced, and only then opens its listeners.
 
+use kraft_protocol::util::{PduRef, Timestamp};
 use smallvec::{SmallVec, smallvec};
 
-use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse};
-use crate::state::occurrences::Occurrences;
+use crate::facts::{HeartbeatRequest, HeartbeatResponse};
+use crate::occurrences::Occurrences;
 use crate::thresholds::{FAILED_START, WINDOW};
-use crate::util::pdu::PduRef;
-use crate::util::time::Timestamp;
 
 /// The number of starts whose stages are stored.
 const MAX_STAGES: usize = 4;
 
 /// The last stage in which a broker process was seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum StartStage {
+pub enum StartStage {
     /// The registration was accepted, and no heartbeat has had a response.
     Registered,
     /// The broker reads the metadata log.
@@ -33,13 +32,13 @@ pub(crate) enum StartStage {
 
 /// Consecutive starts of a broker, none of which has led to a long run or to a regular shutdown, except for the last.
 #[derive(Clone, Debug)]
-pub(crate) struct StartSeries {
+pub struct StartSeries {
     /// The response that accepted the registration of each process.
-    pub(crate) registrations: Occurrences<PduRef>,
+    pub registrations: Occurrences<PduRef>,
     /// The stages of the last starts, oldest first. Never empty.
-    pub(crate) stages: SmallVec<[StartStage; MAX_STAGES]>,
+    pub stages: SmallVec<[StartStage; MAX_STAGES]>,
     /// The registrations of those starts.
-    pub(crate) last_registrations: Vec<PduRef>,
+    pub last_registrations: Vec<PduRef>,
     /// The time at which the last process was first unfenced.
     unfenced_at: Option<Timestamp>,
 }
@@ -67,7 +66,7 @@ impl StartSeries {
     }
 
     /// Whether the last process was stopped in order, or was unfenced long before `now`.
-    pub(crate) fn has_ended(&self, now: Timestamp) -> bool {
+    pub fn has_ended(&self, now: Timestamp) -> bool {
         match self.stages.last() {
             Some(StartStage::Stopped) => true,
             Some(StartStage::Running) => self.unfenced_at.is_some_and(|at| now - at > WINDOW),

@@ -4,6 +4,7 @@
 //! fenced the broker, its session may have expired, or there may be no controller left to respond.
 
 use foldhash::HashSet;
+use kraft_protocol::util::{Name, NameKind, PduId, Timestamp};
 
 use super::broker::{Broker, BrokerStatus};
 use super::heartbeat::SessionEnd;
@@ -11,18 +12,15 @@ use super::key::{ClusterKey, NodeId};
 use super::process::{BrokerProcess, ProcessId, RegistrationStatus};
 use super::quorum::{NodeState, QuorumRole};
 use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
-use crate::state::State;
+use crate::State;
 use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};
-use crate::util::name::{Name, NameKind};
-use crate::util::pdu::PduId;
-use crate::util::time::Timestamp;
 
 /// The retries that a healthy broker may need to find the active controller among five.
 const MAX_DISCOVERY_RETRIES: u8 = 4;
 
 /// The status of a broker process at the end of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ProcessStatus {
+pub enum ProcessStatus {
     /// The process has sent a registration, and the controller has neither accepted nor rejected it.
     Registering,
     /// The controller has rejected the process.
@@ -38,7 +36,7 @@ pub(crate) enum ProcessStatus {
 
 impl State {
     /// The status of a broker process at the end of the capture.
-    pub(crate) fn process_status(&self, id: ProcessId) -> ProcessStatus {
+    pub fn process_status(&self, id: ProcessId) -> ProcessStatus {
         let Some(process) = self.cluster.processes.get(id) else {
             return ProcessStatus::Known(BrokerStatus::Unknown);
         };
@@ -124,7 +122,7 @@ impl State {
     }
 
     /// Whether a broker has announced its shutdown or was unregistered, and has not come back.
-    pub(crate) fn has_announced_shutdown(&self, node: NodeId) -> bool {
+    pub fn has_announced_shutdown(&self, node: NodeId) -> bool {
         let life = self.cluster.life_cycles.get(&node);
         let is_restarting = life.is_some_and(|life| life.shutdown_at.is_some());
         if is_restarting || self.logged_status(node).is_some_and(BrokerStatus::is_stopping) {
@@ -135,7 +133,7 @@ impl State {
     }
 
     /// The clusters in which a broker was last seen fenced, starting or stopping.
-    pub(crate) fn clusters_with_stopped_broker(&self) -> HashSet<ClusterKey> {
+    pub fn clusters_with_stopped_broker(&self) -> HashSet<ClusterKey> {
         let all = self.cluster.life_cycles.iter();
         let stopped = all.filter(|(_, life)| life.status != BrokerStatus::Running);
         stopped.map(|(node, _)| node.cluster).collect()
@@ -143,7 +141,7 @@ impl State {
 
     /// The time of the first attempt, if a broker has tried to register several times without a decision and is still
     /// trying.
-    pub(crate) fn retrying_since(&self, cluster: Name, id: i32) -> Option<Timestamp> {
+    pub fn retrying_since(&self, cluster: Name, id: i32) -> Option<Timestamp> {
         let attempt = self.broker(cluster, id)?.last_attempt?;
         let tried_for = attempt.time - attempt.first_time;
         let is_stuck = attempt.retries > MAX_DISCOVERY_RETRIES || tried_for >= MAX_DISCOVERY_TIME;
@@ -174,7 +172,7 @@ impl State {
     /// The cluster under which a broker is stored, which is a placeholder if its heartbeats do not reveal the cluster.
     ///
     /// Returns `None` if the broker has sent neither a registration nor a heartbeat.
-    pub(crate) fn stored_cluster(&self, process: &BrokerProcess) -> Option<Name> {
+    pub fn stored_cluster(&self, process: &BrokerProcess) -> Option<Name> {
         let id = process.node.id;
         if let Some(cluster) = process.cluster {
             let (stored, _) = self.broker_key_for_log(cluster, id)?;
@@ -189,7 +187,7 @@ impl State {
     }
 
     /// The status of a quorum node at the end of the capture.
-    pub(crate) fn quorum_node_status(&self, id: QuorumNodeId) -> QuorumNodeStatus {
+    pub fn quorum_node_status(&self, id: QuorumNodeId) -> QuorumNodeStatus {
         if let Some(progress) = self.cluster.quorum_nodes.duplicate_progress(id) {
             return QuorumNodeStatus {
                 role: QuorumRole::Duplicate,
@@ -236,7 +234,7 @@ impl State {
 impl State {
     /// Whether a process belongs to a broker. One that is only known from a rejected fetch of the metadata log may be a
     /// controller.
-    pub(crate) fn is_broker(&self, process: &BrokerProcess) -> bool {
+    pub fn is_broker(&self, process: &BrokerProcess) -> bool {
         if !process.is_only_known_by_fetch() {
             return true;
         }
@@ -253,7 +251,7 @@ impl State {
     }
 
     /// The number of controllers: those of each quorum, or else the hosts that have responded as controllers.
-    pub(crate) fn count_controllers(&self) -> usize {
+    pub fn count_controllers(&self) -> usize {
         let voters = self
             .cluster
             .quorums
@@ -285,14 +283,14 @@ fn is_replaced(process: &BrokerProcess, broker: &Broker) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::{Endpoint, TimeDelta};
+
     use super::super::{
         broker,
         heartbeat::{Heartbeat, HeartbeatHistory},
     };
     use super::*;
-    use crate::facts::client::ClientKey;
-    use crate::util::name::Endpoint;
-    use crate::util::time::TimeDelta;
+    use crate::facts::ClientKey;
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_secs(second)

@@ -1,24 +1,22 @@
 //! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
+use kraft_protocol::schema;
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::BROKER_REGISTRATION_RESPONSE;
+use kraft_protocol::util::{Endpoint, Name, PduId, PduRef, TimeDelta};
+
 use super::broker::{AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt};
 use super::heartbeat::{Heartbeat, HeartbeatHistory};
 use super::process::{ProcessId, is_final_error};
 use super::starts::StartSeries;
-use crate::facts::message::{Facts, RequestInfo};
-use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, Registration, offline_directories};
-use crate::net::pdus::PduIndex;
-use crate::schema;
-use crate::schema::error_codes::code;
-use crate::schema::messages::BROKER_REGISTRATION_RESPONSE;
-use crate::state::State;
-use crate::state::cluster::key::NodeId;
-use crate::state::connection::parties::Requester;
-use crate::state::occurrences::Occurrences;
-use crate::state::timeline::changes::{BrokerChange, Change};
+use crate::State;
+use crate::cluster::key::NodeId;
+use crate::connection::parties::Requester;
+use crate::facts::{Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, offline_directories};
+use crate::net::PduIndex;
+use crate::occurrences::Occurrences;
 use crate::thresholds::HEARTBEAT_JITTER;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{PduId, PduRef};
-use crate::util::time::TimeDelta;
+use crate::timeline::changes::{BrokerChange, Change};
 
 const NONE: i64 = code("NONE");
 const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");

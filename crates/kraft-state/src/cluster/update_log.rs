@@ -1,22 +1,20 @@
 //! Updates the state from the records of the metadata log.
 
+use kraft_protocol::bytes::{StructView, Tape};
+use kraft_protocol::decode::records::batch_headers;
+use kraft_protocol::schema::MessageSpec;
+use kraft_protocol::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
+use kraft_protocol::util::{Name, Timestamp};
+
 use super::broker::BrokerStatus;
-use crate::bytes::tape::{StructView, Tape};
-use crate::decode::records::batch_headers;
-use crate::facts::admin;
-use crate::facts::log::{LogEntry, LogRecord, decode_record};
-use crate::facts::message::Facts;
-use crate::facts::replicas::IsrUpdate;
-use crate::schema::MessageSpec;
-use crate::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
-use crate::state::State;
-use crate::state::partition::replicas::{IsrReport, IsrSource};
-use crate::state::timeline::changes::{BrokerChange, Change};
-use crate::util::name::Name;
-use crate::util::time::Timestamp;
+use crate::State;
+use crate::facts::log::decode_record;
+use crate::facts::{Facts, IsrUpdate, LogEntry, LogRecord, admin};
+use crate::partition::replicas::{IsrReport, IsrSource};
+use crate::timeline::changes::{BrokerChange, Change};
 
 /// Applies the part of the metadata log that a message contains, if any.
-pub(in crate::state) fn on_message(facts: &Facts, state: &mut State) {
+pub(crate) fn on_message(facts: &Facts, state: &mut State) {
     let (message, cluster) = match facts.quorum_message {
         Some(response) if facts.kind.id == FETCH_RESPONSE.id => response,
         _ => return apply_records(facts, i64::MAX, state),
@@ -62,7 +60,7 @@ fn apply_records(facts: &Facts, live_from: i64, state: &mut State) {
 impl State {
     /// Whether a record of a response was written before the capture began, so that it is no event of the capture. The
     /// controller has its own clock, so the record must also have been committed when the log was first seen.
-    pub(crate) fn is_replayed(&self, entry: &LogEntry, response: &Facts) -> bool {
+    pub fn is_replayed(&self, entry: &LogEntry, response: &Facts) -> bool {
         let log = self.cluster.logs.get(&self.cluster_of_log(response.connection));
         let high_watermark = response.partitions.first().map(|partition| partition.offset);
         let live_from = log.and_then(|log| log.live_from).or(high_watermark);

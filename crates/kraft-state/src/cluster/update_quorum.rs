@@ -1,24 +1,23 @@
 //! Updates the state from the messages of the KRaft quorum.
 
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::FETCH_RESPONSE;
+use kraft_protocol::util::{Direction, Name};
+
 use super::broker::LogReader;
 use super::quorum::{ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch};
 use super::quorum_node::{DuplicateProgress, QuorumNode, QuorumNodeId};
 use super::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
-use crate::facts::admin::{ChangeSubject, ChangeValue};
-use crate::facts::log::LogRecord;
-use crate::facts::message::{Facts, RequestInfo};
-use crate::facts::quorum::{
-    self, PendingQuorumRequest, QuorumContent, QuorumMessage, UNKNOWN_SERVER_ERROR, VoterChange,
+use crate::State;
+use crate::connection::parties::Requester;
+use crate::connection::session::Session;
+use crate::facts::quorum::{self, UNKNOWN_SERVER_ERROR};
+use crate::facts::{
+    ChangeSubject, ChangeValue, Facts, LogRecord, PendingQuorumRequest, QuorumContent, QuorumMessage, RequestInfo,
+    VoterChange,
 };
-use crate::schema::Direction;
-use crate::schema::error_codes::code;
-use crate::schema::messages::FETCH_RESPONSE;
-use crate::state::State;
-use crate::state::connection::parties::Requester;
-use crate::state::connection::session::Session;
-use crate::state::timeline::changes::Change;
-use crate::state::timeline::cluster_changes::Author;
-use crate::util::name::Name;
+use crate::timeline::changes::Change;
+use crate::timeline::cluster_changes::Author;
 
 /// The error codes that prove that a server has accepted the cluster id of a request, because it checks that first.
 const CLUSTER_ID_ACCEPTED: [i64; 4] = [

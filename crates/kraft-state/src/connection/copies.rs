@@ -4,15 +4,13 @@
 use std::collections::VecDeque;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{Cache, ConnectionId, Endpoint, PduId};
 
-use crate::facts::client::ClientKey;
-use crate::net::relay::{ProxyHost, RelayedRequests, WatchedRequest};
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::state::latency::breakdown::{BreakdownKey, ConnectionRole};
-use crate::util::bounded::Cache;
-use crate::util::name::Endpoint;
-use crate::util::pdu::{ConnectionId, PduId};
+use crate::State;
+use crate::connection::Connection;
+use crate::facts::ClientKey;
+use crate::latency::breakdown::{BreakdownKey, ConnectionRole};
+use crate::net::{ProxyHost, RelayedRequests, WatchedRequest};
 
 /// The maximum number of PDUs that are suspected at a time. Further ones count as originals.
 const MAX_SUSPECTS: usize = 1024;
@@ -25,7 +23,7 @@ const MAX_UNRELATED_EXCHANGES: u8 = 16;
 
 /// Whether a PDU counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CopyStatus {
+pub enum CopyStatus {
     /// The PDU counts.
     Original,
     /// The PDU looks like one that a proxy has forwarded. The response on the other leg will decide.
@@ -36,53 +34,55 @@ pub(crate) enum CopyStatus {
 
 /// The ways in which the messages of a connection may be in the capture twice.
 #[derive(Debug, Default)]
-pub(crate) struct CopyRelation {
+pub struct CopyRelation {
     /// Whether another connection has the same packets, and counts in its place.
-    pub(crate) is_duplicate: bool,
+    pub is_duplicate: bool,
     /// The connection that gets the bytes which this one has had before, if a host has passed any.
     pub(crate) repeats: Option<ConnectionId>,
     /// The role of the connection as a leg of a TCP proxy.
-    pub(crate) proxy: ProxyLeg,
+    pub proxy: ProxyLeg,
 }
 
 /// The role of a connection as a leg of a TCP proxy.
 #[derive(Debug, Default)]
-pub(crate) struct ProxyLeg {
+pub struct ProxyLeg {
     /// Whether a proxy has ever forwarded a request from this connection, or to it.
     pub(crate) is_proven: bool,
     /// Whether the connection comes from a proxy, and the last request on it was a copy.
-    pub(crate) is_outbound: bool,
+    pub is_outbound: bool,
     /// Whether a request has looked like a copy, but has got another response than its supposed original.
-    pub(crate) is_refuted: bool,
+    pub is_refuted: bool,
     /// The number of completed exchanges, up to 255.
-    pub(crate) exchanges: u8,
+    pub exchanges: u8,
 }
 
 impl ProxyLeg {
     /// Whether the requests on the connection are worth comparing with those on others.
-    pub(crate) const fn is_watched(&self) -> bool {
+    pub const fn is_watched(&self) -> bool {
         self.is_proven || self.exchanges < MAX_UNRELATED_EXCHANGES
     }
 }
 
 /// A PDU with the status [`CopyStatus::Suspected`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SuspectedPdu {
-    pub(crate) id: PduId,
-    pub(crate) connection: ConnectionId,
+pub struct SuspectedPdu {
+    /// The number of the PDU in the capture.
+    pub id: PduId,
+    /// The connection that carries the PDU.
+    pub connection: ConnectionId,
     /// The client of that connection, which may be a proxy.
-    pub(crate) client: ClientKey,
+    pub client: ClientKey,
     /// The server of that connection.
-    pub(crate) server: Endpoint,
+    pub server: Endpoint,
 }
 
 /// The status of all PDUs.
 #[derive(Debug, Default)]
-pub(crate) struct Copies {
+pub struct Copies {
     /// The requests that a proxy may be forwarding.
-    pub(crate) relayed: RelayedRequests,
+    pub relayed: RelayedRequests,
     /// The hosts that are proven to forward requests, each with the address from which it has last done so.
-    pub(crate) proxies: Cache<ProxyHost, ProxyHost, MAX_PROXIES>,
+    pub proxies: Cache<ProxyHost, ProxyHost, MAX_PROXIES>,
     /// The PDUs that are copies, or were ever suspected.
     statuses: HashMap<PduId, CopyStatus>,
     /// The PDUs that are suspected now.
@@ -94,22 +94,22 @@ pub(crate) struct Copies {
 impl Copies {
     /// Whether a PDU counts, as far as is known.
     #[inline]
-    pub(crate) fn status(&self, pdu: PduId) -> CopyStatus {
+    pub fn status(&self, pdu: PduId) -> CopyStatus {
         self.statuses.get(&pdu).copied().unwrap_or(CopyStatus::Original)
     }
 
     /// Whether there is room for another suspected request.
-    pub(crate) fn can_suspect(&self) -> bool {
+    pub fn can_suspect(&self) -> bool {
         self.suspects.len() < MAX_SUSPECTS
     }
 
     /// Records that a new PDU is a copy.
-    pub(crate) fn add_copy(&mut self, pdu: PduId) {
+    pub fn add_copy(&mut self, pdu: PduId) {
         self.statuses.insert(pdu, CopyStatus::Copy);
     }
 
     /// Records that a new PDU may be a copy.
-    pub(crate) fn add_suspect(&mut self, suspect: SuspectedPdu) {
+    pub fn add_suspect(&mut self, suspect: SuspectedPdu) {
         self.statuses.insert(suspect.id, CopyStatus::Suspected);
         self.suspects.push(suspect);
     }
@@ -145,7 +145,7 @@ impl Copies {
 
 /// A filter for something that counts PDUs: it drops the copies, and holds suspected PDUs back until they are decided.
 #[derive(Debug)]
-pub(crate) struct OriginalsOnly<T> {
+pub struct OriginalsOnly<T> {
     suspected: Vec<(PduId, T)>,
     /// The PDUs that have turned out to be originals, in capture order.
     released: VecDeque<T>,
@@ -165,7 +165,7 @@ impl<T> Default for OriginalsOnly<T> {
 
 impl<T> OriginalsOnly<T> {
     /// Whether a PDU counts now. If it is suspected, the result of `to_owned` is held back.
-    pub(crate) fn admits(&mut self, pdu: PduId, copies: &Copies, to_owned: impl FnOnce() -> T) -> bool {
+    pub fn admits(&mut self, pdu: PduId, copies: &Copies, to_owned: impl FnOnce() -> T) -> bool {
         let status = copies.status(pdu);
         if status == CopyStatus::Suspected {
             self.suspected.push((pdu, to_owned()));
@@ -174,7 +174,7 @@ impl<T> OriginalsOnly<T> {
     }
 
     /// Adds a PDU for [`next_released`](Self::next_released), unless it is a copy. A suspected one is held back.
-    pub(crate) fn push(&mut self, pdu: PduId, copies: &Copies, value: T) {
+    pub fn push(&mut self, pdu: PduId, copies: &Copies, value: T) {
         match copies.status(pdu) {
             CopyStatus::Original => self.released.push_back(value),
             CopyStatus::Suspected => self.suspected.push((pdu, value)),
@@ -183,7 +183,7 @@ impl<T> OriginalsOnly<T> {
     }
 
     /// Removes the next PDU that was held back and has turned out to be an original. Returns `None` if there is none.
-    pub(crate) fn next_released(&mut self, copies: &Copies) -> Option<T> {
+    pub fn next_released(&mut self, copies: &Copies) -> Option<T> {
         if self.decisions != copies.decisions {
             self.decisions = copies.decisions;
             for (pdu, value) in std::mem::take(&mut self.suspected) {
@@ -194,7 +194,7 @@ impl<T> OriginalsOnly<T> {
     }
 
     /// Removes all PDUs that were held back and are not known to be copies. In doubt, a PDU counts.
-    pub(crate) fn release_all(&mut self, copies: &Copies) -> Vec<T> {
+    pub fn release_all(&mut self, copies: &Copies) -> Vec<T> {
         let mut all = Vec::from(std::mem::take(&mut self.released));
         for (pdu, value) in std::mem::take(&mut self.suspected) {
             if copies.status(pdu) != CopyStatus::Copy {
@@ -207,7 +207,7 @@ impl<T> OriginalsOnly<T> {
 
 impl State {
     /// Records a request that its server may forward.
-    pub(crate) fn watch_inbound(&mut self, request: WatchedRequest) {
+    pub fn watch_inbound(&mut self, request: WatchedRequest) {
         let all = &self.connections.all;
         let is_open = |id: ConnectionId| all.get(id.0).is_some_and(|connection| !connection.is_closed());
         self.connections.copies.relayed.add_inbound(request, is_open);
@@ -215,7 +215,7 @@ impl State {
 
     /// Records that an exchange has proven `host` to be a proxy that connects from `sender`. The PDUs that it was
     /// suspected of forwarding are then copies.
-    pub(crate) fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
+    pub fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
         self.connections.copies.proxies.insert(host, sender);
         let is_forwarded = |suspect: &SuspectedPdu| ProxyHost::of(suspect.client.host, &self.names) == sender;
         for suspect in self.connections.copies.decide(CopyStatus::Copy, is_forwarded) {
@@ -226,7 +226,7 @@ impl State {
 
     /// Records that a request on the connection `id`, which comes from `host`, was not proven to be a copy after all.
     /// Further requests from that host need a new proof. If `is_refuted`, those on this connection always count.
-    pub(crate) fn doubt_proxy(&mut self, host: ProxyHost, id: ConnectionId, is_refuted: bool) {
+    pub fn doubt_proxy(&mut self, host: ProxyHost, id: ConnectionId, is_refuted: bool) {
         self.connections.copies.proxies.remove(&host);
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_outbound = false;
@@ -236,7 +236,7 @@ impl State {
     }
 
     /// Records that a proxy has forwarded a request to the connection `id`, unless that was evicted.
-    pub(crate) fn mark_outbound(&mut self, id: ConnectionId) {
+    pub fn mark_outbound(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_proven = true;
             connection.copy.proxy.is_outbound = true;
@@ -245,7 +245,7 @@ impl State {
     }
 
     /// Records that a proxy has forwarded a request from the connection `id`, unless that was evicted.
-    pub(crate) fn mark_inbound(&mut self, id: ConnectionId) {
+    pub fn mark_inbound(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_proven = true;
         }
@@ -277,7 +277,7 @@ impl State {
     }
 
     /// Lets the suspected PDUs of a connection count after all.
-    pub(crate) fn clear_suspects(&mut self, id: ConnectionId) {
+    pub fn clear_suspects(&mut self, id: ConnectionId) {
         let cleared = self
             .connections
             .copies
@@ -289,8 +289,7 @@ impl State {
     }
 
     /// The connection for bytes that the connection `id` has had before. It is added when it is first needed.
-    #[cfg(feature = "plugin")]
-    pub(crate) fn connection_for_repeats(&mut self, id: ConnectionId) -> ConnectionId {
+    pub fn connection_for_repeats(&mut self, id: ConnectionId) -> ConnectionId {
         let original = self.connection(id);
         let may_be_token = original.session.has_had_sasl_tokens;
         let repeats = match original.copy.repeats {

@@ -1,10 +1,9 @@
 //! The Fetch requests on a connection.
 
-use crate::facts::fetch::FetchConfig;
-use crate::facts::partitions::{PartitionEntry, PartitionKey};
-use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
-use crate::util::bounded::BoundedMap;
-use crate::util::time::TimeDelta;
+use kraft_protocol::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
+use kraft_protocol::util::{BoundedMap, TimeDelta};
+
+use crate::facts::{FetchConfig, PartitionEntry, PartitionKey};
 
 /// The maximum number of partitions whose fetch offset is stored per connection.
 const MAX_PARTITIONS: usize = 100_000;
@@ -14,19 +13,19 @@ pub(crate) type FetchOffsetChange = (PartitionKey, Option<i64>);
 
 /// The content of Fetch requests that their responses do not repeat.
 #[derive(Debug, Default)]
-pub(crate) struct FetchState {
+pub struct FetchState {
     /// The settings in the client's last Fetch request.
-    pub(crate) config: FetchConfig,
+    pub config: FetchConfig,
     /// The fetch offset of each partition in the request that the server is working on. In a fetch session, a client
     /// omits unchanged offsets (KIP-227).
-    pub(crate) offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
+    pub offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
     /// The partitions that this request has added to `offsets`, sorted.
     added: Vec<PartitionKey>,
 }
 
 impl FetchState {
     /// Applies the offsets of a Fetch request.
-    pub(crate) fn apply_offsets(&mut self, changes: impl Iterator<Item = FetchOffsetChange>) {
+    pub fn apply_offsets(&mut self, changes: impl Iterator<Item = FetchOffsetChange>) {
         self.added.clear();
         for (partition, offset) in changes {
             let Some(offset) = offset else {
@@ -43,14 +42,14 @@ impl FetchState {
     }
 
     /// Whether the latest request has begun or resumed to fetch a partition that it lists. Without a session, it may have.
-    pub(crate) fn may_have_added(&self, partition: PartitionKey) -> bool {
+    pub fn may_have_added(&self, partition: PartitionKey) -> bool {
         !self.config.has_session || self.added.binary_search(&partition).is_ok()
     }
 
     /// The high watermark of a partition in a Fetch response, minus the offset that the client fetched from.
     ///
     /// Returns `None` if either of them is unknown.
-    pub(crate) fn lag(&self, partition: &PartitionEntry) -> Option<i64> {
+    pub fn lag(&self, partition: &PartitionEntry) -> Option<i64> {
         let high_watermark = partition.offset;
         if high_watermark < 0 {
             return None;
@@ -60,7 +59,7 @@ impl FetchState {
     }
 
     /// The time for which the server may hold a request with this API key as a long poll.
-    pub(crate) fn max_wait_of(&self, key: i16) -> TimeDelta {
+    pub fn max_wait_of(&self, key: i16) -> TimeDelta {
         if is_fetch_api(key) {
             self.config.max_wait
         } else {
@@ -70,6 +69,6 @@ impl FetchState {
 }
 
 /// Whether an API is Fetch or ShareFetch.
-pub(crate) fn is_fetch_api(key: i16) -> bool {
+pub fn is_fetch_api(key: i16) -> bool {
     key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key
 }

@@ -4,81 +4,72 @@ pub(crate) mod copies;
 pub(crate) mod fetch;
 pub(crate) mod parties;
 pub(crate) mod request_ids;
-pub mod session;
+pub(crate) mod session;
 mod tls;
-pub mod transport;
-pub(crate) mod update_role;
-pub(super) mod update_session;
+pub(crate) mod transport;
+pub mod update_role;
+pub(crate) mod update_session;
 pub(crate) mod usage;
 pub(crate) mod validation;
 
-use smallvec::SmallVec;
-
 use std::net::SocketAddr;
 
-use crate::decode::echoed_secrets::EchoedSecrets;
-use crate::facts::client::{ClientKey, ForwardedClient};
-use crate::facts::message::RequestInfo;
-use crate::facts::partitions::PartitionKey;
-use crate::net::correlation::InFlightRequests;
-use crate::net::framing::{ExpectedPdus, Segment};
-use crate::net::recognize::Side;
-use crate::net::relay::MessageHash;
-use crate::net::streams::TcpStreams;
-use crate::net::tls_session::TlsSession;
-use crate::schema::Direction;
-use crate::schema::messages::*;
-use crate::state::State;
-use crate::state::connection::copies::{Copies, CopyRelation};
-use crate::state::connection::fetch::{FetchOffsetChange, FetchState};
-use crate::state::connection::parties::{ClientRole, Parties};
-use crate::state::connection::request_ids::RequestIds;
-use crate::state::connection::session::Session;
-use crate::state::connection::tls::Encryption;
-use crate::state::connection::transport::{Closing, TransportState};
-use crate::state::connection::usage::ConnectionUsage;
-use crate::state::connection::validation::Validation;
-use crate::state::latency::LatencyState;
-use crate::state::latency::tracker::LatencyTracker;
+use kraft_protocol::decode::EchoedSecrets;
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::util::{
+    ConnectionId, Direction, Endpoint, FindingId, FrameRef, Name, NumberedList, PduId, Timestamp,
+};
+use smallvec::SmallVec;
+
+use crate::State;
+use crate::connection::copies::{Copies, CopyRelation};
+use crate::connection::fetch::{FetchOffsetChange, FetchState};
+use crate::connection::parties::{ClientRole, Parties};
+use crate::connection::request_ids::RequestIds;
+use crate::connection::session::Session;
+use crate::connection::tls::Encryption;
+use crate::connection::transport::{Closing, TransportState};
+use crate::connection::usage::ConnectionUsage;
+use crate::connection::validation::Validation;
+use crate::facts::{ClientKey, ForwardedClient, PartitionKey, RequestInfo};
+use crate::latency::LatencyState;
+use crate::latency::tracker::LatencyTracker;
+use crate::net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams, TlsSession};
 use crate::thresholds::STALE;
-use crate::util::name::{Endpoint, Name};
-use crate::util::numbered::NumberedList;
-use crate::util::pdu::{ConnectionId, FindingId, FrameRef, PduId};
-use crate::util::time::Timestamp;
 
 /// The data that is kept of a request until its response arrives.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PendingRequest {
+pub struct PendingRequest {
     /// The content that the response will not repeat.
-    pub(crate) info: RequestInfo,
+    pub info: RequestInfo,
     /// The original sender, if a broker forwards the request in an Envelope.
-    pub(crate) forwarded: Option<ForwardedClient>,
+    pub forwarded: Option<ForwardedClient>,
     /// Whether the request was decoded to its end. If not, it may be one that gets no response (`acks=0`).
-    pub(crate) is_complete: bool,
+    pub is_complete: bool,
     /// The time of the first byte of the request.
-    pub(crate) first_byte_at: Timestamp,
+    pub first_byte_at: Timestamp,
     /// Whether the request shared a TCP segment with the previous request.
-    pub(crate) shares_segment: bool,
+    pub shares_segment: bool,
     /// The hash of the request, if a proxy may be forwarding it.
-    pub(crate) hash: Option<MessageHash>,
+    pub hash: Option<MessageHash>,
     /// Whether the request violates the protocol. Faults in its batches do not count, because they are not always sought.
-    pub(crate) is_invalid: bool,
+    pub is_invalid: bool,
     /// Whether the message is malformed or invalid, perhaps only because earlier bytes are missing.
-    pub(crate) is_doubtful: bool,
+    pub is_doubtful: bool,
     /// The first violation in the request. Only a report checks batches, so no expert item may depend on this.
-    pub(crate) violation: Option<FindingId>,
+    pub violation: Option<FindingId>,
     /// Whether the server has ruled out the API or the version of the request.
-    pub(crate) is_unlisted: bool,
-    /// The number of [holes](crate::net::gaps::CaptureGaps::holes) in the connection before the request.
-    pub(crate) holes: u16,
+    pub is_unlisted: bool,
+    /// The number of holes in the connection before the request.
+    pub holes: u16,
     /// The partitions that the response must have. `None` unless the request is Produce or a full Fetch.
-    pub(crate) partitions: Option<Box<RequestedPartitions>>,
+    pub partitions: Option<Box<RequestedPartitions>>,
     /// The offsets of a pipelined Fetch request. They only apply once the earlier requests have had their responses.
-    pub(crate) fetch_offsets: Box<[FetchOffsetChange]>,
+    pub fetch_offsets: Box<[FetchOffsetChange]>,
 }
 
 /// The partitions of a request, in its order.
-pub(crate) type RequestedPartitions = SmallVec<[PartitionKey; 1]>;
+pub type RequestedPartitions = SmallVec<[PartitionKey; 1]>;
 
 /// A TCP connection on which Kafka messages or TLS records were seen.
 #[derive(Debug)]
@@ -86,32 +77,32 @@ pub struct Connection {
     /// The addresses of both sides, indexed by [`Side`].
     pub endpoints: [Endpoint; 2],
     /// Whether both sides are on the same host.
-    pub(crate) is_local: bool,
+    pub is_local: bool,
     /// The side that has sent a request.
     pub client: Option<Side>,
     /// The side that must be the client, according to the TCP handshake or the ports.
     pub expected_client: Option<Side>,
     /// The requests that wait for their response.
-    pub(crate) exchanges: InFlightRequests<PendingRequest>,
+    pub exchanges: InFlightRequests<PendingRequest>,
 
     /// The two byte streams: their framing, their gaps and their end.
-    pub(crate) transport: TransportState,
+    pub transport: TransportState,
     /// The TLS records, and how far they are decrypted.
     pub tls: Encryption,
     /// The relation to other connections that carry the same messages.
-    pub(crate) copy: CopyRelation,
+    pub copy: CopyRelation,
     /// The client id and the nodes at both ends, over time.
-    pub(crate) parties: Parties,
+    pub parties: Parties,
     /// The identities and capabilities that both sides have announced.
     pub session: Session,
     /// The requests and responses that show how far the client has got.
-    pub(crate) usage: ConnectionUsage,
+    pub usage: ConnectionUsage,
     /// The settings and offsets of the client's Fetch requests.
-    pub(crate) fetch: FetchState,
+    pub fetch: FetchState,
     /// The protocol violations so far, and the parts of messages that are still to be validated.
-    pub(crate) validation: Validation,
+    pub validation: Validation,
     /// The tracker that attributes the connection's time to phases.
-    pub(crate) latency: LatencyTracker,
+    pub latency: LatencyTracker,
 }
 
 impl Connection {
@@ -136,22 +127,22 @@ impl Connection {
     }
 
     /// Whether the connection is the far leg of a NAT or of a TCP proxy, so that another one counts in its place.
-    pub(crate) const fn is_copy(&self) -> bool {
+    pub const fn is_copy(&self) -> bool {
         self.copy.is_duplicate || self.copy.proxy.is_outbound
     }
 
     /// The client id of a request, which may be empty. A request with a null id inherits that of the previous request.
-    pub(crate) fn client_id(&self, request: PduId) -> Option<Name> {
+    pub fn client_id(&self, request: PduId) -> Option<Name> {
         self.parties.client_ids.at(request)?.text()
     }
 
     /// The [client id](Self::client_id) of a request, unless it is empty.
-    pub(crate) fn client_name(&self, request: PduId) -> Option<Name> {
+    pub fn client_name(&self, request: PduId) -> Option<Name> {
         self.parties.client_ids.at(request)?.name()
     }
 
     /// The client that has sent `request` from `side`.
-    pub(crate) fn client_key(&self, side: Side, request: PduId) -> ClientKey {
+    pub fn client_key(&self, side: Side, request: PduId) -> ClientKey {
         ClientKey {
             host: self.endpoints[side as usize].host,
             id: self.client_name(request),
@@ -159,7 +150,7 @@ impl Connection {
     }
 
     /// The address of the server, or `None` if it is not known which side the server is.
-    pub(crate) fn server(&self) -> Option<Endpoint> {
+    pub fn server(&self) -> Option<Endpoint> {
         let client = self.client.or(self.expected_client)?;
         Some(self.endpoints[client.other() as usize])
     }
@@ -187,7 +178,7 @@ impl Connection {
     ///
     /// Call this only in the first pass. Once a request was seen, the connection is never released. `from_client` is
     /// true if the ports show that the client sent the segment.
-    pub(crate) fn release_if_foreign(&mut self, sender: Side, from_client: bool, frame: u32, segment: &Segment) {
+    pub fn release_if_foreign(&mut self, sender: Side, from_client: bool, frame: u32, segment: &Segment) {
         let is_undecided = self.transport.released_at.is_none() && self.client.is_none();
         if is_undecided && self.transport.flows[sender as usize].starts_with_other_protocol(segment, from_client) {
             self.transport.released_at = Some(frame);
@@ -195,12 +186,12 @@ impl Connection {
     }
 
     /// Whether requests were decoded without TLS.
-    pub(crate) fn is_plaintext(&self) -> bool {
+    pub fn is_plaintext(&self) -> bool {
         self.client.is_some() && !self.tls.is_decrypted
     }
 
     /// The TLS session, or `None` if the connection has no TLS or if requests were decrypted.
-    pub(crate) fn undecrypted(&self) -> Option<&TlsSession> {
+    pub fn undecrypted(&self) -> Option<&TlsSession> {
         if self.client.is_some() {
             return None;
         }
@@ -208,7 +199,7 @@ impl Connection {
     }
 
     /// The [undecrypted](Connection::undecrypted) TLS session, or `None` if the capture may lack a part of it.
-    pub(crate) fn undecrypted_without_gaps(&self) -> Option<&TlsSession> {
+    pub fn undecrypted_without_gaps(&self) -> Option<&TlsSession> {
         let session = self.undecrypted()?;
         if session.is_truncated || self.transport.gaps.may_hide_response() {
             return None;
@@ -217,7 +208,7 @@ impl Connection {
     }
 
     /// Whether a response with this API key shows that the server is a broker, and no controller.
-    pub(crate) fn is_broker_response(&self, key: i16) -> bool {
+    pub fn is_broker_response(&self, key: i16) -> bool {
         const BROKER_ONLY_APIS: [i16; 13] = [
             PRODUCE_REQUEST.key,
             LIST_OFFSETS_REQUEST.key,
@@ -242,7 +233,7 @@ impl Connection {
     }
 
     /// Whether the server has handled at least one workload request.
-    pub(crate) fn has_worked(&self) -> bool {
+    pub fn has_worked(&self) -> bool {
         let Some(activity) = self.usage.activity else {
             return false;
         };
@@ -251,12 +242,12 @@ impl Connection {
 
     /// Whether a request is in flight and the server has only responded to ApiVersions. A listener that requires SASL
     /// behaves like this.
-    pub(crate) fn is_stuck_after_api_versions(&self) -> bool {
+    pub fn is_stuck_after_api_versions(&self) -> bool {
         self.exchanges.has_seen_response() && !self.usage.is_served && !self.exchanges.is_empty()
     }
 
     /// Whether the client is a broker or a controller, as far as is known now.
-    pub(crate) fn is_from_node(&self) -> bool {
+    pub fn is_from_node(&self) -> bool {
         self.parties
             .roles
             .last()
@@ -264,7 +255,7 @@ impl Connection {
     }
 
     /// Whether the client was known as a broker or a controller at `pdu`. This is the same in every pass.
-    pub(crate) fn is_from_node_at(&self, pdu: PduId) -> bool {
+    pub fn is_from_node_at(&self, pdu: PduId) -> bool {
         self.parties
             .roles
             .at(pdu)
@@ -272,14 +263,14 @@ impl Connection {
     }
 
     /// The client's side. Without any other hint, that is the side with the higher port.
-    pub(crate) fn likely_client(&self) -> Side {
+    pub fn likely_client(&self) -> Side {
         let of_tls = self.undecrypted().map(|session| session.client);
         of_tls.or(self.client).or(self.expected_client).unwrap_or(Side::B)
     }
 
     /// When the client last asked for a partition whose last response came at `response_at`. In a fetch session, a response
     /// that leaves the partition out says that nothing has changed (KIP-227).
-    pub(crate) fn last_fetch_of(&self, partition: PartitionKey, response_at: Timestamp) -> Timestamp {
+    pub fn last_fetch_of(&self, partition: PartitionKey, response_at: Timestamp) -> Timestamp {
         let is_in_session = self.fetch.config.has_session && self.fetch.offsets.get(&partition).is_some();
         match self.usage.activity {
             Some(activity) if is_in_session && activity.api.0 == FETCH_REQUEST.key => {
@@ -314,12 +305,12 @@ impl Connection {
     }
 
     /// Whether a side has closed the connection.
-    pub(crate) const fn is_closed(&self) -> bool {
+    pub const fn is_closed(&self) -> bool {
         self.transport.closing.is_some()
     }
 
     /// The frame after which a side reads nothing: its own FIN, or a reset by either side. Only the first close is known.
-    pub(crate) fn closing_frame_of(&self, side: Side) -> Option<u32> {
+    pub fn closing_frame_of(&self, side: Side) -> Option<u32> {
         let closing = self.transport.closing?;
         if closing.by == side || closing.is_reset {
             Some(closing.frame)
@@ -339,14 +330,14 @@ impl Connection {
     }
 
     /// Whether the client has closed the connection, and has done so first.
-    pub(crate) fn is_closed_by_client(&self) -> bool {
+    pub fn is_closed_by_client(&self) -> bool {
         self.closed_by() == Some(Direction::Request)
     }
 
     /// The direction in which the connection was closed first: `Request` for the client, `Response` for the server.
     ///
     /// Returns `None` if the connection is open, or if it is not known which side the client is.
-    pub(crate) fn closed_by(&self) -> Option<Direction> {
+    pub fn closed_by(&self) -> Option<Direction> {
         if self.transport.closing?.by == self.client? {
             Some(Direction::Request)
         } else {
@@ -355,14 +346,14 @@ impl Connection {
     }
 
     /// Whether the capture has everything that was sent on the connection, as far as can be told.
-    pub(crate) fn is_complete(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         !self.transport.gaps.may_hide_response()
             && !self.tls.has_stopped_decrypting()
             && self.transport.flows.iter().all(|flow| !flow.has_skipped)
     }
 
     /// Like [`is_complete`](Connection::is_complete), but packets that were dropped well before `time` do not count.
-    pub(crate) fn is_complete_since(&self, time: Timestamp) -> bool {
+    pub fn is_complete_since(&self, time: Timestamp) -> bool {
         let gaps = &self.transport.gaps;
         match gaps.last_gap_at {
             Some(gap) if time - gap >= STALE => !gaps.is_partial() && !self.tls.has_stopped_decrypting(),
@@ -371,7 +362,7 @@ impl Connection {
     }
 
     /// Whether the TCP headers show that each request on the connection was read.
-    pub(crate) fn is_captured_whole(&self) -> bool {
+    pub fn is_captured_whole(&self) -> bool {
         let has_both_sides = self.transport.gaps.stream.is_some()
             && !self.transport.gaps.is_one_sided()
             && self.usage.first_request_at.is_some();
@@ -381,30 +372,30 @@ impl Connection {
 
 /// The state of all connections.
 #[derive(Debug)]
-pub(crate) struct Connections {
+pub struct Connections {
     /// The connections with Kafka messages or TLS records, by id. Each has more than a kilobyte, so the spare capacity of
     /// the list must not.
-    pub(super) all: NumberedList<Box<Connection>>,
+    pub(crate) all: NumberedList<Box<Connection>>,
     /// The stand-in for any evicted connection: closed, and with nothing else known.
     evicted: Connection,
     /// All TCP streams, including those that carry no Kafka message.
-    pub(crate) streams: TcpStreams,
+    pub streams: TcpStreams,
     /// The PDUs that do not count.
-    pub(crate) copies: Copies,
+    pub copies: Copies,
     /// The secrets in requests that a server may repeat in its response.
-    pub(crate) echoes: EchoedSecrets,
+    pub echoes: EchoedSecrets,
     /// The group ids and transactional ids of requests.
-    pub(crate) request_ids: RequestIds,
+    pub request_ids: RequestIds,
 }
 
 impl Connections {
     /// The number of connections that are kept.
-    pub(crate) fn len(&self) -> usize {
-        self.all.len()
+    pub fn len(&self) -> usize {
+        self.all.kept_count()
     }
 
     /// The connection with this id, or the stand-in if it was evicted.
-    pub(super) fn get(&self, id: ConnectionId) -> &Connection {
+    pub(crate) fn get(&self, id: ConnectionId) -> &Connection {
         self.all.get(id.0).map_or(&self.evicted, Box::as_ref)
     }
 }
@@ -468,12 +459,12 @@ impl State {
     }
 
     /// The last frame of a connection. Returns `None` without TCP headers.
-    pub(crate) fn last_frame_of(&self, connection: &Connection) -> Option<FrameRef> {
+    pub fn last_frame_of(&self, connection: &Connection) -> Option<FrameRef> {
         Some(self.connections.streams.get(connection.transport.stream?)?.last_frame)
     }
 
     /// All connections that were not evicted, except copies.
-    pub(crate) fn connections(&self) -> impl Iterator<Item = &Connection> {
+    pub fn connections(&self) -> impl Iterator<Item = &Connection> {
         let all = self.connections.all.values().map(Box::as_ref);
         all.filter(|connection| !connection.is_copy())
     }

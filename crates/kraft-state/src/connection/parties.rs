@@ -3,36 +3,35 @@
 //! The parties of a connection may only become known after it has begun. Such values are stored as a history of
 //! changes, each with the PDU that shows it, so that every pass sees the same values for a given PDU.
 
+use kraft_protocol::util::{Name, NameKind, NameTable, PduId};
 use smallvec::SmallVec;
 
-use crate::facts::client::{ClientKey, intern_client_id, is_node_client_id, is_replica_fetcher};
-use crate::state::cluster::process::ProcessId;
-use crate::state::cluster::quorum_node::QuorumNodeId;
-use crate::util::name::{Name, NameKind, NameTable};
-use crate::util::pdu::PduId;
+use crate::cluster::process::ProcessId;
+use crate::cluster::quorum_node::QuorumNodeId;
+use crate::facts::{ClientKey, intern_client_id, is_node_client_id, is_replica_fetcher};
 
 /// The senders of the messages on a connection.
 #[derive(Debug, Default)]
-pub(crate) struct Parties {
+pub struct Parties {
     /// The client id over time.
-    pub(crate) client_ids: ValueHistory<SentClientId>,
+    pub client_ids: ValueHistory<SentClientId>,
     /// The client to which the connection was last added.
     pub(crate) recorded_client: Option<ClientKey>,
     /// The role of the client over time.
     pub(super) roles: ValueHistory<ClientRole>,
     /// The API key of the last request that has proven the role; `None` if none has since the client id was set.
-    pub(crate) role_proven_by: Option<i16>,
+    pub role_proven_by: Option<i16>,
     /// The broker or quorum node that sends the requests, over time.
-    pub(crate) requesters: ValueHistory<Requester>,
+    pub requesters: ValueHistory<Requester>,
     /// The quorum node that sends the responses, over time.
-    pub(crate) nodes: ValueHistory<QuorumNodeId>,
+    pub nodes: ValueHistory<QuorumNodeId>,
     /// The cluster of the server, over time.
     pub(crate) clusters: ValueHistory<ClusterEvidence>,
 }
 
 /// The client id in the header of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SentClientId {
+pub enum SentClientId {
     /// The id is null or corrupt, or the name table is full.
     Unknown,
     /// The empty string. It names no client, but exports tell it from null.
@@ -43,7 +42,7 @@ pub(crate) enum SentClientId {
 
 impl SentClientId {
     /// Interns an id that is not null.
-    pub(crate) fn intern(bytes: &[u8], names: &NameTable) -> SentClientId {
+    pub fn intern(bytes: &[u8], names: &NameTable) -> SentClientId {
         if !bytes.is_empty() {
             return intern_client_id(bytes, names).map_or(SentClientId::Unknown, SentClientId::Named);
         }
@@ -56,7 +55,7 @@ impl SentClientId {
     }
 
     /// The id as it was sent, which may be empty.
-    pub(crate) const fn text(self) -> Option<Name> {
+    pub const fn text(self) -> Option<Name> {
         match self {
             SentClientId::Empty(text) | SentClientId::Named(text) => Some(text),
             SentClientId::Unknown => None,
@@ -92,7 +91,7 @@ impl ClusterEvidence {
 
 impl Parties {
     /// The latest client id, if it names a client.
-    pub(crate) fn client_name(&self) -> Option<Name> {
+    pub fn client_name(&self) -> Option<Name> {
         self.client_ids.last()?.name()
     }
 
@@ -118,7 +117,7 @@ impl Parties {
 
 /// The broker or quorum node that sends the requests on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Requester {
+pub enum Requester {
     /// A broker that registers or sends heartbeats.
     Broker(ProcessId),
     /// A node that fetches the metadata log or takes part in elections. For an admin client: the voter that is added or
@@ -128,7 +127,7 @@ pub(crate) enum Requester {
 
 /// The kind of program that sends the requests on a connection. The words and the advice of a report depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClientRole {
+pub enum ClientRole {
     /// A producer, a consumer or a tool.
     Application,
     /// A broker that replicates partitions.
@@ -152,7 +151,7 @@ impl ClientRole {
 
 /// A value that seldom changes, stored with the PDU at which each change happened.
 #[derive(Clone, Debug)]
-pub(crate) struct ValueHistory<T>(SmallVec<[(PduId, T); 1]>);
+pub struct ValueHistory<T>(SmallVec<[(PduId, T); 1]>);
 
 impl<T> Default for ValueHistory<T> {
     fn default() -> ValueHistory<T> {
@@ -162,7 +161,7 @@ impl<T> Default for ValueHistory<T> {
 
 impl<T: Copy + PartialEq> ValueHistory<T> {
     /// Sets the value from `pdu` on, which must be the newest PDU. Returns whether the value has changed.
-    pub(crate) fn set(&mut self, pdu: PduId, value: T) -> bool {
+    pub fn set(&mut self, pdu: PduId, value: T) -> bool {
         if self.last() == Some(value) {
             return false;
         }
@@ -171,7 +170,7 @@ impl<T: Copy + PartialEq> ValueHistory<T> {
     }
 
     /// The value that was current at `pdu`, or `None` if none had been set by then.
-    pub(crate) fn at(&self, pdu: PduId) -> Option<T> {
+    pub fn at(&self, pdu: PduId) -> Option<T> {
         let index = self.changes_until(pdu).checked_sub(1)?;
         let (_, value) = self.0[index];
         Some(value)
@@ -189,7 +188,7 @@ impl<T: Copy + PartialEq> ValueHistory<T> {
     }
 
     /// The newest value, or `None` if none was ever set.
-    pub(crate) fn last(&self) -> Option<T> {
+    pub fn last(&self) -> Option<T> {
         self.0.last().map(|(_, value)| *value)
     }
 }

@@ -1,20 +1,18 @@
 //! The group ids and transactional ids of requests. Most responses do not repeat them, but filters and checks need them there.
 
 use foldhash::HashSet;
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::schema::messages::{ADD_PARTITIONS_TO_TXN_REQUEST, FIND_COORDINATOR_REQUEST};
+use kraft_protocol::schema::{self, MessageSpec};
+use kraft_protocol::util::{Name, NameKind, NameTable, PduId, SearchCursor, truncate_name};
 
-use crate::bytes::tape::StructView;
 use crate::facts::metadata::coordinator_keys;
-use crate::schema::messages::{ADD_PARTITIONS_TO_TXN_REQUEST, FIND_COORDINATOR_REQUEST};
-use crate::schema::{self, MessageSpec};
-use crate::util::cursor::SearchCursor;
-use crate::util::name::{Name, NameKind, NameTable, truncate_name};
-use crate::util::pdu::PduId;
 
 /// The ids in all requests, as names of the kinds [`NameKind::Group`] and [`NameKind::Id`].
 ///
 /// Ids in arrays are left out, except for the keys of FindCoordinator: the response has the same arrays.
 #[derive(Debug, Default)]
-pub(crate) struct RequestIds {
+pub struct RequestIds {
     /// Each id with its request, in capture order.
     entries: Vec<(PduId, Name)>,
     /// The position at which the last search in `entries` ended.
@@ -23,7 +21,7 @@ pub(crate) struct RequestIds {
 
 impl RequestIds {
     /// Adds the ids of a request, which must be the newest PDU.
-    pub(crate) fn on_request(&mut self, request: PduId, message: &MessageSpec, view: &StructView, names: &NameTable) {
+    pub fn on_request(&mut self, request: PduId, message: &MessageSpec, view: &StructView, names: &NameTable) {
         const OLD_TRANSACTIONAL_ID: u16 = ADD_PARTITIONS_TO_TXN_REQUEST.ord("V3AndBelowTransactionalId");
 
         if message.id == FIND_COORDINATOR_REQUEST.id {
@@ -57,14 +55,14 @@ impl RequestIds {
     }
 
     /// The ids of a request, in wire order.
-    pub(crate) fn of_request(&self, request: PduId) -> impl Iterator<Item = Name> {
+    pub fn of_request(&self, request: PduId) -> impl Iterator<Item = Name> {
         let start = self.cursor.partition_point(&self.entries, |(id, _)| *id < request);
         let own = self.entries[start..].iter().take_while(move |(id, _)| *id == request);
         own.map(|(_, name)| *name)
     }
 
     /// The transactional id of a request. Returns `None` if it has none, or was not captured.
-    pub(crate) fn transactional_id(&self, request: Option<PduId>) -> Option<Name> {
+    pub fn transactional_id(&self, request: Option<PduId>) -> Option<Name> {
         self.of_request(request?).find(|id| id.kind() == NameKind::Id)
     }
 

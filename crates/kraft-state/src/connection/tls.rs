@@ -1,18 +1,17 @@
 //! The encryption of a connection.
 
-use crate::net::recognize::Side;
 use crate::net::tls::TlsReader;
-use crate::net::tls_session::DecryptionStatus;
+use crate::net::{DecryptionStatus, Side};
 
 /// The TLS records of a connection, and whether their content is known.
 #[derive(Debug, Default)]
 pub struct Encryption {
     /// The reader of the connection's TLS records.
-    pub(crate) reader: TlsReader,
+    pub reader: TlsReader,
     /// Whether the messages were decrypted from TLS.
-    pub(crate) is_decrypted: bool,
+    pub is_decrypted: bool,
     /// Whether decryption still works, indexed by sender.
-    pub(crate) decryption: [DecryptionStatus; 2],
+    pub decryption: [DecryptionStatus; 2],
 }
 
 impl Encryption {
@@ -23,7 +22,7 @@ impl Encryption {
     }
 
     /// Whether messages were decrypted, but only up to a gap.
-    pub(crate) fn has_stopped_decrypting(&self) -> bool {
+    pub fn has_stopped_decrypting(&self) -> bool {
         self.is_decrypted && self.decryption.contains(&DecryptionStatus::Stopped)
     }
 }

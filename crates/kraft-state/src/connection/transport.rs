@@ -1,42 +1,41 @@
 //! The byte streams of a connection.
 
-use crate::net::framing::Framer;
-use crate::net::gaps::CaptureGaps;
-use crate::net::recognize::Side;
-use crate::state::capture::coverage::ReadProgress;
-use crate::util::time::Timestamp;
+use kraft_protocol::util::Timestamp;
+
+use crate::capture::coverage::ReadProgress;
+use crate::net::{CaptureGaps, Framer, Side};
 
 /// The state of a connection below its messages.
 #[derive(Debug, Default)]
-pub(crate) struct TransportState {
+pub struct TransportState {
     /// Whether the connection began with a PROXY protocol header.
-    pub(crate) has_proxy_header: bool,
+    pub has_proxy_header: bool,
     /// The framing state of each direction, indexed by sender.
-    pub(crate) flows: [Framer; 2],
+    pub flows: [Framer; 2],
     /// The index of the TCP stream. `None` without TCP headers.
-    pub(crate) stream: Option<u32>,
+    pub stream: Option<u32>,
     /// How much of each direction was read, indexed by sender.
-    pub(crate) read: [ReadProgress; 2],
+    pub read: [ReadProgress; 2],
     /// The frame from which the connection belongs to another protocol.
     pub(super) released_at: Option<u32>,
     /// The parts of the connection that the capture lacks.
-    pub(crate) gaps: CaptureGaps,
+    pub gaps: CaptureGaps,
     /// The time at which the client last retransmitted data that the server had not acknowledged.
-    pub(crate) retransmitted_at: Option<Timestamp>,
+    pub retransmitted_at: Option<Timestamp>,
     /// The first FIN or RST; `None` while the connection is open.
     pub(super) closing: Option<Closing>,
     /// Whether any data from the server was captured.
-    pub(crate) has_server_data: bool,
+    pub has_server_data: bool,
 }
 
 impl TransportState {
     /// Whether a connection that was found by its port still counts as Kafka in `frame`.
-    pub(crate) fn is_kafka_at(&self, frame: u32) -> bool {
+    pub fn is_kafka_at(&self, frame: u32) -> bool {
         self.released_at.is_none_or(|released_at| frame < released_at)
     }
 
     /// Whether only segments from the client were captured.
-    pub(crate) fn is_one_sided(&self) -> bool {
+    pub fn is_one_sided(&self) -> bool {
         self.gaps.is_one_sided() && !self.has_server_data
     }
 }

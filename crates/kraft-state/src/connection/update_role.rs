@@ -1,15 +1,16 @@
 //! Decides whether the client of a connection is an application or a part of the cluster.
 
-use crate::bytes::tape::StructView;
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::schema::{self, CONTROLLER_APIS};
+use kraft_protocol::util::{ConnectionId, PduId};
+
+use crate::State;
+use crate::connection::parties::ClientRole;
+use crate::connection::usage::is_regular_api;
 use crate::facts::fetch::read_replica_id;
 use crate::facts::quorum;
-use crate::net::recognize::Side;
-use crate::schema::messages::*;
-use crate::schema::{self, CONTROLLER_APIS};
-use crate::state::State;
-use crate::state::connection::parties::ClientRole;
-use crate::state::connection::usage::is_regular_api;
-use crate::util::pdu::{ConnectionId, PduId};
+use crate::net::Side;
 
 /// The APIs with which the controller of a ZooKeeper cluster sends its decisions to the brokers.
 const CONTROL_APIS: [i16; 3] = [
@@ -45,15 +46,17 @@ const SHARED_APIS: [i16; 8] = [
 ];
 
 /// The parts of a request that show the role of its sender.
-pub(crate) struct RoleEvidence<'a> {
-    pub(crate) request: PduId,
-    pub(crate) sender: Side,
+pub struct RoleEvidence<'a> {
+    /// The PDU with the request.
+    pub request: PduId,
+    /// The side of the connection that has sent the request.
+    pub sender: Side,
     /// The API key.
-    pub(crate) key: i16,
+    pub key: i16,
     /// The body, if any of it was decoded.
-    pub(crate) body: Option<&'a StructView<'a>>,
+    pub body: Option<&'a StructView<'a>>,
     /// Whether the body was decoded to its end.
-    pub(crate) is_complete: bool,
+    pub is_complete: bool,
 }
 
 impl RoleEvidence<'_> {
@@ -86,7 +89,7 @@ impl RoleEvidence<'_> {
 /// Sets the role of a connection and of its client. Until a request on the connection proves a role, the connection has
 /// [that of its client](State::role_of).
 #[inline]
-pub(crate) fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut State) {
+pub fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut State) {
     let connection = state.connection(id);
     let proof = connection.parties.role_proven_by;
     // A node stays one, and most requests of an application have the same API as the one before.

@@ -1,12 +1,9 @@
 //! Updates the session of a connection from ApiVersions and SASL authentication.
 
 use super::session::SaslTurn;
-use crate::facts::library::Library;
-use crate::facts::message::Facts;
-use crate::facts::sasl::SaslStep;
-use crate::facts::versions::{self, ApiVersions};
-use crate::state::State;
-use crate::state::occurrences::Occurrences;
+use crate::State;
+use crate::facts::{ApiVersions, Facts, Library, SaslStep, versions};
+use crate::occurrences::Occurrences;
 
 /// Applies an ApiVersions request, which may name the client's software (KIP-511).
 pub(crate) fn on_api_versions_request(facts: &Facts, state: &mut State) {

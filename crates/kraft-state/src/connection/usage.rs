@@ -1,10 +1,9 @@
 //! How far the client of a connection has got: to ApiVersions, through authentication and bootstrapping, or to its work.
 
-use crate::net::framing::MAX_API_KEY;
-use crate::schema::messages::*;
-use crate::util::name::Name;
-use crate::util::pdu::{FrameRef, PduId, PduRef};
-use crate::util::time::Timestamp;
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::util::{FrameRef, Name, PduId, PduRef, Timestamp};
+
+use crate::net::MAX_API_KEY;
 
 /// The API keys that a client uses before it produces or consumes.
 const BOOTSTRAP_APIS: [i16; 9] = [
@@ -21,26 +20,26 @@ const BOOTSTRAP_APIS: [i16; 9] = [
 
 /// The first and the latest requests and responses on a connection.
 #[derive(Debug, Default)]
-pub(crate) struct ConnectionUsage {
+pub struct ConnectionUsage {
     /// The time of the first request.
-    pub(crate) first_request_at: Option<Timestamp>,
+    pub first_request_at: Option<Timestamp>,
     /// The first response that was matched with its request.
-    pub(crate) first_matched_response: Option<PduId>,
+    pub first_matched_response: Option<PduId>,
     /// The first response after ApiVersions and SASL authentication.
-    pub(crate) first_regular_response: Option<PduId>,
+    pub first_regular_response: Option<PduId>,
     /// The latest response to any request; `None` until there is one.
-    pub(crate) last_response: Option<ReceivedResponse>,
+    pub last_response: Option<ReceivedResponse>,
     /// Whether the server has responded to anything other than ApiVersions.
-    pub(crate) is_served: bool,
+    pub is_served: bool,
     /// The workload requests of the client; `None` while it only bootstraps.
-    pub(crate) activity: Option<Activity>,
+    pub activity: Option<Activity>,
     /// Whether the last request gets no response (Produce with `acks=0`).
-    pub(crate) is_one_way: bool,
+    pub is_one_way: bool,
     /// The group that a member has left on this connection, until the next request to join.
-    pub(crate) left_group: Option<Name>,
+    pub left_group: Option<Name>,
     /// The latest requests in a row with which a member has left without a reason, and may have outlasted
     /// `max.poll.interval.ms`.
-    pub(crate) unexplained_leaves: Vec<PduRef>,
+    pub unexplained_leaves: Vec<PduRef>,
 }
 
 impl ConnectionUsage {
@@ -60,7 +59,7 @@ impl ConnectionUsage {
     }
 
     /// Counts a request with this API key and version.
-    pub(crate) fn count_request(&mut self, api: (i16, i16), sent_at: Timestamp) {
+    pub fn count_request(&mut self, api: (i16, i16), sent_at: Timestamp) {
         self.first_request_at.get_or_insert(sent_at);
         let (key, _) = api;
         if is_workload_api(key) {
@@ -74,7 +73,7 @@ impl ConnectionUsage {
     }
 
     /// Counts a response. `key` is the API key of its request, or `None` if the request was not captured.
-    pub(crate) fn count_response(&mut self, response: PduId, key: Option<i16>) {
+    pub fn count_response(&mut self, response: PduId, key: Option<i16>) {
         if key != Some(API_VERSIONS_REQUEST.key) {
             self.is_served = true;
         }
@@ -88,32 +87,32 @@ impl ConnectionUsage {
 
 /// The [workload requests](is_workload_api) that a client has sent on a connection.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Activity {
+pub struct Activity {
     /// The number of requests, up to 255.
-    pub(crate) requests: u8,
+    pub requests: u8,
     /// The API key and version of the last request.
-    pub(crate) api: (i16, i16),
+    pub api: (i16, i16),
     /// The time of the last request.
-    pub(crate) last_request_at: Timestamp,
+    pub last_request_at: Timestamp,
 }
 
 /// A response that has arrived on a connection.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ReceivedResponse {
+pub struct ReceivedResponse {
     /// The frame that completes it.
-    pub(crate) frame: FrameRef,
+    pub frame: FrameRef,
     /// The size with the size prefix, in bytes.
-    pub(crate) size: u32,
+    pub size: u32,
     /// Whether the client had already closed the connection.
-    pub(crate) is_too_late: bool,
+    pub is_too_late: bool,
 }
 
 /// Whether an API is neither ApiVersions nor part of SASL authentication. A server responds to those for anybody.
-pub(crate) fn is_regular_api(key: i16) -> bool {
+pub fn is_regular_api(key: i16) -> bool {
     key != API_VERSIONS_REQUEST.key && key != SASL_HANDSHAKE_REQUEST.key && key != SASL_AUTHENTICATE_REQUEST.key
 }
 
 /// Whether an API does more than find the brokers and authenticate. Implausible keys do not count.
-pub(crate) fn is_workload_api(key: i16) -> bool {
+pub fn is_workload_api(key: i16) -> bool {
     (0..=MAX_API_KEY).contains(&key) && !BOOTSTRAP_APIS.contains(&key)
 }

@@ -1,21 +1,19 @@
 //! The violations of the protocol on a connection.
 
-use crate::decode::records::RecordSample;
-use crate::schema::Direction;
-use crate::util::pdu::{FindingId, PduId};
-use crate::util::time::Timestamp;
+use kraft_protocol::decode::records::RecordSample;
+use kraft_protocol::util::{Direction, FindingId, PduId, Timestamp};
 
 /// The state that the protocol checks need from one message to the next.
 #[derive(Debug)]
-pub(crate) struct Validation {
+pub struct Validation {
     /// The violation of the protocol that the connection has not recovered from.
-    pub(crate) last_violation: Option<LastViolation>,
+    pub last_violation: Option<LastViolation>,
     /// The violation after which the peer gives up the connection, until it responds after all.
-    pub(crate) fatal_violation: Option<FindingId>,
+    pub fatal_violation: Option<FindingId>,
     /// Whether throttle times count although their response has trailing bytes.
-    pub(crate) throttle_doubt: ThrottleDoubt,
+    pub throttle_doubt: ThrottleDoubt,
     /// The batches whose records are still to be checked. An error of a producer starts the sample again.
-    pub(crate) sample: RecordSample,
+    pub sample: RecordSample,
 }
 
 impl Default for Validation {
@@ -31,7 +29,7 @@ impl Default for Validation {
 
 /// A violation of the protocol after which the connection has not worked again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LastViolation {
+pub enum LastViolation {
     /// A message in this direction makes its receiver give up the connection, and was reported.
     Reported(Direction),
     /// A size prefix is negative or above the limit. The receiver may have a higher limit, so it is only reported if
@@ -41,7 +39,7 @@ pub(crate) enum LastViolation {
 
 /// The doubt about throttle times in responses with trailing bytes. Those may have been misread.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) enum ThrottleDoubt {
+pub enum ThrottleDoubt {
     /// Nothing has confirmed them.
     #[default]
     Unconfirmed,
@@ -53,7 +51,7 @@ pub(crate) enum ThrottleDoubt {
 
 impl ThrottleDoubt {
     /// Processes the next request on the connection.
-    pub(crate) fn on_request(&mut self, request: PduId, sent_at: Timestamp) {
+    pub fn on_request(&mut self, request: PduId, sent_at: Timestamp) {
         if let ThrottleDoubt::Until(end) = *self {
             *self = if sent_at >= end {
                 ThrottleDoubt::ConfirmedBy(request)

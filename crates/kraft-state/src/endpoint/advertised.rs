@@ -3,11 +3,9 @@
 use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameKind, NameTable, PduRef, is_loopback};
 
-use crate::net::dns::without_search_domains;
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
-use crate::util::pdu::PduRef;
+use crate::net::without_search_domains;
 
 /// The maximum number of advertised addresses that are stored.
 const MAX_ADDRESSES: usize = 10_000;
@@ -28,23 +26,23 @@ pub struct AdvertisedListeners {
 
 /// The broker that advertises the address of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AdvertisedBroker {
+pub struct AdvertisedBroker {
     /// The address in its advertised form if that is known, or else the address of the server.
-    pub(crate) address: Endpoint,
+    pub address: Endpoint,
     /// The broker id; `None` if the server could be one of several brokers.
-    pub(crate) broker: Option<i32>,
+    pub broker: Option<i32>,
     /// Whether the advertised address certainly is the server's. A host name could resolve to any address.
-    pub(crate) is_certain: bool,
+    pub is_certain: bool,
 }
 
 impl AdvertisedListeners {
     /// Each address, with the id of the broker that advertises it.
-    pub(crate) fn all(&self) -> impl Iterator<Item = (Endpoint, i32)> {
+    pub fn all(&self) -> impl Iterator<Item = (Endpoint, i32)> {
         self.brokers.iter().map(|(address, (broker, _))| (address, *broker))
     }
 
     /// The first response that advertises an address.
-    pub(crate) fn first_response(&self, address: Endpoint) -> Option<PduRef> {
+    pub fn first_response(&self, address: Endpoint) -> Option<PduRef> {
         self.brokers.get(&address).map(|(_, response)| *response)
     }
 
@@ -59,7 +57,7 @@ impl AdvertisedListeners {
     }
 
     /// The advertised address and the id of its broker for a name in DNS, which may end in a search domain.
-    pub(crate) fn find_name(&self, name: &[u8]) -> Option<(Endpoint, i32)> {
+    pub fn find_name(&self, name: &[u8]) -> Option<(Endpoint, i32)> {
         let address = without_search_domains(name).find_map(|name| self.by_host_name.get(&hash_host_name(name)))?;
         Some((*address, self.brokers.get(address)?.0))
     }
@@ -103,7 +101,7 @@ impl AdvertisedListeners {
     }
 
     /// Finds the broker that advertises, or may advertise, the address of `server`. Returns `None` if no broker can.
-    pub(crate) fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
+    pub fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
         if let Some((broker, _)) = self.brokers.get(&server) {
             return Some(AdvertisedBroker {
                 address: server,
@@ -143,9 +141,9 @@ pub(super) fn hash_host_name(name: &[u8]) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::{PduId, Timestamp};
+
     use super::*;
-    use crate::util::pdu::PduId;
-    use crate::util::time::Timestamp;
 
     /// Lets brokers 1, 2 and so on advertise `hosts` with port 9092. Returns the broker that is found for `server`,
     /// and whether the match is certain.

@@ -2,22 +2,19 @@
 //!
 //! Only the ids that servers give or accept count here. `state::cluster` has those that nodes claim, which may be wrong.
 
-use crate::bytes::tape::StructView;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::metadata;
-use crate::schema::messages::{
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::schema::messages::{
     FETCH_REQUEST, FIND_COORDINATOR_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
 };
-use crate::state::State;
-use crate::state::capture::gaps::Senders;
-use crate::state::connection::parties::ClusterEvidence;
-use crate::state::endpoint::EndpointState;
-use crate::util::bounded::BoundedMap;
-use crate::util::name::namespace::NameOrigin;
-use crate::util::name::{Endpoint, Name, is_loopback};
-use crate::util::pdu::{ConnectionId, PduId, PduRef};
-use crate::util::time::Timestamp;
+use kraft_protocol::util::{
+    BoundedMap, ConnectionId, Endpoint, Name, NameOrigin, PduId, PduRef, Timestamp, is_loopback,
+};
+
+use crate::State;
+use crate::capture::gaps::Senders;
+use crate::connection::parties::ClusterEvidence;
+use crate::endpoint::EndpointState;
+use crate::facts::{ClientKey, TopicPartition, metadata};
 
 /// The maximum number of clusters that have a [`ClusterView`].
 const MAX_CLUSTERS: usize = 100;
@@ -26,21 +23,21 @@ const MAX_ADDRESSES: usize = 20_000;
 
 /// The facts about one cluster in the responses to all its clients.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ClusterView {
+pub struct ClusterView {
     /// Whether a broker has a rack in any Metadata response; `None` if no response has shown it.
-    pub(crate) has_racks: Option<bool>,
+    pub has_racks: Option<bool>,
     /// The highest number of replicas that a partition has in any Metadata response.
-    pub(crate) max_replicas: usize,
+    pub max_replicas: usize,
     /// Whether a Metadata response with an error has named a replica whose broker it does not list.
-    pub(crate) has_unlisted_broker: bool,
+    pub has_unlisted_broker: bool,
     /// Whether any client has found a group coordinator.
-    pub(crate) has_group_coordinator: bool,
+    pub has_group_coordinator: bool,
     /// Whether any client has found a transaction coordinator.
-    pub(crate) has_transaction_coordinator: bool,
+    pub has_transaction_coordinator: bool,
     /// Whether any client has got a successful Produce or Fetch response.
-    pub(crate) has_traffic: bool,
+    pub has_traffic: bool,
     /// The time of the last message that hinted at a deleted topic. A recreated topic starts again at offset 0.
-    pub(crate) topic_deleted_at: Timestamp,
+    pub topic_deleted_at: Timestamp,
     /// Whether a broker has responded from an address that it does not advertise, as with host names or NAT.
     has_other_addresses: bool,
 }
@@ -89,14 +86,14 @@ impl ClusterViews {
 impl EndpointState {
     /// The cluster id of a server: from its own Metadata response, from a quorum request that it has accepted, or from a
     /// Metadata response that advertises its IP address. Returns `None` if there is no such message.
-    pub(crate) fn cluster_of_server(&self, address: Endpoint) -> Option<Name> {
+    pub fn cluster_of_server(&self, address: Endpoint) -> Option<Name> {
         let server = self.servers.all.get(&address);
         let own = server.and_then(|server| server.metadata_cluster.or(server.cluster.map(|(id, _)| id)));
         own.or_else(|| self.clusters.advertisers.get(&address).copied())
     }
 
     /// The id of the server's cluster if it is known, or else those of all clusters that may have such a broker.
-    pub(crate) fn possible_clusters(&self, server: Endpoint) -> impl Iterator<Item = Name> {
+    pub fn possible_clusters(&self, server: Endpoint) -> impl Iterator<Item = Name> {
         let clusters = &self.clusters;
         let known = self.cluster_of_server(server);
         let ids = clusters.by_id.iter().map(|(id, _)| id);
@@ -106,7 +103,7 @@ impl EndpointState {
     }
 
     /// The facts about the cluster of a server. They include those of all traffic that may be of the same cluster.
-    pub(crate) fn cluster_view(&self, server: Endpoint) -> ClusterView {
+    pub fn cluster_view(&self, server: Endpoint) -> ClusterView {
         let clusters = &self.clusters;
         let mut view = clusters.unidentified;
         for other in self.possible_clusters(server).filter_map(|id| clusters.by_id.get(&id)) {
@@ -118,7 +115,7 @@ impl EndpointState {
 
 impl State {
     /// The facts about the cluster of a connection, for updating.
-    pub(crate) fn cluster_view_mut(&mut self, connection: ConnectionId) -> &mut ClusterView {
+    pub fn cluster_view_mut(&mut self, connection: ConnectionId) -> &mut ClusterView {
         match self.connection(connection).parties.cluster() {
             Some(id) => self.endpoints.clusters.by_id.entry(id),
             None => &mut self.endpoints.clusters.unidentified,
@@ -126,7 +123,7 @@ impl State {
     }
 
     /// Records the cluster id in a Metadata response for its connection, its server, and the brokers that it lists.
-    pub(crate) fn record_cluster_id(&mut self, id: ConnectionId, response: PduRef, body: &StructView) {
+    pub fn record_cluster_id(&mut self, id: ConnectionId, response: PduRef, body: &StructView) {
         let (Some(cluster), Some(server)) = (metadata::cluster_id(body, &self.names), self.connection(id).server())
         else {
             return;
@@ -178,7 +175,7 @@ impl State {
 
     /// Determines the cluster of a connection at a new request. Once it is confirmed, only a Metadata response on the same
     /// connection changes it, because one address may lead to several clusters.
-    pub(crate) fn update_cluster_of(&mut self, id: ConnectionId, request: PduId) {
+    pub fn update_cluster_of(&mut self, id: ConnectionId, request: PduId) {
         let connection = self.connection(id);
         let (Some(side), Some(server)) = (connection.client, connection.server()) else {
             return;
@@ -216,7 +213,7 @@ impl State {
     }
 
     /// Lets the name table intern names in the cluster that a connection had at `pdu`, which has this API key.
-    pub(crate) fn set_name_origin(&self, id: ConnectionId, pdu: PduId, key: i16) {
+    pub fn set_name_origin(&self, id: ConnectionId, pdu: PduId, key: i16) {
         const WITH_LOG_OFFSETS: [i16; 3] = [PRODUCE_REQUEST.key, FETCH_REQUEST.key, LIST_OFFSETS_REQUEST.key];
 
         let connection = self.connection(id);
@@ -238,14 +235,14 @@ impl State {
     }
 
     /// The group with this name in the cluster of a connection. One client id may be a member in several clusters.
-    pub(crate) fn group_on(&self, connection: ConnectionId, group: Name) -> Name {
+    pub fn group_on(&self, connection: ConnectionId, group: Name) -> Name {
         self.names
             .namespaces()
             .namesake_in(group, self.connection(connection).parties.cluster())
     }
 
     /// The group for which a client consumes a partition; `None` if it is unknown.
-    pub(crate) fn group_of_consumer(&self, client: ClientKey, target: TopicPartition) -> Option<Name> {
+    pub fn group_of_consumer(&self, client: ClientKey, target: TopicPartition) -> Option<Name> {
         let consumed = self.partitions.consumed.get(&(client, target));
         let resumed = consumed.and_then(|consumed| consumed.group);
         let group = resumed.or_else(|| self.clients.get(client)?.group())?;

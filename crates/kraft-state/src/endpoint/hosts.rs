@@ -6,65 +6,64 @@
 use std::net::IpAddr;
 
 use foldhash::HashMap;
+use kraft_protocol::util::{Endpoint, FrameRef, Name, Timestamp, is_loopback};
 
-use crate::state::State;
-use crate::state::cluster::key::ClusterKey;
+use crate::State;
+use crate::cluster::key::ClusterKey;
 use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
-use crate::util::name::{Endpoint, Name, is_loopback};
-use crate::util::pdu::FrameRef;
-use crate::util::time::Timestamp;
 
 /// Identifies a set of related hosts by one of them, until the next message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum HostSet {
+pub enum HostSet {
     /// All names and addresses of localhost.
     Loopback,
+    /// The set that has this host.
     Other(Name),
 }
 
 /// The facts about a set of related hosts.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct HostFacts {
+pub struct HostFacts {
     /// Whether a request has had a readable header.
-    pub(crate) has_requests: bool,
+    pub has_requests: bool,
     /// Whether a server has responded to a request.
-    pub(crate) has_responses: bool,
+    pub has_responses: bool,
     /// Whether a response has listed the address of a broker.
-    pub(crate) has_advertised: bool,
+    pub has_advertised: bool,
     /// Whether a connection to such an address has failed.
-    pub(crate) has_failed_connection: bool,
+    pub has_failed_connection: bool,
     /// Whether a client has got beyond bootstrapping, and so has found a broker.
-    pub(crate) has_bootstrapped: bool,
+    pub has_bootstrapped: bool,
     /// Whether a Metadata or AlterPartition response has reported the ISR of a partition with several replicas.
-    pub(in crate::state) knows_replicas: bool,
+    pub(crate) knows_replicas: bool,
     /// The number of hosts that fetch as followers.
-    pub(crate) follower_hosts: u32,
+    pub follower_hosts: u32,
     /// The time of the first response to an API that only controllers support.
-    pub(crate) controllers_since: Option<Timestamp>,
+    pub controllers_since: Option<Timestamp>,
     /// The last two servers that sent such a response, newest first, each with the time. Two are enough to know when any
     /// server other than a given one has last responded.
     recent_controllers: [Option<(Endpoint, Timestamp)>; 2],
     /// The last time that a connection to a controller failed while no other controller responded.
-    pub(crate) cut_off_at: Option<Timestamp>,
+    pub cut_off_at: Option<Timestamp>,
     /// The time at which a controller last responded to a quorum request.
-    pub(crate) last_quorum_response_at: Option<Timestamp>,
+    pub last_quorum_response_at: Option<Timestamp>,
     /// The frame that shows the last gap in a connection that a node may have opened.
-    pub(in crate::state) node_gap: Option<FrameRef>,
+    pub(crate) node_gap: Option<FrameRef>,
     /// The cluster of the servers that show no cluster id: the last one that another server has confirmed, or else the first
     /// in the message of a node.
-    pub(in crate::state) cluster: Option<ClusterKey>,
+    pub(crate) cluster: Option<ClusterKey>,
     /// The number of hosts other than the one that identifies the set.
     others: u32,
 }
 
 impl HostFacts {
     /// Whether any server has responded as a controller.
-    pub(crate) const fn has_controllers(&self) -> bool {
+    pub const fn has_controllers(&self) -> bool {
         self.controllers_since.is_some()
     }
 
     /// Whether a server other than `address` has responded as a controller after `since`, and recently.
-    pub(crate) fn has_other_controller_responded(&self, address: Endpoint, since: Timestamp, now: Timestamp) -> bool {
+    pub fn has_other_controller_responded(&self, address: Endpoint, since: Timestamp, now: Timestamp) -> bool {
         self.recent_controllers
             .iter()
             .flatten()
@@ -113,7 +112,7 @@ impl HostFacts {
 
 /// The sets of related hosts, as a union-find structure. The name table bounds their number, so none is evicted.
 #[derive(Debug, Default)]
-pub(crate) struct RelatedHosts {
+pub struct RelatedHosts {
     /// For each former set, the larger one that it has joined.
     parents: HashMap<HostSet, HostSet>,
     facts: HashMap<HostSet, HostFacts>,
@@ -132,14 +131,14 @@ impl RelatedHosts {
     }
 
     /// The facts about localhost and the hosts that are related to it.
-    pub(crate) fn of_localhost(&self) -> HostFacts {
+    pub fn of_localhost(&self) -> HostFacts {
         self.get(self.root(HostSet::Loopback))
     }
 }
 
 impl State {
     /// The set of the hosts that are related to `host`.
-    pub(crate) fn host_set(&self, host: Name) -> HostSet {
+    pub fn host_set(&self, host: Name) -> HostSet {
         let own = if is_loopback(&self.names.bytes(host)) {
             HostSet::Loopback
         } else {
@@ -149,18 +148,18 @@ impl State {
     }
 
     /// The facts about a host and those that are related to it.
-    pub(crate) fn host_facts(&self, host: Name) -> HostFacts {
+    pub fn host_facts(&self, host: Name) -> HostFacts {
         self.endpoints.hosts.get(self.host_set(host))
     }
 
     /// The [facts about a host](State::host_facts), for updating.
-    pub(crate) fn host_facts_mut(&mut self, host: Name) -> &mut HostFacts {
+    pub fn host_facts_mut(&mut self, host: Name) -> &mut HostFacts {
         let set = self.host_set(host);
         self.endpoints.hosts.facts.entry(set).or_default()
     }
 
     /// The facts about the hosts at both ends of a connection. If that fails, they need not be related.
-    pub(crate) fn path_facts(&self, client_host: Name, server: Endpoint) -> HostFacts {
+    pub fn path_facts(&self, client_host: Name, server: Endpoint) -> HostFacts {
         let of_client = self.host_facts(client_host);
         if self.host_set(client_host) == self.host_set(server.host) {
             return of_client;

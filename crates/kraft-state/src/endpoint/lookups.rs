@@ -3,14 +3,13 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use foldhash::HashSet;
+use kraft_protocol::util::{Cache, FrameRef};
 
-use crate::net::dns::{DnsKind, DnsMessage, without_search_domains};
-use crate::state::client::encrypted::lookup_key;
-use crate::state::endpoint::advertised::hash_host_name;
-use crate::state::occurrences::Occurrences;
+use crate::client::encrypted::lookup_key;
+use crate::endpoint::advertised::hash_host_name;
+use crate::net::{DnsKind, DnsMessage, without_search_domains};
+use crate::occurrences::Occurrences;
 use crate::thresholds::SHORTEST_CONNECT_TIMEOUT;
-use crate::util::bounded::Cache;
-use crate::util::pdu::FrameRef;
 
 /// The maximum number of entries in each map.
 const MAX_LOOKUPS: usize = 1_000;
@@ -20,15 +19,15 @@ type LookupKey = (IpAddr, u64);
 
 /// The queries for a name that have no response, or the responses that have no address.
 #[derive(Debug)]
-pub(crate) struct LookupSeries {
+pub struct LookupSeries {
     /// The name. Of its forms with different search domains, this is the shortest.
-    pub(crate) name: Vec<u8>,
+    pub name: Vec<u8>,
     /// The DNS server in the last message.
-    pub(crate) resolver: IpAddr,
+    pub resolver: IpAddr,
     /// The kind of the last message.
-    pub(crate) kind: DnsKind,
+    pub kind: DnsKind,
     /// The messages with exactly this name.
-    pub(crate) messages: Occurrences,
+    pub messages: Occurrences,
 }
 
 impl LookupSeries {
@@ -55,7 +54,7 @@ impl LookupSeries {
 
 /// The lookups of all hosts.
 #[derive(Debug, Default)]
-pub(crate) struct Lookups {
+pub struct Lookups {
     /// The queries since the last response, for each lookup and DNS server.
     unanswered: Cache<(LookupKey, IpAddr), LookupSeries, MAX_LOOKUPS>,
     /// The negative responses since the last address.
@@ -68,7 +67,7 @@ impl Lookups {
     /// The queries without a response, and the names that do not resolve with any search domain, each with its host.
     ///
     /// A resolver on localhost, such as Docker's, forwards queries from the host's own address. They count once.
-    pub(crate) fn failures(&self) -> Vec<(IpAddr, &LookupSeries)> {
+    pub fn failures(&self) -> Vec<(IpAddr, &LookupSeries)> {
         let mut failures = Vec::new();
         for (((host, _), _), queries) in self.unanswered.iter() {
             if queries.is_retried() {
@@ -88,14 +87,14 @@ impl Lookups {
     }
 
     /// Whether a host has ever got an address for a name, perhaps from a resolver on localhost.
-    pub(crate) fn has_resolved(&self, host: IpAddr, name: &[u8]) -> bool {
+    pub fn has_resolved(&self, host: IpAddr, name: &[u8]) -> bool {
         let has_address =
             |host| without_search_domains(name).any(|name| self.resolved.get(&(host, hash_host_name(name))).is_some());
         has_address(host) || has_address(Ipv4Addr::LOCALHOST.into())
     }
 
     /// Records a query or a response.
-    pub(crate) fn record(&mut self, message: &DnsMessage, [sender, receiver]: [IpAddr; 2], at: FrameRef) {
+    pub fn record(&mut self, message: &DnsMessage, [sender, receiver]: [IpAddr; 2], at: FrameRef) {
         let name = lookup_key(&message.name);
         if message.kind == DnsKind::Query {
             let key = ((sender, name), receiver);

@@ -10,45 +10,46 @@ pub(crate) mod unidentified;
 
 use std::net::SocketAddr;
 
+use kraft_protocol::util::{Endpoint, Name, NameKind, is_loopback};
+
+use crate::State;
+use crate::endpoint::advertised::{AdvertisedBroker, AdvertisedListeners};
+use crate::endpoint::clusters::ClusterViews;
+use crate::endpoint::hosts::RelatedHosts;
+use crate::endpoint::lookups::Lookups;
+use crate::endpoint::server::Servers;
+use crate::endpoint::survey::Survey;
+use crate::net::TlsSession;
 use crate::net::ports::{is_common_broker_port, resembles_default_port};
-use crate::net::tls_session::TlsSession;
-use crate::state::State;
-use crate::state::endpoint::advertised::{AdvertisedBroker, AdvertisedListeners};
-use crate::state::endpoint::clusters::ClusterViews;
-use crate::state::endpoint::hosts::RelatedHosts;
-use crate::state::endpoint::lookups::Lookups;
-use crate::state::endpoint::server::Servers;
-use crate::state::endpoint::survey::Survey;
-use crate::util::name::{Endpoint, Name, NameKind, is_loopback};
 
 /// The facts about addresses, across all connections to them.
 #[derive(Debug, Default)]
 pub struct EndpointState {
     /// The addresses at which Kafka listens, or at which clients look for it.
-    pub(crate) servers: Servers,
+    pub servers: Servers,
     /// The addresses that brokers advertise to clients.
     pub advertised: AdvertisedListeners,
     /// The clusters to which the servers belong.
     pub(crate) clusters: ClusterViews,
     /// The sets of related hosts, and what each has achieved.
-    pub(crate) hosts: RelatedHosts,
+    pub hosts: RelatedHosts,
     /// The connections on which no Kafka message was read.
-    pub(crate) survey: Survey,
+    pub survey: Survey,
     /// The DNS lookups that fail. Only those of advertised names are followed, and those that [may be
     /// sought](unidentified::may_be_sought_name).
-    pub(crate) lookups: Lookups,
+    pub lookups: Lookups,
 }
 
 impl EndpointState {
     /// The number of entries that were evicted.
-    pub(super) fn evicted(&self) -> u64 {
+    pub(crate) fn evicted(&self) -> u64 {
         self.servers.evicted() + self.advertised.evicted() + self.clusters.evicted()
     }
 }
 
 impl State {
     /// Returns `server` with the host name from the client's SNI, or unchanged if there is none.
-    pub(crate) fn server_by_sni(&self, server: Endpoint, session: &TlsSession) -> Endpoint {
+    pub fn server_by_sni(&self, server: Endpoint, session: &TlsSession) -> Endpoint {
         let Some(sni) = session.host.as_deref() else {
             return server;
         };
@@ -62,7 +63,7 @@ impl State {
 
     /// Whether anything suggests Kafka at the server of a stream on which nothing was read. Other servers are not even
     /// stored.
-    pub(crate) fn may_be_kafka_server(&self, server: SocketAddr) -> bool {
+    pub fn may_be_kafka_server(&self, server: SocketAddr) -> bool {
         let host = self.names.known_host(server.ip());
         let port = server.port();
         is_common_broker_port(port)
@@ -80,7 +81,7 @@ impl State {
 
     /// The id of the node that listens at an address: it advertises the address, or is the only one that fetches from that
     /// host. Returns `None` if the capture does not tell.
-    pub(crate) fn node_at(&self, address: Endpoint) -> Option<i32> {
+    pub fn node_at(&self, address: Endpoint) -> Option<i32> {
         let advertised = self.endpoints.advertised.find(address, &self.names);
         if let Some(advertised) = advertised.filter(|advertised| advertised.is_certain) {
             return advertised.broker;
@@ -95,7 +96,7 @@ impl State {
 
     /// The broker that advertises the address which a host tries. Returns `None` unless that host may have been given
     /// it: an advertised host name matches any address with its port.
-    pub(crate) fn advertised_to(&self, client_host: Name, server: Endpoint) -> Option<AdvertisedBroker> {
+    pub fn advertised_to(&self, client_host: Name, server: Endpoint) -> Option<AdvertisedBroker> {
         let found = self.endpoints.advertised.find(server, &self.names)?;
         let may_know =
             self.path_facts(client_host, server).has_advertised || is_loopback(&self.names.bytes(client_host));
@@ -103,7 +104,7 @@ impl State {
     }
 
     /// Whether the traffic shows that an address is a broker's, whatever its port suggests.
-    pub(crate) fn is_broker_address(&self, address: Endpoint) -> bool {
+    pub fn is_broker_address(&self, address: Endpoint) -> bool {
         let server = self.endpoints.servers.get(address);
         !server.is_controller && (server.is_broker || self.endpoints.advertised.find(address, &self.names).is_some())
     }

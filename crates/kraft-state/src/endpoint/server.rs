@@ -1,85 +1,83 @@
 //! The state of the addresses at which Kafka listens, or at which clients look for it.
 
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, FrameRef, Name, NameTable, PduId, Timestamp, is_loopback};
+
+use crate::State;
+use crate::cluster::quorum_node::QuorumNodeId;
 use crate::net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
-use crate::state::State;
-use crate::state::cluster::quorum_node::QuorumNodeId;
 use crate::thresholds::BRIEF;
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
-use crate::util::pdu::{FrameRef, PduId};
-use crate::util::time::Timestamp;
 
 /// The maximum number of servers that are stored.
 const MAX_SERVERS: usize = 100_000;
 
 /// The state of one server address. A "controller response" is a response to an API that only controllers support.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Server {
+pub struct Server {
     /// Whether the server has responded to a request that its ApiVersions response rules out.
-    pub(crate) accepts_unlisted: bool,
+    pub accepts_unlisted: bool,
     /// Whether the server has accepted a connection.
-    pub(crate) is_up: bool,
+    pub is_up: bool,
     /// The number of TCP handshakes that the server has accepted since it is known.
-    pub(crate) accepted: u32,
+    pub accepted: u32,
     /// The last frame in which the server accepted a connection.
-    pub(crate) accepted_frame: u32,
+    pub accepted_frame: u32,
     /// The last frame in which a connection was refused, or a SYN had to be retransmitted.
-    pub(crate) unreachable_frame: u32,
+    pub unreachable_frame: u32,
     /// The first frame of the latest series of such failures.
-    pub(crate) down_since: Option<FrameRef>,
+    pub down_since: Option<FrameRef>,
     /// Whether this IPv6 address has refused connections for a while, during which nobody has tried its port over IPv4.
     is_only_address_tried: bool,
     /// The time at which the server last closed a connection that was not idle, while a request was outstanding.
-    pub(crate) closed_busy_connection_at: Option<Timestamp>,
+    pub closed_busy_connection_at: Option<Timestamp>,
     /// The time of the first failed connection since the last controller response.
     failing_since: Option<Timestamp>,
     /// Whether the server has responded to a Kafka request.
-    pub(crate) is_kafka: bool,
+    pub is_kafka: bool,
     /// Whether the server has sent a controller response.
-    pub(crate) is_controller: bool,
+    pub is_controller: bool,
     /// Whether the server has responded to a request that only brokers support.
-    pub(crate) is_broker: bool,
+    pub is_broker: bool,
     /// Whether the last ApiVersions response of the server lacked the versions that Kafka 4 has removed.
-    pub(crate) is_kafka_4: bool,
+    pub is_kafka_4: bool,
     /// Whether the server has responded without TLS.
-    pub(crate) is_plaintext: bool,
+    pub is_plaintext: bool,
     /// Whether the server has responded on a connection that began with a PROXY protocol header.
-    pub(crate) accepts_proxy_header: bool,
+    pub accepts_proxy_header: bool,
     /// The last cluster id that the server accepted in a quorum request, and the response.
-    pub(crate) cluster: Option<(Name, PduId)>,
+    pub cluster: Option<(Name, PduId)>,
     /// Whether the server has also accepted another cluster id, as a proxy for several clusters does.
     pub(crate) has_several_clusters: bool,
     /// The cluster id in the server's last Metadata response.
     pub(crate) metadata_cluster: Option<Name>,
     /// The quorum node that last responded from this address.
-    pub(crate) node: Option<QuorumNodeId>,
+    pub node: Option<QuorumNodeId>,
     /// The lowest and the highest voter id that requests to this address were meant for.
-    pub(crate) voters: Option<[i32; 2]>,
+    pub voters: Option<[i32; 2]>,
 }
 
 impl Server {
     /// Whether the server stopped accepting connections right after `event`, which its end then explains.
-    pub(crate) fn went_down_after(&self, event: FrameRef) -> bool {
+    pub fn went_down_after(&self, event: FrameRef) -> bool {
         self.down_since
             .is_some_and(|down| down.frame > event.frame && down.time - event.time <= BRIEF)
     }
 
     /// Whether a new connection has failed in this frame or later.
-    pub(crate) fn has_been_unreachable_since(&self, frame: u32) -> bool {
+    pub fn has_been_unreachable_since(&self, frame: u32) -> bool {
         self.unreachable_frame >= frame
     }
 }
 
 /// The evidence that a server may be a controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ServerKind {
+pub enum ServerKind {
     /// The server has sent a controller response.
     Controller,
     /// The user has configured the port as a controller port.
     ConfiguredPort,
     /// A controller on the same host listens on this other port.
     NearControllerPort(u16),
-    /// The port is [common](is_common_controller_port) for controllers. There is no other evidence.
+    /// The port is common for controllers. There is no other evidence.
     UsualPort,
 }
 
@@ -107,15 +105,15 @@ struct Ipv4Attempts {
 }
 
 /// Whether the host of an address is an IPv6 address.
-pub(crate) fn is_ipv6(address: Endpoint, names: &NameTable) -> bool {
+pub fn is_ipv6(address: Endpoint, names: &NameTable) -> bool {
     names.bytes(address.host).contains(&b':')
 }
 
 /// The state of all servers.
 #[derive(Debug, Default)]
-pub(crate) struct Servers {
+pub struct Servers {
     /// The servers, by address.
-    pub(crate) all: BoundedMap<Endpoint, Server, MAX_SERVERS>,
+    pub all: BoundedMap<Endpoint, Server, MAX_SERVERS>,
     /// For each host, the first port that has sent a controller response.
     controller_ports: BoundedMap<Name, u16, MAX_SERVERS>,
     /// For each host that fetches as a follower, its broker id; `None` if it has used several.
@@ -131,17 +129,17 @@ impl Servers {
     }
 
     /// The state of a server. An unknown server has the default state.
-    pub(crate) fn get(&self, server: Endpoint) -> Server {
+    pub fn get(&self, server: Endpoint) -> Server {
         self.all.get(&server).copied().unwrap_or_default()
     }
 
     /// The id with which `host` fetches as a follower. Returns `None` unless it has used exactly one.
-    pub(crate) fn only_follower_on(&self, host: Name) -> Option<i32> {
+    pub fn only_follower_on(&self, host: Name) -> Option<i32> {
         *self.followers.get(&host)?
     }
 
     /// Records that a server has accepted a TCP connection.
-    pub(crate) fn record_accept(&mut self, address: Endpoint, at: FrameRef, names: &NameTable) {
+    pub fn record_accept(&mut self, address: Endpoint, at: FrameRef, names: &NameTable) {
         if !is_ipv6(address, names) {
             self.over_ipv4.entry(DualStackPort::of(address, names)).accepted_at = Some(at.time);
         }
@@ -152,7 +150,7 @@ impl Servers {
     }
 
     /// Records that a server has refused a connection, or else has not responded to a SYN.
-    pub(crate) fn record_unreachable(&mut self, address: Endpoint, is_refused: bool, at: FrameRef, names: &NameTable) {
+    pub fn record_unreachable(&mut self, address: Endpoint, is_refused: bool, at: FrameRef, names: &NameTable) {
         if !is_ipv6(address, names) {
             self.over_ipv4.entry(DualStackPort::of(address, names)).failed_at = Some(at.time);
         }
@@ -175,13 +173,13 @@ impl Servers {
     }
 
     /// Whether a connection to the port of `address` has failed over IPv4.
-    pub(crate) fn has_failed_over_ipv4(&self, address: Endpoint, names: &NameTable) -> bool {
+    pub fn has_failed_over_ipv4(&self, address: Endpoint, names: &NameTable) -> bool {
         self.ipv4_attempts(address, names).failed_at.is_some()
     }
 
     /// Whether `address` is an IPv6 address whose port has accepted a connection over IPv4 at or after `since`. Clients
     /// try all addresses of a host name in turn. If they were seen not to, that connection is somebody else's.
-    pub(crate) fn works_over_ipv4(&self, address: Endpoint, since: Timestamp, names: &NameTable) -> bool {
+    pub fn works_over_ipv4(&self, address: Endpoint, since: Timestamp, names: &NameTable) -> bool {
         is_ipv6(address, names)
             && self.ipv4_attempts(address, names).accepted_at >= Some(since)
             && !self.get(address).is_only_address_tried
@@ -191,7 +189,7 @@ impl Servers {
     ///
     /// `host` is `None` if the host has not appeared before. A configured controller port is ignored if it is 9092 or
     /// another port that brokers commonly use.
-    pub(crate) fn kind(&self, host: Option<Name>, port: u16, is_configured_port: bool) -> Option<ServerKind> {
+    pub fn kind(&self, host: Option<Name>, port: u16, is_configured_port: bool) -> Option<ServerKind> {
         if host.is_some_and(|host| self.get(Endpoint { host, port }).is_controller) {
             return Some(ServerKind::Controller);
         }
@@ -236,7 +234,7 @@ impl State {
     }
 
     /// Records that `host` has sent a Fetch request with this replica id.
-    pub(crate) fn record_follower(&mut self, host: Name, id: i32) {
+    pub fn record_follower(&mut self, host: Name, id: i32) {
         if let Some(known) = self.endpoints.servers.followers.get_mut(&host) {
             known.take_if(|known| *known != id);
         } else {
@@ -246,7 +244,7 @@ impl State {
     }
 
     /// Records that a connection to a server has failed. This only matters for controllers.
-    pub(crate) fn record_failed_connection(&mut self, address: Endpoint, now: Timestamp) {
+    pub fn record_failed_connection(&mut self, address: Endpoint, now: Timestamp) {
         let Some(server) = self.endpoints.servers.all.get_mut(&address) else {
             return;
         };

@@ -7,17 +7,12 @@ use std::hash::BuildHasher;
 use std::net::{IpAddr, SocketAddr};
 
 use foldhash::quality::FixedState;
+use kraft_protocol::util::{Cache, FrameRef};
 
 use crate::net::ports::{ASSUMED_PORTS, FIRST_EPHEMERAL_PORT, Ports, is_well_known_port, resembles_default_port};
-use crate::net::proxy;
-use crate::net::recognize::Side;
-use crate::net::streams::{TcpStream, TrackedSegment};
-use crate::net::tcp::{TcpEvent, TcpHeader};
 use crate::net::tls::{TlsEvent, TlsFailure, starts_with_application_data, starts_with_client_hello};
-use crate::net::tls_probe::TlsProbe;
-use crate::state::occurrences::Occurrences;
-use crate::util::bounded::Cache;
-use crate::util::pdu::FrameRef;
+use crate::net::{Side, TcpEvent, TcpHeader, TcpStream, TlsProbe, TrackedSegment, proxy};
+use crate::occurrences::Occurrences;
 
 /// The maximum number of servers that are stored, and of pairs of a client's host and a server.
 const MAX_SERVERS: usize = 10_000;
@@ -25,30 +20,30 @@ const MAX_SERVERS: usize = 10_000;
 const MAX_PROBES: usize = 256;
 
 /// A client's host, and a server.
-pub(crate) type ClientAndServer = (IpAddr, SocketAddr);
+pub type ClientAndServer = (IpAddr, SocketAddr);
 
 /// A segment, and its connection.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SurveyedSegment<'a> {
+pub struct SurveyedSegment<'a> {
     /// The TCP header.
-    pub(crate) header: &'a TcpHeader,
+    pub header: &'a TcpHeader,
     /// The captured payload.
-    pub(crate) captured: &'a [u8],
+    pub captured: &'a [u8],
     /// The place of the segment in its connection.
-    pub(crate) tracked: &'a TrackedSegment,
+    pub tracked: &'a TrackedSegment,
     /// The connection after the segment.
-    pub(crate) stream: &'a TcpStream,
+    pub stream: &'a TcpStream,
 }
 
 /// The TLS connections to a server that offer no other protocol (ALPN).
 #[derive(Debug)]
-pub(crate) struct TlsServer {
+pub struct TlsServer {
     /// The host of the first client.
-    pub(crate) client: IpAddr,
+    pub client: IpAddr,
     /// The first server name in a ClientHello (SNI).
     pub(crate) name: Option<Box<str>>,
     /// The first frame that shows TLS.
-    pub(crate) first: FrameRef,
+    pub first: FrameRef,
     /// The number of connections whose ClientHello was read.
     pub(crate) handshakes: u32,
     /// The number of connections with application data.
@@ -57,22 +52,22 @@ pub(crate) struct TlsServer {
 
 impl TlsServer {
     /// The least number of connections.
-    pub(crate) fn connections(&self) -> u32 {
+    pub fn connections(&self) -> u32 {
         self.handshakes.max(self.with_data)
     }
 }
 
 /// The TLS handshakes that have failed since the last one succeeded.
 #[derive(Debug)]
-pub(crate) struct FailedHandshakes {
+pub struct FailedHandshakes {
     /// The server name in their ClientHello (SNI).
-    pub(crate) name: Option<Box<str>>,
+    pub name: Option<Box<str>>,
     /// The failures.
-    pub(crate) attempts: Occurrences,
+    pub attempts: Occurrences,
     /// The last rejection. `None` if the connection has ended without a response to its ClientHello.
-    pub(crate) rejection: Option<TlsFailure>,
+    pub rejection: Option<TlsFailure>,
     /// Whether the client has ended the last one.
-    pub(crate) is_ended_by_client: bool,
+    pub is_ended_by_client: bool,
 }
 
 impl FailedHandshakes {
@@ -88,13 +83,13 @@ impl FailedHandshakes {
 
 /// The results of the survey.
 #[derive(Debug, Default)]
-pub(crate) struct Survey {
+pub struct Survey {
     /// The SYNs since the last response of the server.
-    pub(crate) ignored: Cache<ClientAndServer, Occurrences, MAX_SERVERS>,
+    pub ignored: Cache<ClientAndServer, Occurrences, MAX_SERVERS>,
     /// The refused connections since the last accepted one.
-    pub(crate) refused: Cache<ClientAndServer, Occurrences, MAX_SERVERS>,
+    pub refused: Cache<ClientAndServer, Occurrences, MAX_SERVERS>,
     /// The failed TLS handshakes, by [`handshake_key`].
-    pub(crate) handshakes: Cache<(ClientAndServer, u64), FailedHandshakes, MAX_PROBES>,
+    pub handshakes: Cache<(ClientAndServer, u64), FailedHandshakes, MAX_PROBES>,
     /// The servers of TLS connections.
     pub(crate) tls: Cache<SocketAddr, TlsServer, MAX_SERVERS>,
     /// The servers for which content or ALPN has shown another protocol.
@@ -104,7 +99,7 @@ pub(crate) struct Survey {
     /// The TLS connections that have not had application data yet, by the index of their stream.
     probes: Cache<u32, TlsProbe, MAX_PROBES>,
     /// Whether the current frame has begun a series, and so may become the evidence of an entry.
-    pub(crate) has_new_evidence: bool,
+    pub has_new_evidence: bool,
 }
 
 impl Survey {
@@ -114,7 +109,7 @@ impl Survey {
     }
 
     /// Forgets the TLS of a stream's server, because a host dissects it, and the checks know more.
-    pub(crate) fn on_dissected(&mut self, index: u32, stream: &TcpStream) {
+    pub fn on_dissected(&mut self, index: u32, stream: &TcpStream) {
         self.probes.remove(&index);
         for address in &stream.addresses {
             self.tls.remove(address);
@@ -122,7 +117,7 @@ impl Survey {
     }
 
     /// Processes a segment. Returns whether its connection can show nothing more.
-    pub(crate) fn on_segment(&mut self, segment: &SurveyedSegment, ports: &Ports) -> bool {
+    pub fn on_segment(&mut self, segment: &SurveyedSegment, ports: &Ports) -> bool {
         let ends = ends_of(segment.stream, ports);
         let tracked = segment.tracked;
         self.count_attempt(segment, ends);

@@ -4,19 +4,19 @@ use std::cmp::Reverse;
 use std::net::{IpAddr, SocketAddr};
 
 use foldhash::HashSet;
+use kraft_protocol::util::{Endpoint, Name, NameKind};
 
+use crate::State;
+use crate::client::encrypted::is_like_broker;
+use crate::connection::parties::ClientRole;
+use crate::endpoint::hosts::HostSet;
+use crate::endpoint::survey::{ClientAndServer, TlsServer};
 use crate::net::ports::{ASSUMED_PORTS, is_well_known_port};
-use crate::state::State;
-use crate::state::client::encrypted::is_like_broker;
-use crate::state::connection::parties::ClientRole;
-use crate::state::endpoint::hosts::HostSet;
-use crate::state::endpoint::survey::{ClientAndServer, TlsServer};
-use crate::util::name::{Endpoint, Name, NameKind};
 
 /// The reason why the TLS of a server may carry Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TlsHint {
-    /// No Kafka request of these hosts was read, and the port is one of the [`ASSUMED_PORTS`].
+pub enum TlsHint {
+    /// No Kafka request of these hosts was read, and the port is one of the `ASSUMED_PORTS`.
     AssumedPort,
     /// A broker runs on the same host.
     BrokerHost,
@@ -26,25 +26,25 @@ pub(crate) enum TlsHint {
 
 /// A server whose TLS no host has dissected, and may carry Kafka.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct UnidentifiedTls<'a> {
+pub struct UnidentifiedTls<'a> {
     /// The address of the server.
-    pub(crate) address: SocketAddr,
+    pub address: SocketAddr,
     /// The connections to the server.
-    pub(crate) tls: &'a TlsServer,
+    pub tls: &'a TlsServer,
     /// Why they may carry Kafka.
-    pub(crate) hint: TlsHint,
+    pub hint: TlsHint,
     /// Whether they likely hide Kafka traffic, so that the capture was not read in full.
-    pub(crate) is_unread: bool,
+    pub is_unread: bool,
 }
 
 impl UnidentifiedTls<'_> {
     /// The server, by the name that its clients use if that is known.
-    pub(crate) fn by_name(&self, state: &State) -> Endpoint {
+    pub fn by_name(&self, state: &State) -> Endpoint {
         self.named(self.tls.name.as_deref(), state)
     }
 
     /// The server by this name, or else by its address.
-    pub(crate) fn named(&self, name: Option<&str>, state: &State) -> Endpoint {
+    pub fn named(&self, name: Option<&str>, state: &State) -> Endpoint {
         let mut server = state.names.endpoint(self.address);
         if let Some(name) = name {
             server.host = state.names.intern(NameKind::Host, name.as_bytes());
@@ -61,13 +61,13 @@ fn is_unidentified((client, server): ClientAndServer, state: &State) -> bool {
 }
 
 /// Whether a server is assumed to be Kafka's only because of its port.
-pub(crate) fn has_assumed_port(ends @ (_, server): ClientAndServer, state: &State) -> bool {
+pub fn has_assumed_port(ends @ (_, server): ClientAndServer, state: &State) -> bool {
     ASSUMED_PORTS.contains(&server.port()) && is_unidentified(ends, state)
 }
 
 /// Whether a server may be the one that the user looks for. If other hosts have readable requests, its port must suggest
 /// that. Kafka may be behind port 443, too, but hardly if encrypted Kafka was found elsewhere.
-pub(crate) fn may_be_sought(ends @ (_, server): ClientAndServer, state: &State) -> bool {
+pub fn may_be_sought(ends @ (_, server): ClientAndServer, state: &State) -> bool {
     if state.capture.coverage.has_requests {
         return has_assumed_port(ends, state);
     }
@@ -76,12 +76,12 @@ pub(crate) fn may_be_sought(ends @ (_, server): ClientAndServer, state: &State) 
 }
 
 /// Whether a host may look for Kafka under a name. If other hosts have readable requests, the name must suggest that.
-pub(crate) fn may_be_sought_name(host: IpAddr, name: &[u8], state: &State) -> bool {
+pub fn may_be_sought_name(host: IpAddr, name: &[u8], state: &State) -> bool {
     !state.capture.coverage.has_requests || (is_like_broker(name) && !state.may_have_requests(host))
 }
 
 /// The servers whose TLS may carry Kafka, starting with the one that has the most connections.
-pub(crate) fn tls_servers(state: &State) -> Vec<UnidentifiedTls<'_>> {
+pub fn tls_servers(state: &State) -> Vec<UnidentifiedTls<'_>> {
     let mut servers = Vec::new();
     if state.endpoints.survey.tls.is_empty() {
         return servers;

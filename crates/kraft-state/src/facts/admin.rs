@@ -1,16 +1,15 @@
 //! Reads changes of the cluster from the requests of admin clients, and from the records of the metadata log.
 
 use foldhash::HashSet;
+use kraft_protocol::bytes::{FieldValue, StructView};
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, ValueNames};
+use kraft_protocol::schema::{self, AclFields, MessageSpec};
+use kraft_protocol::util::{Name, NameKind, NameTable};
 
 use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
 use super::replicas::{BrokerIds, read_broker_ids};
-use crate::bytes::tape::{FieldValue, StructView};
-use crate::schema::acl::AclFields;
-use crate::schema::messages::*;
-use crate::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, ValueNames};
-use crate::schema::{self, MessageSpec};
-use crate::util::name::{Name, NameKind, NameTable};
 
 /// The ids of the requests that change the cluster.
 pub(crate) const REQUESTS: [u16; 10] = [
@@ -37,11 +36,11 @@ pub(crate) const RECORDS: [u16; 6] = [
 ];
 
 /// The maximum number of changes that are kept of one request until its response arrives.
-pub(crate) const MAX_REQUESTED: usize = 500;
+pub const MAX_REQUESTED: usize = 500;
 
 /// A part of the cluster's state that can change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum ChangeSubject {
+pub enum ChangeSubject {
     /// The existence of a topic.
     Topic(Name),
     /// The number of partitions of a topic.
@@ -74,40 +73,42 @@ pub(crate) enum ChangeSubject {
 
 /// A config of one resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct ConfigKey {
+pub struct ConfigKey {
     /// The type of the resource, one of [`CONFIG_RESOURCES`].
-    pub(crate) resource_type: i8,
+    pub resource_type: i8,
     /// The name of the resource; `None` for the default of all brokers.
-    pub(crate) resource: Option<Name>,
-    pub(crate) name: Name,
+    pub resource: Option<Name>,
+    /// The name of the config, such as `retention.ms`.
+    pub name: Name,
 }
 
 /// An entry of an access control list. The codes are those on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Acl {
+pub struct Acl {
     /// The type of the resource, one of [`RESOURCE_TYPES`].
-    pub(crate) resource_type: i8,
+    pub resource_type: i8,
     /// The name of the resource, or its prefix.
-    pub(crate) resource: Name,
+    pub resource: Name,
     /// Whether the ACL is for all names with that prefix.
-    pub(crate) is_prefixed: bool,
+    pub is_prefixed: bool,
     /// The principal: `User:alice`.
-    pub(crate) principal: Name,
+    pub principal: Name,
     /// The host of the principal; `None` for any host.
-    pub(crate) host: Option<Name>,
+    pub host: Option<Name>,
     /// The code of Kafka's `AclOperation`.
-    pub(crate) operation: i8,
+    pub operation: i8,
     /// Whether the operation is allowed or denied.
-    pub(crate) permission: i8,
+    pub permission: i8,
 }
 
 /// The new state of a [`ChangeSubject`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum ChangeValue {
+pub enum ChangeValue {
     /// The subject exists. For a topic, the number of its partitions may be known.
     Created(Option<i64>),
     /// The subject no longer exists, or no longer has a value.
     Deleted,
+    /// An integer.
     Number(i64),
     /// A text that is no number.
     Text(Name),
@@ -119,17 +120,18 @@ pub(crate) enum ChangeValue {
     Brokers(BrokerIds),
 }
 
+/// A change of the cluster, from an admin request or a record of the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ClusterChange {
+pub struct ClusterChange {
     /// The part that changes.
-    pub(crate) subject: ChangeSubject,
+    pub subject: ChangeSubject,
     /// The new state of that part.
-    pub(crate) value: ChangeValue,
+    pub value: ChangeValue,
 }
 
 impl ChangeSubject {
     /// The topic or the partition to which the subject belongs, if there is one.
-    pub(crate) fn target(self) -> Option<TopicPartition> {
+    pub fn target(self) -> Option<TopicPartition> {
         use ChangeSubject::*;
         match self {
             Topic(topic) | PartitionCount(topic) => Some(TopicPartition::topic(topic)),
@@ -160,7 +162,7 @@ impl ChangeSubject {
     }
 
     /// The group to which the subject belongs, if there is one.
-    pub(crate) fn group(self) -> Option<Name> {
+    pub fn group(self) -> Option<Name> {
         match self {
             ChangeSubject::Group(group) | ChangeSubject::CommittedOffset(group, _) => Some(group),
             _ => self.resource(NameKind::Group),
@@ -168,7 +170,7 @@ impl ChangeSubject {
     }
 
     /// Whether the controller changes the subject by itself, too.
-    pub(crate) const fn is_automatic(self) -> bool {
+    pub const fn is_automatic(self) -> bool {
         matches!(self, ChangeSubject::Leader(_) | ChangeSubject::Isr(_))
     }
 

@@ -1,10 +1,10 @@
 //! Identifies the client that sends a request.
 
-use crate::bytes::tape::StructView;
-use crate::schema::header;
-use crate::schema::messages::{DEFAULT_PRINCIPAL_DATA as PRINCIPAL, REQUEST_HEADER};
-use crate::util::name::{Name, NameKind, NameTable};
-use crate::util::text::is_plausible_name;
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::schema::header;
+use kraft_protocol::schema::messages::{DEFAULT_PRINCIPAL_DATA as PRINCIPAL, REQUEST_HEADER};
+use kraft_protocol::util::text::is_plausible_name;
+use kraft_protocol::util::{Name, NameKind, NameTable};
 
 /// Identifies a client by its host and its client id. Many programs share a default id, so the id alone is not enough.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,7 +31,7 @@ pub(crate) fn is_replica_fetcher(name: &[u8]) -> bool {
 
 /// The `node.id` in a client id such as `raft-client-2`, which nodes use for requests to the quorum. Returns `None` for
 /// any other client id.
-pub(crate) fn raft_node_id(client_id: &[u8]) -> Option<i32> {
+pub fn raft_node_id(client_id: &[u8]) -> Option<i32> {
     let digits = client_id.strip_prefix(b"raft-client-")?;
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
@@ -53,16 +53,16 @@ fn is_coordinator_client_id(name: &[u8]) -> bool {
 
 /// The original sender of a request that a broker forwards to the controller in an Envelope (KIP-590).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ForwardedClient {
+pub struct ForwardedClient {
     /// The client id in the header of the forwarded request.
-    pub(crate) client_id: Option<Name>,
+    pub client_id: Option<Name>,
     /// The name of the principal; `None` if it is anonymous.
-    pub(crate) user: Option<Name>,
+    pub user: Option<Name>,
 }
 
 impl ForwardedClient {
     /// Reads an Envelope request.
-    pub(crate) fn read(envelope: &StructView, names: &NameTable) -> ForwardedClient {
+    pub fn read(envelope: &StructView, names: &NameTable) -> ForwardedClient {
         const PRINCIPAL_NAME: u16 = PRINCIPAL.ord("Name");
         let nested_text = |message, ord| StructView::nested(envelope.events(), envelope.pdu(), message)?.text(ord);
 

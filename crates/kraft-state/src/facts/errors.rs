@@ -1,63 +1,63 @@
 //! Reads the errors of a response at any depth, each with its topic, partition or group, and the throttle time.
 
 use foldhash::HashSet;
+use kraft_protocol::bytes::{ByteRange, FieldId, FieldValue, StructView, TapeEvent};
+use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use kraft_protocol::schema::errors::is_routine;
+use kraft_protocol::schema::messages::CREATE_TOPICS_RESPONSE;
+use kraft_protocol::schema::subject::subject_of;
+use kraft_protocol::schema::values::ValueNames;
+use kraft_protocol::schema::{self, FieldSubject, MessageSpec};
+use kraft_protocol::util::{Name, NameKind, NameTable, truncate_name};
 use smallvec::SmallVec;
-
-use crate::bytes::tape::{ByteRange, FieldId, FieldValue, StructView, TapeEvent};
-use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use crate::schema::errors::is_routine;
-use crate::schema::messages::CREATE_TOPICS_RESPONSE;
-use crate::schema::subject::{FieldSubject, subject_of};
-use crate::schema::values::ValueNames;
-use crate::schema::{self, MessageSpec};
-use crate::util::name::{Name, NameKind, NameTable, truncate_name};
 
 /// An error code that fails nothing: the topic was created, but its creator is not authorized to see its configs.
 const TOPIC_CONFIG_ERROR_CODE: FieldId = CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode");
 
 /// The id that stands for no topic (Kafka's `Uuid.ZERO_UUID`).
-pub(crate) const NO_TOPIC_ID: [u8; 16] = [0; 16];
+pub const NO_TOPIC_ID: [u8; 16] = [0; 16];
 
 /// A topic, or one of its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
     /// The name of the topic.
-    pub(crate) topic: Name,
+    pub topic: Name,
     /// The partition index; `None` for the topic as a whole.
-    pub(crate) partition: Option<i32>,
+    pub partition: Option<i32>,
 }
 
 impl TopicPartition {
     /// The partition under the name of its topic, if that is a placeholder which has got one. Otherwise it is unchanged.
-    pub(crate) fn named(self, names: &NameTable) -> TopicPartition {
+    pub fn named(self, names: &NameTable) -> TopicPartition {
         let topic = names.resolve_placeholder(self.topic);
         TopicPartition { topic, ..self }
     }
 
     /// A topic as a whole.
-    pub(crate) const fn topic(topic: Name) -> TopicPartition {
+    pub const fn topic(topic: Name) -> TopicPartition {
         TopicPartition { topic, partition: None }
     }
 }
 
 /// One error in a response, with the resource that it is about.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ResponseError<'a> {
-    pub(crate) code: i64,
+pub struct ResponseError<'a> {
+    /// Kafka's error code.
+    pub code: i64,
     /// The bytes of the error code in the PDU.
-    pub(crate) range: ByteRange,
+    pub range: ByteRange,
     /// The name of the topic, or its id if the capture does not have the name.
-    pub(crate) topic: Option<Name>,
+    pub topic: Option<Name>,
     /// The partition index.
     pub(crate) partition: Option<i32>,
     /// The group id.
-    pub(crate) group: Option<&'a [u8]>,
+    pub group: Option<&'a [u8]>,
     /// The name of the resource, of whatever type: the nearest string field that is not an error message.
-    pub(crate) name: Option<&'a [u8]>,
+    pub name: Option<&'a [u8]>,
     /// The type of a config resource, such as `TOPIC`.
-    pub(crate) resource: Option<&'static str>,
+    pub resource: Option<&'static str>,
     /// The error message of the server, from the struct of the error code. A message further out belongs to another code.
-    pub(crate) message: Option<&'a [u8]>,
+    pub message: Option<&'a [u8]>,
 }
 
 impl<'a> ResponseError<'a> {
@@ -82,7 +82,7 @@ impl<'a> ResponseError<'a> {
     }
 
     /// The partition that the error is about, or else the topic. Returns `None` if it is about neither.
-    pub(crate) fn target(&self) -> Option<TopicPartition> {
+    pub fn target(&self) -> Option<TopicPartition> {
         Some(TopicPartition {
             topic: self.topic?,
             partition: self.partition,
@@ -92,15 +92,16 @@ impl<'a> ResponseError<'a> {
 
 /// The errors and the throttle time of a response. Usually there are none.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ResponseErrors<'a> {
+pub struct ResponseErrors<'a> {
     /// The errors, in the order of the message. Routine error codes are left out.
-    pub(crate) errors: Vec<ResponseError<'a>>,
+    pub errors: Vec<ResponseError<'a>>,
     /// The throttle time in milliseconds and its bytes in the PDU; `None` if it is zero.
-    pub(crate) throttle: Option<(i64, ByteRange)>,
+    pub throttle: Option<(i64, ByteRange)>,
 }
 
 impl<'a> ResponseErrors<'a> {
-    pub(crate) fn read(message: &'static MessageSpec, view: &StructView<'a>, names: &NameTable) -> ResponseErrors<'a> {
+    /// Reads the errors in a response of the type `message`.
+    pub fn read(message: &'static MessageSpec, view: &StructView<'a>, names: &NameTable) -> ResponseErrors<'a> {
         if !view.has_error_or_throttle() {
             return ResponseErrors::default();
         }
@@ -113,18 +114,18 @@ impl<'a> ResponseErrors<'a> {
     }
 
     /// Whether the response has neither an error nor a throttle time.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.errors.is_empty() && self.throttle.is_none()
     }
 
     /// The errors that have one of `codes`.
-    pub(crate) fn with_code(&self, codes: &'static [i64]) -> impl Iterator<Item = &ResponseError<'a>> {
+    pub fn with_code(&self, codes: &'static [i64]) -> impl Iterator<Item = &ResponseError<'a>> {
         self.errors.iter().filter(|error| codes.contains(&error.code))
     }
 
     /// The topics and partitions that the response names without an error. A topic counts if none of its partitions has
     /// an error. The result is empty if an error is not about a topic, because such an error may affect all of them.
-    pub(crate) fn successful_targets(
+    pub fn successful_targets(
         &self,
         message: &MessageSpec,
         response: &StructView,

@@ -2,20 +2,20 @@
 
 use std::ops::Range;
 
+use kraft_protocol::bytes::{ByteRange, StructView};
+use kraft_protocol::decode::records::{self, count_records};
+use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE};
+use kraft_protocol::util::{NameTable, TimeDelta};
+
 use super::errors::TopicPartition;
 use super::partitions::{ABORTED, PartitionEntry, PartitionKey, partition_key};
-use crate::bytes::tape::{ByteRange, StructView};
-use crate::decode::records::{self, count_records};
 use crate::facts::redirects::REDIRECTS;
-use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE};
-use crate::util::name::NameTable;
-use crate::util::time::TimeDelta;
 
 /// The fields that only a Fetch or ShareFetch response has.
 impl<'a> PartitionEntry<'a> {
     /// The offset from which the log of a follower differs from the leader's, according to a response. Returns `None` if
     /// it does not.
-    pub(crate) fn diverging_offset(&self) -> Option<i64> {
+    pub fn diverging_offset(&self) -> Option<i64> {
         const DIVERGING: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch");
         const END: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch.EndOffset");
         self.view
@@ -38,7 +38,7 @@ impl<'a> PartitionEntry<'a> {
     /// Interprets a partition in a response to a consumer that has fetched from `fetch_offset`.
     ///
     /// Returns `None` if the partition has an error or is redirected.
-    pub(crate) fn to_fetched(
+    pub fn to_fetched(
         &self,
         fetch_offset: i64,
         is_read_committed: bool,
@@ -105,8 +105,8 @@ impl<'a> PartitionEntry<'a> {
         count_records(self.batches(), self.size, &self.acquired_offsets())
     }
 
-    /// The offsets of the [acquired records](PartitionEntry::acquired_records), as sorted ranges that do not overlap.
-    pub(crate) fn acquired_offsets(&self) -> Vec<Range<i64>> {
+    /// The offsets of the acquired records, as sorted ranges that do not overlap.
+    pub fn acquired_offsets(&self) -> Vec<Range<i64>> {
         let ranges = self
             .acquired_records()
             .map(|range| range.first_offset..range.first_offset.saturating_add_unsigned(range.count));
@@ -115,7 +115,7 @@ impl<'a> PartitionEntry<'a> {
 }
 
 /// The partitions that a request removes from its fetch session (KIP-227).
-pub(crate) fn forgotten_partitions<'a>(view: &StructView<'a>) -> impl Iterator<Item = PartitionKey> + use<'a> {
+pub fn forgotten_partitions<'a>(view: &StructView<'a>) -> impl Iterator<Item = PartitionKey> + use<'a> {
     const TOPICS: u16 = FETCH_REQUEST.ord("ForgottenTopicsData");
     const NAME: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.Topic");
     const ID: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.TopicId");
@@ -130,35 +130,35 @@ pub(crate) fn forgotten_partitions<'a>(view: &StructView<'a>) -> impl Iterator<I
 
 /// The size limits of a Fetch request, in bytes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct FetchLimits {
+pub struct FetchLimits {
     /// The limit of the first partition (`max.partition.fetch.bytes`); 0 if the request names no partition.
-    pub(crate) per_partition: u32,
+    pub per_partition: u32,
     /// The limit for all partitions together (`fetch.max.bytes`); `u32::MAX` if the request has none.
-    pub(crate) total: u32,
+    pub total: u32,
 }
 
 /// The settings in a Fetch request.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct FetchConfig {
+pub struct FetchConfig {
     /// The time for which the broker may wait for new records (`fetch.max.wait.ms`).
-    pub(crate) max_wait: TimeDelta,
+    pub max_wait: TimeDelta,
     /// Whether the client only reads committed transactions (`isolation.level=read_committed`).
-    pub(crate) is_read_committed: bool,
+    pub is_read_committed: bool,
     /// Whether the request belongs to a fetch session. Responses then omit the partitions that have not changed.
-    pub(crate) has_session: bool,
+    pub has_session: bool,
     /// The number of the request within its fetch session. It is 0 or negative in a request that lists all partitions.
     session_epoch: i32,
     /// The id of the fetching broker or quorum node; `None` for a consumer.
-    pub(crate) replica_id: Option<i32>,
+    pub replica_id: Option<i32>,
     /// The number of bytes for which the broker waits (`fetch.min.bytes`).
-    pub(crate) min_bytes: u32,
+    pub min_bytes: u32,
     /// The size limits.
     pub(crate) limits: FetchLimits,
 }
 
 impl FetchConfig {
     /// Reads a Fetch or ShareFetch request. Returns `None` for other messages, or if the maximum wait was not captured.
-    pub(crate) fn read(message: u16, view: &StructView) -> Option<FetchConfig> {
+    pub fn read(message: u16, view: &StructView) -> Option<FetchConfig> {
         const SHARE_MAX_WAIT: u16 = SHARE_FETCH_REQUEST.ord("MaxWaitMs");
         const MAX_WAIT: u16 = FETCH_REQUEST.ord("MaxWaitMs");
         const ISOLATION_LEVEL: u16 = FETCH_REQUEST.ord("IsolationLevel");
@@ -199,7 +199,7 @@ impl FetchConfig {
     }
 
     /// Whether the fetch session has had requests between the `previous` one and this one (KIP-227).
-    pub(crate) fn skips_epoch_after(&self, previous: FetchConfig) -> bool {
+    pub fn skips_epoch_after(&self, previous: FetchConfig) -> bool {
         self.session_epoch.saturating_sub(previous.session_epoch.max(0)) > 1
     }
 }
@@ -231,35 +231,35 @@ pub(crate) fn read_replica_id(request: &StructView) -> Option<i32> {
 
 /// A partition without an error in a Fetch response to a consumer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FetchedPartition<'a> {
+pub struct FetchedPartition<'a> {
     /// The topic and the partition index.
-    pub(crate) target: TopicPartition,
+    pub target: TopicPartition,
     /// The key of the partition on its connection.
     pub(crate) key: PartitionKey,
     /// The offset that the consumer has fetched from.
-    pub(crate) fetch_offset: i64,
+    pub fetch_offset: i64,
     /// The offset after the batches in the response.
     pub(crate) next_offset: i64,
     /// The offset after the last batch that reaches the application; `None` if there is none. Transaction markers and
     /// aborted transactions do not reach it.
-    pub(crate) data_end: Option<i64>,
+    pub data_end: Option<i64>,
     /// The log start offset, if the response has it.
-    pub(crate) log_start_offset: Option<i64>,
+    pub log_start_offset: Option<i64>,
     pub(crate) high_watermark: i64,
     /// The offset up to which this consumer may read: the high watermark, or with `read_committed` the last stable
     /// offset.
-    pub(crate) end_offset: i64,
+    pub end_offset: i64,
     /// The first offset of the oldest open transaction (the last stable offset); `None` if no transaction is open.
-    pub(crate) open_transaction_offset: Option<i64>,
+    pub open_transaction_offset: Option<i64>,
     /// The captured bytes of the record batches.
     pub(crate) batches: &'a [u8],
     /// The bytes of the high watermark in the PDU.
-    pub(crate) range: ByteRange,
+    pub range: ByteRange,
 }
 
 impl FetchedPartition<'_> {
     /// The number of records that the consumer has yet to fetch after this response.
-    pub(crate) fn lag(&self) -> i64 {
+    pub fn lag(&self) -> i64 {
         self.end_offset.saturating_sub(self.next_offset).max(0)
     }
 }

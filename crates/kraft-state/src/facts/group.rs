@@ -5,20 +5,18 @@ use std::rc::Rc;
 
 use foldhash::HashSet;
 use foldhash::quality::FixedState;
+use kraft_protocol::bytes::{ByteRange, StructView};
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::schema::values::streams_status;
+use kraft_protocol::schema::{self, MessageSpec, error_codes};
+use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
 use smallvec::SmallVec;
 
 use super::client::intern_client_id;
 use super::errors::TopicPartition;
-use crate::bytes::tape::{ByteRange, StructView};
-use crate::schema::error_codes;
-use crate::schema::messages::*;
-use crate::schema::values::streams_status;
-use crate::schema::{self, MessageSpec};
-use crate::util::name::{Name, NameKind, NameTable};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The ids of the requests that group members send.
-pub(crate) const REQUESTS: &[u16] = &[
+pub const REQUESTS: &[u16] = &[
     JOIN_GROUP_REQUEST.id,
     SYNC_GROUP_REQUEST.id,
     HEARTBEAT_REQUEST.id,
@@ -29,7 +27,7 @@ pub(crate) const REQUESTS: &[u16] = &[
     SHARE_GROUP_HEARTBEAT_REQUEST.id,
 ];
 /// The ids of the responses to [`REQUESTS`].
-pub(crate) const RESPONSES: &[u16] = &[
+pub const RESPONSES: &[u16] = &[
     JOIN_GROUP_RESPONSE.id,
     SYNC_GROUP_RESPONSE.id,
     HEARTBEAT_RESPONSE.id,
@@ -41,16 +39,16 @@ pub(crate) const RESPONSES: &[u16] = &[
 ];
 
 /// The error that tells a member to rejoin because the group is rebalancing.
-pub(crate) const REBALANCE_IN_PROGRESS: i64 = error_codes::code("REBALANCE_IN_PROGRESS");
+pub const REBALANCE_IN_PROGRESS: i64 = error_codes::code("REBALANCE_IN_PROGRESS");
 /// The error that gives a new member its id, with which it joins again (KIP-394).
 pub(crate) const MEMBER_ID_REQUIRED: i64 = error_codes::code("MEMBER_ID_REQUIRED");
 /// The errors for a member that the group does not know, or no longer knows.
-pub(crate) const UNKNOWN_MEMBER_ERRORS: [i64; 2] = [
+pub const UNKNOWN_MEMBER_ERRORS: [i64; 2] = [
     error_codes::code("UNKNOWN_MEMBER_ID"),
     error_codes::code("FENCED_MEMBER_EPOCH"),
 ];
 /// The errors for a member whose `group.instance.id` another member is using.
-pub(crate) const DUPLICATE_INSTANCE_ERRORS: [i64; 2] = [
+pub const DUPLICATE_INSTANCE_ERRORS: [i64; 2] = [
     error_codes::code("FENCED_INSTANCE_ID"),
     error_codes::code("UNRELEASED_INSTANCE_ID"),
 ];
@@ -64,15 +62,15 @@ const ASSIGNED_TOPICS: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartition
 const ASSIGNED_PARTITIONS: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Partitions");
 
 /// Whether an API key belongs to one of the [`REQUESTS`] of group members.
-pub(crate) fn is_member_api(key: i16) -> bool {
+pub fn is_member_api(key: i16) -> bool {
     schema::api(key).is_some_and(|api| REQUESTS.contains(&api.request.id))
 }
 
 /// The name of the group protocol with JoinGroup and SyncGroup, as in `group.protocol`.
-pub(crate) const CLASSIC_PROTOCOL: &str = "classic";
+pub const CLASSIC_PROTOCOL: &str = "classic";
 
 /// The group protocol of one of the [`REQUESTS`] or [`RESPONSES`]. Returns `None` for a commit, which several protocols use.
-pub(crate) fn protocol_of(message: &MessageSpec) -> Option<&'static str> {
+pub fn protocol_of(message: &MessageSpec) -> Option<&'static str> {
     match message.key {
         key if key == OFFSET_COMMIT_REQUEST.key => None,
         key if key == CONSUMER_GROUP_HEARTBEAT_REQUEST.key => Some("consumer"),
@@ -84,11 +82,11 @@ pub(crate) fn protocol_of(message: &MessageSpec) -> Option<&'static str> {
 
 /// A hash of a member id. The ids are long and random, and are never shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct MemberId(u64);
+pub struct MemberId(u64);
 
 impl MemberId {
     /// Hashes a member id. Returns `None` for the empty id of a client that has not joined yet.
-    pub(crate) fn of(member_id: &[u8]) -> Option<MemberId> {
+    pub fn of(member_id: &[u8]) -> Option<MemberId> {
         if member_id.is_empty() {
             return None;
         }
@@ -107,16 +105,16 @@ impl MemberId {
 
 /// The timeouts of a member, as far as its requests contain them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct MemberTimeouts {
+pub struct MemberTimeouts {
     /// The longest time without a heartbeat (`session.timeout.ms`).
-    pub(crate) session: Option<TimeDelta>,
+    pub session: Option<TimeDelta>,
     /// The longest time between two calls of `poll()`. Requests carry it as the rebalance timeout.
-    pub(crate) max_poll_interval: Option<TimeDelta>,
+    pub max_poll_interval: Option<TimeDelta>,
 }
 
 impl MemberTimeouts {
     /// The session timeout, or else Kafka's default of `session.timeout.ms` and `group.consumer.session.timeout.ms`.
-    pub(crate) fn session(&self) -> TimeDelta {
+    pub fn session(&self) -> TimeDelta {
         self.session.unwrap_or(TimeDelta::from_secs(45))
     }
 
@@ -128,7 +126,7 @@ impl MemberTimeouts {
 
 /// The effect that a request is meant to have on the sender's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MemberAction {
+pub enum MemberAction {
     /// Join the group, or rejoin it in a rebalance.
     Join,
     /// Stay in the group.
@@ -153,17 +151,17 @@ impl MemberAction {
 
 /// A request of a group member.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct GroupRequest<'a> {
+pub struct GroupRequest<'a> {
     /// The group id.
-    pub(crate) group: &'a [u8],
+    pub group: &'a [u8],
     /// The member id; empty if the client has none yet.
-    pub(crate) member_id: &'a [u8],
+    pub member_id: &'a [u8],
     /// The `group.instance.id` of a static member.
     pub(crate) instance_id: Option<&'a [u8]>,
     /// The effect on the membership.
-    pub(crate) action: MemberAction,
+    pub action: MemberAction,
     /// The timeouts, which only a joining member sends.
-    pub(crate) timeouts: MemberTimeouts,
+    pub timeouts: MemberTimeouts,
     /// The generation or the member epoch, if the request has one.
     pub(crate) generation: Option<i32>,
     /// The id of the message type.
@@ -173,7 +171,7 @@ pub(crate) struct GroupRequest<'a> {
 
 impl<'a> GroupRequest<'a> {
     /// Reads a request. Returns `None` if it has no group id, as with a consumer that uses no group.
-    pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupRequest<'a>> {
+    pub fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupRequest<'a>> {
         let text = |ord: Option<u16>| view.text(ord?).filter(|text| !text.is_empty());
         let timeout = |ord: Option<u16>| {
             let millis = view.int(ord?).filter(|millis| *millis >= 0)?;
@@ -200,7 +198,7 @@ impl<'a> GroupRequest<'a> {
     }
 
     /// The members that leave the group with this request. An admin client may remove several at once.
-    pub(crate) fn leaving_members(&self) -> SmallVec<[LeavingMember<'a>; 1]> {
+    pub fn leaving_members(&self) -> SmallVec<[LeavingMember<'a>; 1]> {
         const MEMBERS: u16 = LEAVE_GROUP_REQUEST.ord("Members");
         const ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.MemberId");
         const INSTANCE_ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.GroupInstanceId");
@@ -231,7 +229,7 @@ impl<'a> GroupRequest<'a> {
     }
 
     /// The topics that a consumer subscribes to. Returns `None` unless this is the JoinGroup request of a consumer.
-    pub(crate) fn subscription(&self) -> Option<impl Iterator<Item = &'a [u8]>> {
+    pub fn subscription(&self) -> Option<impl Iterator<Item = &'a [u8]>> {
         const TOPICS: u16 = CONSUMER_PROTOCOL_SUBSCRIPTION.ord("Topics");
         let view = self.view_as(JOIN_GROUP_REQUEST.id)?;
         let subscription = StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_SUBSCRIPTION.id)?;
@@ -241,7 +239,7 @@ impl<'a> GroupRequest<'a> {
     /// The subscription in a JoinGroup request or in a heartbeat, sorted.
     ///
     /// Returns `None` if the request has none, or if the coordinator resolves a regular expression for the member.
-    pub(crate) fn subscribed_topics(&self, names: &NameTable) -> Option<Rc<[Name]>> {
+    pub fn subscribed_topics(&self, names: &NameTable) -> Option<Rc<[Name]>> {
         const CONSUMER_TOPICS: u16 = CONSUMER_GROUP_HEARTBEAT_REQUEST.ord("SubscribedTopicNames");
         const SHARE_TOPICS: u16 = SHARE_GROUP_HEARTBEAT_REQUEST.ord("SubscribedTopicNames");
 
@@ -268,7 +266,7 @@ impl<'a> GroupRequest<'a> {
     }
 
     /// Whether a static member leaves with the member epoch -2, which keeps its partitions for its return (KIP-848).
-    pub(crate) fn is_temporary_leave(&self) -> bool {
+    pub fn is_temporary_leave(&self) -> bool {
         self.generation == Some(-2)
     }
 
@@ -334,8 +332,9 @@ pub(crate) struct MemberAssignment<'a> {
 
 /// A member that leaves its group.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LeavingMember<'a> {
-    pub(crate) member_id: &'a [u8],
+pub struct LeavingMember<'a> {
+    /// The member id in the request.
+    pub member_id: &'a [u8],
     /// The `group.instance.id` of a static member.
     pub(crate) instance_id: Option<&'a [u8]>,
     /// The reason that the member gives (KIP-800), and its bytes in the PDU.
@@ -344,7 +343,7 @@ pub(crate) struct LeavingMember<'a> {
 
 impl LeavingMember<'_> {
     /// The bytes of the reason, if it says that `poll()` was not called in time.
-    pub(crate) fn poll_timeout_reason(&self) -> Option<ByteRange> {
+    pub fn poll_timeout_reason(&self) -> Option<ByteRange> {
         /// The wording of Apache Kafka's Java consumer.
         const PHRASE: &[u8] = b"poll timeout";
         let (reason, range) = self.reason?;
@@ -358,17 +357,17 @@ impl LeavingMember<'_> {
 
 /// The data that is kept of a member's request until its response arrives.
 #[derive(Clone, Debug)]
-pub(crate) struct PendingGroupRequest {
+pub struct PendingGroupRequest {
     /// The group id.
-    pub(crate) group: Name,
+    pub group: Name,
     /// The member id; `None` if the client has none yet.
-    pub(crate) member: Option<MemberId>,
+    pub member: Option<MemberId>,
     /// The `group.instance.id` of a static member.
-    pub(crate) instance_id: Option<Name>,
+    pub instance_id: Option<Name>,
     /// The assignors in a JoinGroup request, or the one that a heartbeat asks for.
-    pub(crate) assignors: Option<Name>,
+    pub assignors: Option<Name>,
     /// The timeouts, which only a joining member sends.
-    pub(crate) timeouts: MemberTimeouts,
+    pub timeouts: MemberTimeouts,
     /// The topics that the member subscribes to, sorted, if the request lists them.
     pub(crate) subscription: Option<Rc<[Name]>>,
     /// The generation or the member epoch; `None` unless it is positive.
@@ -376,15 +375,15 @@ pub(crate) struct PendingGroupRequest {
     /// Whether the request joins the group.
     pub(crate) is_join: bool,
     /// Whether the member had been silent for its session timeout before this request.
-    pub(crate) had_session_expired: bool,
+    pub had_session_expired: bool,
     pub(crate) time: Timestamp,
 }
 
 /// A response of the coordinator to a member.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct GroupResponse<'a> {
+pub struct GroupResponse<'a> {
     /// The error code, and its bytes in the PDU.
-    pub(crate) error: (i64, ByteRange),
+    pub error: (i64, ByteRange),
     /// The member id; empty if the response has none.
     pub(crate) member_id: &'a [u8],
     /// The generation of the group, or the member epoch; `None` unless it is positive.
@@ -395,7 +394,7 @@ pub(crate) struct GroupResponse<'a> {
 
 impl<'a> GroupResponse<'a> {
     /// Reads a response. `is_complete` says whether it was decoded to its end. Returns `None` if it has no error code.
-    pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>, is_complete: bool) -> Option<GroupResponse<'a>> {
+    pub fn read(message: &MessageSpec, view: &StructView<'a>, is_complete: bool) -> Option<GroupResponse<'a>> {
         const TOPICS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics");
         const PARTITIONS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions");
         const PARTITION_ERROR: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
@@ -421,7 +420,7 @@ impl<'a> GroupResponse<'a> {
     }
 
     /// The ids of all members. Empty unless this is the JoinGroup response to the group leader.
-    pub(crate) fn listed_members(&self, message: &MessageSpec) -> HashSet<MemberId> {
+    pub fn listed_members(&self, message: &MessageSpec) -> HashSet<MemberId> {
         const MEMBERS: u16 = JOIN_GROUP_RESPONSE.ord("Members");
         const ID: u16 = JOIN_GROUP_RESPONSE.ord("Members.Member.MemberId");
         // A part of the list must not pass for all of it.
@@ -433,7 +432,7 @@ impl<'a> GroupResponse<'a> {
     }
 
     /// The partitions that are assigned to the member, sorted. Returns `None` if the response has no such assignment.
-    pub(crate) fn assigned_partitions(&self, message: &MessageSpec, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+    pub fn assigned_partitions(&self, message: &MessageSpec, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
         const CLASSIC_ASSIGNMENT: u16 = SYNC_GROUP_RESPONSE.ord("Assignment");
         match message.id {
             id if id == SYNC_GROUP_RESPONSE.id => classic_assignment(&self.view, CLASSIC_ASSIGNMENT, names),
@@ -455,7 +454,7 @@ impl<'a> GroupResponse<'a> {
     /// The coordinator's message about missing source topics of a streams application, and its bytes in the PDU.
     ///
     /// Returns `None` if the response has no such status.
-    pub(crate) fn missing_topics(&self, message: &MessageSpec) -> Option<(&'a [u8], ByteRange)> {
+    pub fn missing_topics(&self, message: &MessageSpec) -> Option<(&'a [u8], ByteRange)> {
         const STATUS: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status");
         const CODE: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusCode");
         const DETAIL: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusDetail");

@@ -1,21 +1,18 @@
 //! Reads the records of the metadata log: brokers, feature levels, topics and elections.
 
-use smallvec::SmallVec;
-
-use super::registration::{Directories, ListenerFields, MAX_DIRECTORIES, first_listener};
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::{FieldId, FieldValue, StructView, Tape, TapeEvent, node_events};
-use crate::decode::message::decode;
-use crate::decode::records;
-use crate::schema::messages::{
+use kraft_protocol::bytes::{ByteReader, FieldId, FieldValue, StructView, Tape, TapeEvent, node_events};
+use kraft_protocol::decode::{decode, records};
+use kraft_protocol::schema::messages::{
     BROKER_REGISTRATION_CHANGE_RECORD, FEATURE_LEVEL_RECORD, FENCE_BROKER_RECORD, FETCH_SNAPSHOT_RESPONSE,
     LEADER_CHANGE_MESSAGE, REGISTER_BROKER_RECORD, REMOVE_TOPIC_RECORD, TOPIC_RECORD, UNFENCE_BROKER_RECORD,
     UNREGISTER_BROKER_RECORD, VOTERS_RECORD, ZK_MIGRATION_STATE_RECORD,
 };
-use crate::schema::values::{self, ValueNames};
-use crate::schema::{self, MessageSpec};
-use crate::util::name::{Endpoint, Name, NameKind, NameTable};
-use crate::util::time::Timestamp;
+use kraft_protocol::schema::values::{self, ValueNames};
+use kraft_protocol::schema::{self, MessageSpec};
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, Timestamp};
+use smallvec::SmallVec;
+
+use super::registration::{Directories, ListenerFields, MAX_DIRECTORIES, first_listener};
 
 /// The field with the end offset of a snapshot.
 const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
@@ -27,7 +24,7 @@ const MAX_VOTERS: usize = 64;
 
 /// The content of a metadata record or a control record.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum LogRecord {
+pub enum LogRecord {
     /// A broker was registered.
     Registered {
         /// The broker id.
@@ -40,6 +37,7 @@ pub(crate) enum LogRecord {
         listener: Endpoint,
         /// Whether the broker is fenced.
         fenced: bool,
+        /// The ids of the broker's log directories (KIP-858).
         directories: Directories,
     },
     /// A broker was fenced or unfenced.
@@ -61,6 +59,7 @@ pub(crate) enum LogRecord {
     },
     /// A feature level was finalized.
     FeatureLevel {
+        /// The name of the feature, such as `metadata.version`.
         feature: Name,
         /// The finalized level.
         level: i16,
@@ -69,10 +68,14 @@ pub(crate) enum LogRecord {
     LeaderChange {
         /// The new leader.
         leader: i32,
+        /// The node ids of the voters.
         voters: VoterIds,
     },
     /// The set of voters changed (a control record).
-    Voters { voters: VoterIds },
+    Voters {
+        /// The node ids of all voters after the change.
+        voters: VoterIds,
+    },
     /// The migration from ZooKeeper has reached another step.
     Migration {
         /// Whether the controller waits for brokers to register.
@@ -97,13 +100,13 @@ pub(crate) type VoterIds = SmallVec<[i32; 8]>;
 
 /// A record, and its position in the metadata log.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct LogEntry {
+pub struct LogEntry {
     /// The content.
-    pub(crate) record: LogRecord,
+    pub record: LogRecord,
     /// The offset of the record. For a record of a snapshot, this is the last offset that the snapshot covers.
     pub(crate) offset: i64,
     /// The epoch of the controller that wrote the record.
-    pub(crate) epoch: i64,
+    pub epoch: i64,
     /// The timestamp of the record in milliseconds since 1970; -1 if it is unknown.
     pub(crate) time_ms: i64,
     /// Whether the record is part of a snapshot.
@@ -115,7 +118,7 @@ impl LogEntry {
     ///
     /// The record is known to be from between `after` and `seen_at`. If the controller's clock contradicts that, the
     /// result is `seen_at`.
-    pub(crate) fn written_at(&self, after: Timestamp, seen_at: Timestamp) -> Timestamp {
+    pub fn written_at(&self, after: Timestamp, seen_at: Timestamp) -> Timestamp {
         let written = Timestamp::from_millis(self.time_ms);
         if (after..=seen_at).contains(&written) {
             written
@@ -157,7 +160,7 @@ impl RecordPosition {
 }
 
 /// The relevant metadata records in a PDU. Most PDUs have none, which is detected quickly.
-pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry> {
+pub fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry> {
     let mut entries = Vec::new();
     let opens_record = |event: &TapeEvent| matches!(event, TapeEvent::Open { field, .. } if is_record(*field));
     if !tape.body().iter().any(opens_record) {

@@ -1,5 +1,9 @@
 //! A message with everything that was read from it: the input of the checks and of the state updates.
 
+use kraft_protocol::bytes::{ByteRange, StructView};
+use kraft_protocol::schema::MessageSpec;
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint, Name, PduId, PduRef, Timestamp};
+
 use super::admin::ClusterChange;
 use super::client::ClientKey;
 use super::errors::{ResponseErrors, TopicPartition};
@@ -13,15 +17,10 @@ use super::quorum::{PendingQuorumRequest, QuorumMessage};
 use super::registration::{HeartbeatRequest, HeartbeatResponse, Registration};
 use super::sasl::SaslStep;
 use super::versions::ApiVersions;
-use crate::bytes::tape::{ByteRange, StructView};
-use crate::schema::{Direction, MessageSpec};
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{ConnectionId, PduId, PduRef};
-use crate::util::time::Timestamp;
 
 /// The content of a message that both the checks and the state need, read once for both.
 #[derive(Clone, Debug)]
-pub(crate) enum MessageContent<'a> {
+pub enum MessageContent<'a> {
     /// A message of any other type, or one of which too little was captured.
     Other,
     /// A BrokerRegistration request.
@@ -44,16 +43,16 @@ pub(crate) enum MessageContent<'a> {
 
 /// The data that is kept of an OffsetCommit or TxnOffsetCommit request until its response arrives.
 #[derive(Clone, Debug)]
-pub(crate) struct PendingCommit {
+pub struct PendingCommit {
     /// The offsets.
     pub(crate) commit: OffsetCommit,
     /// The membership data of an OffsetCommit request.
-    pub(crate) member: Option<PendingGroupRequest>,
+    pub member: Option<PendingGroupRequest>,
 }
 
 /// The content of a request that its response does not repeat.
 #[derive(Clone, Debug, Default)]
-pub(crate) enum RequestInfo {
+pub enum RequestInfo {
     /// A request of which nothing is needed later.
     #[default]
     Other,
@@ -79,7 +78,7 @@ pub(crate) enum RequestInfo {
 
 impl RequestInfo {
     /// Whether this is a request from a node of the cluster to a controller.
-    pub(crate) const fn is_controller_request(&self) -> bool {
+    pub const fn is_controller_request(&self) -> bool {
         matches!(
             self,
             RequestInfo::Registration(_) | RequestInfo::Heartbeat(_) | RequestInfo::Quorum(_)
@@ -87,7 +86,7 @@ impl RequestInfo {
     }
 
     /// The request of a group member, including a commit; `None` for any other request.
-    pub(crate) fn group_request(&self) -> Option<&PendingGroupRequest> {
+    pub fn group_request(&self) -> Option<&PendingGroupRequest> {
         match self {
             RequestInfo::Group(request) => Some(request),
             RequestInfo::Commit(pending) => pending.member.as_ref(),
@@ -96,7 +95,7 @@ impl RequestInfo {
     }
 
     /// The request to the quorum; `None` for any other request.
-    pub(crate) const fn quorum_request(&self) -> Option<&PendingQuorumRequest> {
+    pub const fn quorum_request(&self) -> Option<&PendingQuorumRequest> {
         match self {
             RequestInfo::Quorum(request) => Some(request),
             _ => None,
@@ -104,7 +103,7 @@ impl RequestInfo {
     }
 
     /// The Produce request; `None` for any other request.
-    pub(crate) const fn produce(&self) -> Option<&ProduceInfo> {
+    pub const fn produce(&self) -> Option<&ProduceInfo> {
         match self {
             RequestInfo::Produce(request) => Some(request),
             _ => None,
@@ -114,59 +113,62 @@ impl RequestInfo {
 
 /// A decoded message, its position in the capture, and its parties.
 #[derive(Debug)]
-pub(crate) struct Facts<'a> {
+pub struct Facts<'a> {
     /// The type of the message.
-    pub(crate) kind: &'static MessageSpec,
+    pub kind: &'static MessageSpec,
     /// The fields of the message.
-    pub(crate) message: StructView<'a>,
+    pub message: StructView<'a>,
     /// The partitions in a Produce or Fetch message, or in a ShareFetch response.
-    pub(crate) partitions: &'a [PartitionEntry<'a>],
+    pub partitions: &'a [PartitionEntry<'a>],
     /// Whether the message is a request or a response.
-    pub(crate) direction: Direction,
+    pub direction: Direction,
     /// The API version.
-    pub(crate) version: i16,
+    pub version: i16,
     /// The PDU that contains the message.
-    pub(crate) id: PduId,
+    pub id: PduId,
     /// The time of the frame that completes the PDU.
-    pub(crate) now: Timestamp,
+    pub now: Timestamp,
     /// The number of the frame that completes the PDU.
-    pub(crate) frame: u32,
-    pub(crate) connection: ConnectionId,
+    pub frame: u32,
+    /// The connection that carries the message.
+    pub connection: ConnectionId,
     /// The sender of the request. Inside an Envelope, the client id is that of the original sender.
-    pub(crate) client: ClientKey,
+    pub client: ClientKey,
     /// The SASL user of the client, if it is known.
-    pub(crate) user: Option<Name>,
-    pub(crate) server: Endpoint,
+    pub user: Option<Name>,
+    /// The address of the server.
+    pub server: Endpoint,
     /// Whether client and server are on the same host.
-    pub(crate) is_local: bool,
+    pub is_local: bool,
     /// Whether the message was decoded completely. If not, a missing field means nothing.
-    pub(crate) is_complete: bool,
+    pub is_complete: bool,
     /// Whether the message comes after its receiver has closed the connection, so that nobody reads it.
-    pub(crate) is_too_late: bool,
+    pub is_too_late: bool,
     /// For a response: its request, if that was captured.
-    pub(crate) request: Option<PduId>,
+    pub request: Option<PduId>,
     /// For a response: the data that was kept of its request.
-    pub(crate) request_info: &'a RequestInfo,
+    pub request_info: &'a RequestInfo,
     /// Whether the message is inside an Envelope.
-    pub(crate) is_forwarded: bool,
+    pub is_forwarded: bool,
     /// The length of the PDU on the wire, in bytes.
-    pub(crate) length: u32,
+    pub length: u32,
     /// For a response: the top-level error code, which is 0 for success, and its bytes in the PDU.
-    pub(crate) error: Option<(i64, ByteRange)>,
+    pub error: Option<(i64, ByteRange)>,
     /// For a response to a client of brokers: its errors at any depth, and its throttle time.
-    pub(crate) errors: &'a ResponseErrors<'a>,
-    pub(crate) correlation_id: Option<i32>,
+    pub errors: &'a ResponseErrors<'a>,
+    /// The correlation id in the header, if it is known.
+    pub correlation_id: Option<i32>,
     /// The content that was read for the checks and the state.
-    pub(crate) content: &'a MessageContent<'a>,
+    pub content: &'a MessageContent<'a>,
     /// The metadata records in the message.
-    pub(crate) log: &'a [LogEntry],
+    pub log: &'a [LogEntry],
     /// For a quorum message: its content, and the cluster of the quorum.
-    pub(crate) quorum_message: Option<(&'a QuorumMessage<'a>, Name)>,
+    pub quorum_message: Option<(&'a QuorumMessage<'a>, Name)>,
 }
 
 impl Facts<'_> {
     /// A reference to the message, for citing it as evidence.
-    pub(crate) const fn pdu_ref(&self) -> PduRef {
+    pub const fn pdu_ref(&self) -> PduRef {
         PduRef {
             pdu: self.id,
             frame: self.frame,
@@ -175,18 +177,18 @@ impl Facts<'_> {
     }
 
     /// The top-level error code of a response, or `None` if the message has none.
-    pub(crate) fn error_code(&self) -> Option<i64> {
+    pub fn error_code(&self) -> Option<i64> {
         self.error.map(|(code, _)| code)
     }
 
     /// The bytes of the top-level error code, or the whole PDU if there is none.
-    pub(crate) fn error_range(&self) -> ByteRange {
+    pub fn error_range(&self) -> ByteRange {
         self.error.map_or(ByteRange::WHOLE_PDU, |(_, range)| range)
     }
 
     /// The error code that decides about a whole request, and its bytes. A response of the quorum may have it in its only
     /// partition, and any other at the top level.
-    pub(crate) fn main_error(&self) -> Option<(i64, ByteRange)> {
+    pub fn main_error(&self) -> Option<(i64, ByteRange)> {
         match self.quorum_message {
             Some((message, _)) if self.direction == Direction::Response => Some((message.error, message.range)),
             _ => self.error,
@@ -194,7 +196,7 @@ impl Facts<'_> {
     }
 
     /// The cluster and the id of the broker in a BrokerRegistration or BrokerHeartbeat exchange; `None` for other APIs.
-    pub(crate) fn broker(&self) -> Option<(Name, i32)> {
+    pub fn broker(&self) -> Option<(Name, i32)> {
         match (self.content, self.request_info) {
             (MessageContent::Registration(request), _) => Some((request.cluster, request.broker)),
             (_, RequestInfo::Registration(request)) => Some((request.cluster, request.broker)),

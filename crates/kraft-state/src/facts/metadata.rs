@@ -3,18 +3,17 @@
 
 use std::rc::Rc;
 
-use smallvec::SmallVec;
-
-use crate::bytes::tape::{FoundValue, StructView};
-use crate::decode::find_coordinator::requested_keys;
-use crate::schema::messages::{
+use kraft_protocol::bytes::{FoundValue, StructView};
+use kraft_protocol::decode::requested_keys;
+use kraft_protocol::schema::messages::{
     CREATE_TOPICS_RESPONSE, DELETE_TOPICS_RESPONSE, DESCRIBE_TOPIC_PARTITIONS_RESPONSE, FIND_COORDINATOR_REQUEST,
     FIND_COORDINATOR_RESPONSE, METADATA_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_REQUEST,
 };
-use crate::util::name::{Endpoint, Name, NameKind, NameTable};
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
+use smallvec::SmallVec;
 
 /// The ordinals of the topics in a message that has both their names and their ids.
-pub(crate) struct TopicIdFields {
+pub struct TopicIdFields {
     /// The id of the message type.
     message: u16,
     topics: u16,
@@ -51,7 +50,7 @@ static TOPIC_ID_FIELDS: [TopicIdFields; 4] = [
 
 impl TopicIdFields {
     /// The fields of a message type, or `None` if it does not have both names and ids of topics.
-    pub(crate) fn of(message: u16) -> Option<&'static TopicIdFields> {
+    pub fn of(message: u16) -> Option<&'static TopicIdFields> {
         TOPIC_ID_FIELDS.iter().find(|fields| fields.message == message)
     }
 
@@ -67,12 +66,13 @@ impl TopicIdFields {
 
 /// A broker and its advertised address. The order of the fields makes equal addresses sort next to each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct BrokerAddress<'a> {
+pub struct BrokerAddress<'a> {
     /// The host name or IP address.
-    pub(crate) host: &'a [u8],
-    pub(crate) port: u16,
+    pub host: &'a [u8],
+    /// The advertised port.
+    pub port: u16,
     /// The broker id.
-    pub(crate) id: i32,
+    pub id: i32,
 }
 
 /// The ordinals of the fields of a [`BrokerAddress`].
@@ -131,7 +131,7 @@ pub(crate) fn coordinator<'a>(view: &StructView<'a>) -> Option<BrokerAddress<'a>
 }
 
 /// The first broker in a Metadata response, or the coordinator in a FindCoordinator response; `None` for other messages.
-pub(crate) fn first_address<'a>(message: u16, view: &StructView<'a>) -> Option<BrokerAddress<'a>> {
+pub fn first_address<'a>(message: u16, view: &StructView<'a>) -> Option<BrokerAddress<'a>> {
     if message == METADATA_RESPONSE.id {
         brokers(view).next()
     } else if message == FIND_COORDINATOR_RESPONSE.id {
@@ -223,16 +223,16 @@ pub(crate) fn cluster_id(view: &StructView, names: &NameTable) -> Option<Name> {
 
 /// A summary of the brokers in a Metadata response.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct BrokerList {
+pub struct BrokerList {
     /// The number of brokers.
-    pub(crate) count: usize,
+    pub count: usize,
     /// An address that several brokers advertise, and their ids.
-    pub(crate) shared_address: Option<(Endpoint, Rc<[i32]>)>,
+    pub shared_address: Option<(Endpoint, Rc<[i32]>)>,
 }
 
 impl BrokerList {
     /// Reads a Metadata response.
-    pub(crate) fn read(view: &StructView, names: &NameTable) -> BrokerList {
+    pub fn read(view: &StructView, names: &NameTable) -> BrokerList {
         let mut sorted: SmallVec<[BrokerAddress; 8]> = brokers(view).collect();
         sorted.sort_unstable();
         sorted.dedup();
@@ -254,7 +254,7 @@ impl BrokerList {
 }
 
 /// The topics with partitions in a Metadata response, each with the number of its partitions.
-pub(crate) fn partition_counts(view: &StructView, names: &NameTable) -> impl Iterator<Item = (Name, i32)> {
+pub fn partition_counts(view: &StructView, names: &NameTable) -> impl Iterator<Item = (Name, i32)> {
     const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
     const NAME: u16 = METADATA_RESPONSE.ord("Topics.Topic.Name");
     const PARTITIONS: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions");
@@ -269,19 +269,19 @@ pub(crate) fn partition_counts(view: &StructView, names: &NameTable) -> impl Ite
 
 /// A summary of the partitions of a topic in a Metadata response.
 #[derive(Clone, Debug)]
-pub(crate) struct TopicLayout {
+pub struct TopicLayout {
     /// The name of the topic.
-    pub(crate) topic: Name,
+    pub topic: Name,
     /// The number of partitions.
-    pub(crate) partitions: u32,
+    pub partitions: u32,
     /// The highest number of replicas that a partition has.
-    pub(crate) replicas: u32,
+    pub replicas: u32,
     /// The ids of the brokers that lead partitions, in ascending order; `None` if there are too many to keep.
-    pub(crate) leaders: Option<SmallVec<[i32; 4]>>,
+    pub leaders: Option<SmallVec<[i32; 4]>>,
     /// The number of partitions without a leader.
-    pub(crate) offline: u32,
+    pub offline: u32,
     /// The number of partitions with a replica outside the ISR.
-    pub(crate) under_replicated: u32,
+    pub under_replicated: u32,
 }
 
 /// The topics with partitions in a Metadata response.

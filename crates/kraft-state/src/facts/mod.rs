@@ -2,22 +2,53 @@
 //!
 //! A field of a message is addressed by its ordinal (`ord`), which the schema looks up by path, usually at compile time.
 
-pub(crate) mod admin;
-pub mod client;
-pub(crate) mod errors;
-pub(crate) mod fetch;
-pub(crate) mod group;
-pub mod library;
-pub(crate) mod log;
-pub(crate) mod message;
-pub(crate) mod metadata;
-pub(crate) mod offsets;
-pub(crate) mod partitions;
-pub(crate) mod produce;
-pub(crate) mod quorum;
-pub(crate) mod redirects;
-pub(crate) mod registration;
-pub(crate) mod replicas;
-pub(crate) mod sasl;
-pub(crate) mod traffic;
-pub(crate) mod versions;
+pub mod admin;
+mod client;
+mod errors;
+pub mod fetch;
+pub mod group;
+mod library;
+pub mod log;
+mod message;
+pub mod metadata;
+pub mod offsets;
+mod partitions;
+pub mod produce;
+pub mod quorum;
+pub mod redirects;
+mod registration;
+mod replicas;
+mod sasl;
+mod traffic;
+pub mod versions;
+
+pub use admin::{Acl, ChangeSubject, ChangeValue, ClusterChange, ConfigKey};
+pub use client::{ClientKey, ForwardedClient, raft_node_id};
+pub use errors::{NO_TOPIC_ID, ResponseError, ResponseErrors, TopicPartition};
+pub use fetch::{FetchConfig, FetchLimits, FetchedPartition};
+pub use group::{GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest};
+pub use library::Library;
+pub use log::{LogEntry, LogRecord};
+pub use message::{Facts, MessageContent, RequestInfo};
+pub use metadata::{BrokerAddress, BrokerList, TopicIdFields, TopicLayout};
+pub use partitions::{HIGH_WATERMARK, PartitionEntry, PartitionKey, read_partitions};
+pub use produce::{Acknowledgment, ProducerSettings};
+pub use quorum::{LeaderAndEpoch, PendingQuorumRequest, QuorumContent, QuorumMessage, Vote, VoterChange};
+pub use registration::{
+    HeartbeatRequest, HeartbeatResponse, Registration, RegistrationOrigin, SupportedFeature, listener_protocols,
+    offline_directories, unknown_security_protocols,
+};
+pub use replicas::NO_LEADER;
+pub use sasl::SaslStep;
+pub use traffic::{CountedError, MessageTraffic, TopicTraffic, TopicUse};
+pub use versions::{ApiVersions, Release};
+
+pub(crate) use client::{intern_client_id, is_node_client_id, is_replica_fetcher};
+pub(crate) use fetch::AcquiredRecords;
+pub(crate) use group::{DescribedGroup, LeavingMember};
+pub(crate) use message::PendingCommit;
+pub(crate) use offsets::OffsetCommit;
+pub(crate) use partitions::partition_key;
+pub(crate) use produce::ProduceInfo;
+pub(crate) use registration::Directories;
+pub(crate) use replicas::{BrokerIds, IsrUpdate};

@@ -1,20 +1,21 @@
 //! Reads the offsets in OffsetCommit, TxnOffsetCommit, OffsetFetch and ListOffsets messages.
 
-use super::errors::TopicPartition;
-use super::metadata::resolve_topic;
-use crate::bytes::tape::StructView;
-use crate::schema::messages::{
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::schema::messages::{
     LIST_OFFSETS_REQUEST, LIST_OFFSETS_RESPONSE, OFFSET_COMMIT_REQUEST, OFFSET_FETCH_RESPONSE,
     TXN_OFFSET_COMMIT_REQUEST,
 };
-use crate::schema::{self, MessageSpec};
-use crate::util::name::{Name, NameKind, NameTable};
+use kraft_protocol::schema::{self, MessageSpec};
+use kraft_protocol::util::{Name, NameKind, NameTable};
+
+use super::errors::TopicPartition;
+use super::metadata::resolve_topic;
 
 /// The timestamp with which a ListOffsets request asks for the end of a partition.
-pub(crate) const LATEST_TIMESTAMP: i64 = -1;
+pub const LATEST_TIMESTAMP: i64 = -1;
 
 /// The timestamp with which a ListOffsets request asks for the start of a partition.
-pub(crate) const EARLIEST_TIMESTAMP: i64 = -2;
+pub const EARLIEST_TIMESTAMP: i64 = -2;
 
 /// The ordinals of an array of topics that has one offset or timestamp for each partition.
 struct OffsetFields {
@@ -131,7 +132,7 @@ pub(crate) fn fetched_groups<'a>(
 
 /// The committed offsets of each group in an OffsetFetch response. An offset is negative if there is no commit, or if its
 /// partition has an error. `requested` is the group of a request that names exactly one.
-pub(crate) fn committed_offsets(
+pub fn committed_offsets(
     view: &StructView,
     requested: Option<Name>,
     names: &NameTable,
@@ -153,11 +154,11 @@ pub(crate) fn asks_for_high_watermarks(request: &StructView) -> bool {
 }
 
 /// The offsets in a ListOffsets response from version 1 on. An offset is negative if its partition has an error.
-pub(crate) fn listed_offsets(view: &StructView, names: &NameTable) -> Vec<(TopicPartition, i64)> {
+pub fn listed_offsets(view: &StructView, names: &NameTable) -> Vec<(TopicPartition, i64)> {
     LISTED_OFFSETS.read(view, names)
 }
 
 /// The partitions in a ListOffsets request, each with the requested timestamp, such as [`LATEST_TIMESTAMP`].
-pub(crate) fn list_offsets_partitions(view: &StructView, names: &NameTable) -> Vec<(TopicPartition, i64)> {
+pub fn list_offsets_partitions(view: &StructView, names: &NameTable) -> Vec<(TopicPartition, i64)> {
     LIST_OFFSETS.read(view, names)
 }

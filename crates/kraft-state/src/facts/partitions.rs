@@ -4,25 +4,26 @@ use std::collections::BTreeSet;
 use std::hash::BuildHasher;
 
 use foldhash::fast::FixedState;
+use kraft_protocol::bytes::{ByteRange, FieldId, FoundValue, StructView};
+use kraft_protocol::decode::records::{ALL_OFFSETS, BatchHeader, batch_headers, count_records};
+use kraft_protocol::schema::MessageSpec;
+use kraft_protocol::schema::messages::{
+    FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE,
+};
+use kraft_protocol::util::NameTable;
 use smallvec::SmallVec;
 
 use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
-use crate::bytes::tape::{ByteRange, FieldId, FoundValue, StructView};
-use crate::decode::records::{ALL_OFFSETS, BatchHeader, batch_headers, count_records};
-use crate::schema::MessageSpec;
-use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE};
-use crate::util::name::NameTable;
 
 /// The field with the high watermark of a partition in a Fetch response.
-pub(crate) const HIGH_WATERMARK: FieldId =
-    FETCH_RESPONSE.id_of("Responses.Response.Partitions.Partition.HighWatermark");
+pub const HIGH_WATERMARK: FieldId = FETCH_RESPONSE.id_of("Responses.Response.Partitions.Partition.HighWatermark");
 
 /// The ordinal of the aborted transactions of a partition in a Fetch response.
 pub(super) const ABORTED: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.AbortedTransactions");
 
 /// Identifies a partition on one connection: a hash of the topic's id or name, and the partition index.
-pub(crate) type PartitionKey = (u64, i64);
+pub type PartitionKey = (u64, i64);
 
 /// The key of the partition with this index, in the topic that a field names.
 pub(crate) fn partition_key(topic: &FoundValue, index: i64) -> PartitionKey {
@@ -104,27 +105,28 @@ static LAYOUTS: [EntryFields; 5] = [
 
 /// A partition in a message.
 #[derive(Debug)]
-pub(crate) struct PartitionEntry<'a> {
+pub struct PartitionEntry<'a> {
     /// The topic id, or in old versions the topic name.
-    pub(crate) topic: FoundValue<'a>,
-    pub(crate) index: i32,
+    pub topic: FoundValue<'a>,
+    /// The partition index.
+    pub index: i32,
     /// The fetch offset in a Fetch request, the high watermark in a Fetch response, and -1 in other messages.
-    pub(crate) offset: i64,
+    pub offset: i64,
     /// The bytes of `offset` in the PDU, or those of `index` if the message has no offset.
-    pub(crate) range: ByteRange,
+    pub range: ByteRange,
     /// The size of the record batches on the wire, in bytes.
     pub(crate) size: u32,
     /// The error code, which is 0 for success and in requests.
     pub(crate) error: i16,
     /// All fields of the partition.
-    pub(crate) view: StructView<'a>,
+    pub view: StructView<'a>,
     topic_hash: u64,
     batches: &'a [u8],
     fields: &'static EntryFields,
 }
 
 /// Reads the partitions in a message of the type with this id. Other types than those of this module have none.
-pub(crate) fn read_partitions<'a>(message: u16, view: &StructView<'a>) -> SmallVec<[PartitionEntry<'a>; 4]> {
+pub fn read_partitions<'a>(message: u16, view: &StructView<'a>) -> SmallVec<[PartitionEntry<'a>; 4]> {
     let mut partitions = SmallVec::new();
     let Some(fields) = LAYOUTS.iter().find(|fields| fields.message == message) else {
         return partitions;
@@ -173,12 +175,12 @@ impl<'a> PartitionEntry<'a> {
     }
 
     /// The key of the partition on its connection.
-    pub(crate) fn key(&self) -> PartitionKey {
+    pub fn key(&self) -> PartitionKey {
         (self.topic_hash, self.index.into())
     }
 
     /// The topic and the partition index. Returns `None` if the topic is null.
-    pub(crate) fn target(&self, names: &NameTable) -> Option<TopicPartition> {
+    pub fn target(&self, names: &NameTable) -> Option<TopicPartition> {
         Some(TopicPartition {
             topic: resolve_topic(&self.topic, names)?,
             partition: Some(self.index),
@@ -186,12 +188,12 @@ impl<'a> PartitionEntry<'a> {
     }
 
     /// Whether the partition has an error code.
-    pub(crate) fn has_error(&self) -> bool {
+    pub fn has_error(&self) -> bool {
         self.error != 0
     }
 
     /// The captured bytes of the record batches. Empty if the records are null, or if the message has none.
-    pub(crate) fn batches(&self) -> &'a [u8] {
+    pub fn batches(&self) -> &'a [u8] {
         self.batches
     }
 
@@ -211,12 +213,12 @@ impl<'a> PartitionEntry<'a> {
     }
 
     /// The field with the records, unless its batches are decoded. Null and empty records never are.
-    pub(crate) fn undecoded_records(&self) -> Option<FoundValue<'a>> {
+    pub fn undecoded_records(&self) -> Option<FoundValue<'a>> {
         self.view.find(self.fields.records?)
     }
 
     /// The producer id and first offset of each transaction that a `read_committed` consumer skips.
-    pub(crate) fn aborted_transactions(&self) -> BTreeSet<(i64, i64)> {
+    pub fn aborted_transactions(&self) -> BTreeSet<(i64, i64)> {
         const PRODUCER_ID: u16 = FETCH_RESPONSE
             .ord("Responses.Response.Partitions.Partition.AbortedTransactions.AbortedTransaction.ProducerId");
         const FIRST_OFFSET: u16 = FETCH_RESPONSE

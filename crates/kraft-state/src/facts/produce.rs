@@ -1,11 +1,11 @@
 //! Reads Produce messages: the settings and batches of a request, and the offsets in its response.
 
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::decode::records::{BatchHeader, CompressedBatch};
+use kraft_protocol::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
+use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
+
 use super::partitions::PartitionEntry;
-use crate::bytes::tape::StructView;
-use crate::decode::records::{BatchHeader, CompressedBatch};
-use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
-use crate::util::name::{Name, NameKind, NameTable};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// A request of at least this many bytes may exceed a size limit. Smaller limits are only ever set on purpose.
 const LARGE_REQUEST: u32 = 10_000;
@@ -13,32 +13,32 @@ const LARGE_REQUEST: u32 = 10_000;
 const DEFAULT_RETENTION: TimeDelta = TimeDelta::from_secs(7 * 24 * 3600);
 
 /// The ordinal of the transactional id in a Produce request.
-pub(crate) const TRANSACTIONAL_ID: u16 = REQUEST.ord("TransactionalId");
+pub const TRANSACTIONAL_ID: u16 = REQUEST.ord("TransactionalId");
 const ACKS: u16 = REQUEST.ord("Acks");
 
 /// The size of the records that a request sends to one partition. Values are ordered by `bytes` first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct BatchSize {
+pub struct BatchSize {
     /// The size on the wire, in bytes.
-    pub(crate) bytes: u32,
+    pub bytes: u32,
     /// The number of records.
-    pub(crate) records: u32,
+    pub records: u32,
 }
 
 /// The content of a Produce request that its response does not repeat.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ProduceInfo {
+pub struct ProduceInfo {
     /// The largest batch; `None` if the request is too small to exceed a size limit.
-    pub(crate) largest_batch: Option<BatchSize>,
+    pub largest_batch: Option<BatchSize>,
     /// The newest timestamp in the first batch, if it is so old that the default retention deletes the records soon.
     pub(crate) expired_timestamp: Option<Timestamp>,
     /// The number of records in the request.
-    pub(crate) records: u32,
+    pub records: u32,
     /// The timestamp of the first record.
-    pub(crate) first_timestamp: Option<Timestamp>,
+    pub first_timestamp: Option<Timestamp>,
     pub(crate) transactional_id: Option<Name>,
     /// Whether the broker only responds once all in-sync replicas have the records (`acks=all`).
-    pub(crate) is_acks_all: bool,
+    pub is_acks_all: bool,
 }
 
 impl ProduceInfo {
@@ -88,24 +88,24 @@ fn record_timestamp(millis: i64) -> Option<Timestamp> {
 
 /// The settings of a producer, as one Produce request shows them.
 #[derive(Clone, Debug)]
-pub(crate) struct ProducerSettings {
+pub struct ProducerSettings {
     /// The number of acknowledgments: 0, 1, or -1 for all in-sync replicas.
-    pub(crate) acks: i16,
+    pub acks: i16,
     /// Whether the request has a `transactional.id`.
-    pub(crate) is_transactional: bool,
+    pub is_transactional: bool,
     /// The first batch; `None` unless it was captured completely, and has the current message format.
-    pub(crate) first_batch: Option<SampledBatch>,
+    pub first_batch: Option<SampledBatch>,
 }
 
 /// The properties of a batch that its producer has chosen.
 #[derive(Clone, Debug)]
-pub(crate) struct SampledBatch {
+pub struct SampledBatch {
     /// Whether the batch has a producer id.
-    pub(crate) is_idempotent: bool,
+    pub is_idempotent: bool,
     /// The timestamp of the first record, by the clock of the producer.
-    pub(crate) created_at: Option<Timestamp>,
+    pub created_at: Option<Timestamp>,
     /// The records; `None` unless they are compressed.
-    pub(crate) compressed: Option<CompressedBatch>,
+    pub compressed: Option<CompressedBatch>,
 }
 
 impl ProducerSettings {
@@ -136,24 +136,24 @@ fn acks(request: &StructView) -> Option<i16> {
 }
 
 /// Whether a Produce request has a `transactional.id`.
-pub(crate) fn has_transactional_id(request: &StructView) -> bool {
+pub fn has_transactional_id(request: &StructView) -> bool {
     request.text(TRANSACTIONAL_ID).is_some_and(|id| !id.is_empty())
 }
 
 /// Whether a Produce request gets a response, which it does unless it has `acks=0`.
-pub(crate) fn expects_response(request: &StructView) -> bool {
+pub fn expects_response(request: &StructView) -> bool {
     request.int(ACKS) != Some(0)
 }
 
 /// The answer of a broker for the records of one partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Acknowledgment {
+pub struct Acknowledgment {
     /// The error code, which is 0 if the records were appended.
-    pub(crate) error: i16,
+    pub error: i16,
     /// The offset of the first record; `None` after an error.
-    pub(crate) base_offset: Option<i64>,
+    pub base_offset: Option<i64>,
     /// The time in milliseconds that the broker has given the records; `None` unless the topic uses LogAppendTime.
-    pub(crate) log_append_time: Option<i64>,
+    pub log_append_time: Option<i64>,
 }
 
 /// The fields that only a Produce response has.
@@ -171,7 +171,7 @@ impl PartitionEntry<'_> {
     }
 
     /// The result for the records of the partition.
-    pub(crate) fn acknowledgment(&self) -> Acknowledgment {
+    pub fn acknowledgment(&self) -> Acknowledgment {
         const APPEND_TIME: u16 =
             RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.LogAppendTimeMs");
         Acknowledgment {

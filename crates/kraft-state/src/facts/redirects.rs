@@ -1,21 +1,22 @@
 //! The errors with which a broker sends a client to another one, and the leaders that it names then (KIP-951).
 
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::{FETCH_RESPONSE as FETCH, PRODUCE_RESPONSE as PRODUCE};
+
 use super::errors::ResponseError;
-use crate::bytes::tape::StructView;
-use crate::schema::error_codes::code;
-use crate::schema::messages::{FETCH_RESPONSE as FETCH, PRODUCE_RESPONSE as PRODUCE};
 
 /// The error of a broker that does not lead a partition.
-pub(crate) const NOT_LEADER: i64 = code("NOT_LEADER_OR_FOLLOWER");
+pub const NOT_LEADER: i64 = code("NOT_LEADER_OR_FOLLOWER");
 
 /// The error of a broker that does not coordinate a group or a transactional id.
-pub(crate) const NOT_COORDINATOR: i64 = code("NOT_COORDINATOR");
+pub const NOT_COORDINATOR: i64 = code("NOT_COORDINATOR");
 
 /// The errors after which a client looks for a partition or a coordinator anew, and goes on where that is now.
-pub(crate) const REDIRECTS: [i64; 3] = [NOT_LEADER, code("FENCED_LEADER_EPOCH"), NOT_COORDINATOR];
+pub const REDIRECTS: [i64; 3] = [NOT_LEADER, code("FENCED_LEADER_EPOCH"), NOT_COORDINATOR];
 
 /// Whether an error says that a leader or a coordinator cannot serve for now, as when a broker that it needs is missing.
-pub(crate) fn is_unavailable(error: i64) -> bool {
+pub fn is_unavailable(error: i64) -> bool {
     const UNAVAILABLE: [i64; 5] = [
         code("LEADER_NOT_AVAILABLE"),
         code("COORDINATOR_NOT_AVAILABLE"),
@@ -28,13 +29,13 @@ pub(crate) fn is_unavailable(error: i64) -> bool {
 
 /// A NOT_LEADER_OR_FOLLOWER error that names the leader.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Redirect<'a> {
+pub struct Redirect<'a> {
     /// The error, with its partition.
-    pub(crate) error: &'a ResponseError<'a>,
+    pub error: &'a ResponseError<'a>,
     /// The broker id of the leader.
-    pub(crate) leader: i32,
+    pub leader: i32,
     /// The leader epoch.
-    pub(crate) epoch: i64,
+    pub epoch: i64,
 }
 
 /// The ordinals of the fields of a [`Redirect`] in one type of message.
@@ -70,7 +71,7 @@ static FIELDS: [RedirectFields; 2] = [
 ];
 
 /// The redirects in a response whose type has the id `message`. There are none in other messages, or before Kafka 3.7.
-pub(crate) fn read<'a>(
+pub fn read<'a>(
     message: u16,
     body: &'a StructView<'a>,
     errors: &'a [ResponseError<'a>],

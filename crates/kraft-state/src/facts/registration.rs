@@ -2,12 +2,13 @@
 
 use std::rc::Rc;
 
+use kraft_protocol::bytes::{ByteRange, StructView};
+use kraft_protocol::schema::messages::{
+    BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST,
+};
+use kraft_protocol::schema::values::{SECURITY_PROTOCOLS, ValueNames};
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
 use smallvec::SmallVec;
-
-use crate::bytes::tape::{ByteRange, StructView};
-use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST};
-use crate::schema::values::{SECURITY_PROTOCOLS, ValueNames};
-use crate::util::name::{Endpoint, Name, NameKind, NameTable};
 
 /// The maximum number of log directories that are stored per registration or heartbeat.
 pub(crate) const MAX_DIRECTORIES: usize = 64;
@@ -20,11 +21,11 @@ pub(crate) type Directories = SmallVec<[[u8; 16]; 2]>;
 
 /// The addresses that identify the sender of a registration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RegistrationOrigin {
+pub struct RegistrationOrigin {
     /// The first listener of the broker.
-    pub(crate) listener: Endpoint,
+    pub listener: Endpoint,
     /// The host that sent the request; unknown if the registration is only known from the metadata log.
-    pub(crate) sender: Endpoint,
+    pub sender: Endpoint,
 }
 
 /// The ordinals of an array of listeners, and of the host and port in its elements.
@@ -46,14 +47,15 @@ pub(super) fn first_listener(view: &StructView, fields: &ListenerFields, names: 
 
 /// The levels of a feature that a broker supports (KIP-584).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SupportedFeature {
-    pub(crate) name: Name,
+pub struct SupportedFeature {
+    /// The name of the feature, such as `metadata.version`.
+    pub name: Name,
     /// The lowest level.
-    pub(crate) min: i16,
+    pub min: i16,
     /// The highest level.
-    pub(crate) max: i16,
+    pub max: i16,
     /// The bytes of the entry in the request.
-    pub(crate) range: ByteRange,
+    pub range: ByteRange,
 }
 
 impl SupportedFeature {
@@ -72,9 +74,7 @@ impl SupportedFeature {
 }
 
 /// The listeners of a registration whose security protocol does not exist: its id, and the bytes of that id.
-pub(crate) fn unknown_security_protocols<'a>(
-    view: &StructView<'a>,
-) -> impl Iterator<Item = (i64, ByteRange)> + use<'a> {
+pub fn unknown_security_protocols<'a>(view: &StructView<'a>) -> impl Iterator<Item = (i64, ByteRange)> + use<'a> {
     const LISTENERS: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners");
     const PROTOCOL: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.SecurityProtocol");
     let found = view.structs(LISTENERS).filter_map(|listener| listener.find(PROTOCOL));
@@ -83,7 +83,7 @@ pub(crate) fn unknown_security_protocols<'a>(
 }
 
 /// The name and the security protocol of each listener in a registration.
-pub(crate) fn listener_protocols<'a>(view: &StructView<'a>) -> impl Iterator<Item = (&'a [u8], i64)> + use<'a> {
+pub fn listener_protocols<'a>(view: &StructView<'a>) -> impl Iterator<Item = (&'a [u8], i64)> + use<'a> {
     const LISTENERS: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners");
     const NAME: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.Name");
     const PROTOCOL: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.SecurityProtocol");
@@ -93,38 +93,38 @@ pub(crate) fn listener_protocols<'a>(view: &StructView<'a>) -> impl Iterator<Ite
 
 /// A BrokerRegistration request.
 #[derive(Clone, Debug)]
-pub(crate) struct Registration {
+pub struct Registration {
     /// The cluster id.
-    pub(crate) cluster: Name,
+    pub cluster: Name,
     /// The broker id.
-    pub(crate) broker: i32,
+    pub broker: i32,
     /// The incarnation id, which is new with each start of the broker.
-    pub(crate) incarnation: [u8; 16],
+    pub incarnation: [u8; 16],
     /// The addresses of the broker.
-    pub(crate) origin: RegistrationOrigin,
+    pub origin: RegistrationOrigin,
     /// Whether the broker has a `broker.rack`.
     pub(crate) has_rack: bool,
     /// The log directories.
-    pub(crate) directories: Directories,
-    /// The supported features, up to [`MAX_FEATURES`]. Those of Kafka need no allocation.
-    pub(crate) features: Rc<[SupportedFeature]>,
+    pub directories: Directories,
+    /// The supported features, up to `MAX_FEATURES`. Those of Kafka need no allocation.
+    pub features: Rc<[SupportedFeature]>,
     /// The first security protocol of a listener that does not exist.
-    pub(crate) unknown_protocol: Option<i64>,
+    pub unknown_protocol: Option<i64>,
     /// Whether the broker is migrating from ZooKeeper (KIP-866).
-    pub(crate) is_migrating: bool,
+    pub is_migrating: bool,
     /// Whether the request was decoded completely.
-    pub(crate) is_complete: bool,
+    pub is_complete: bool,
 }
 
 impl Registration {
     /// Whether the broker is known not to list a feature.
-    pub(crate) fn lacks_feature(&self, name: Name) -> bool {
+    pub fn lacks_feature(&self, name: Name) -> bool {
         let has_whole_list = self.is_complete && self.features.len() < MAX_FEATURES;
         has_whole_list && self.features.iter().all(|feature| feature.name != name)
     }
 
     /// Reads a request from the host `sender`. Returns `None` if the capture ends before the incarnation id.
-    pub(crate) fn read(view: &StructView, sender: Name, is_complete: bool, names: &NameTable) -> Option<Registration> {
+    pub fn read(view: &StructView, sender: Name, is_complete: bool, names: &NameTable) -> Option<Registration> {
         const BROKER_ID: u16 = BROKER_REGISTRATION_REQUEST.ord("BrokerId");
         const CLUSTER_ID: u16 = BROKER_REGISTRATION_REQUEST.ord("ClusterId");
         const INCARNATION_ID: u16 = BROKER_REGISTRATION_REQUEST.ord("IncarnationId");
@@ -172,24 +172,24 @@ impl Registration {
 
 /// A BrokerHeartbeat request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct HeartbeatRequest {
+pub struct HeartbeatRequest {
     /// The cluster of the broker, or a placeholder for it. The message itself has no cluster id.
-    pub(crate) cluster: Name,
+    pub cluster: Name,
     /// The broker id.
-    pub(crate) broker: i32,
+    pub broker: i32,
     /// The broker epoch.
-    pub(crate) epoch: i64,
+    pub epoch: i64,
     /// The offset up to which the broker has read the metadata log; -1 if it was not captured.
-    pub(crate) offset: i64,
+    pub offset: i64,
     /// Whether the broker wants to be fenced, or to stay fenced.
-    pub(crate) wants_fence: bool,
+    pub wants_fence: bool,
     /// Whether the broker wants to shut down.
-    pub(crate) wants_shutdown: bool,
+    pub wants_shutdown: bool,
 }
 
 impl HeartbeatRequest {
     /// Reads a request. Returns `None` if the capture ends before the broker epoch.
-    pub(crate) fn read(view: &StructView, cluster: Name) -> Option<HeartbeatRequest> {
+    pub fn read(view: &StructView, cluster: Name) -> Option<HeartbeatRequest> {
         const BROKER_ID: u16 = BROKER_HEARTBEAT_REQUEST.ord("BrokerId");
         const EPOCH: u16 = BROKER_HEARTBEAT_REQUEST.ord("BrokerEpoch");
         const OFFSET: u16 = BROKER_HEARTBEAT_REQUEST.ord("CurrentMetadataOffset");
@@ -207,7 +207,7 @@ impl HeartbeatRequest {
 }
 
 /// The offline log directories in a BrokerHeartbeat request, each with its bytes in the PDU.
-pub(crate) fn offline_directories<'a>(view: &StructView<'a>) -> impl Iterator<Item = ([u8; 16], ByteRange)> + use<'a> {
+pub fn offline_directories<'a>(view: &StructView<'a>) -> impl Iterator<Item = ([u8; 16], ByteRange)> + use<'a> {
     const OFFLINE_LOG_DIRS: u16 = BROKER_HEARTBEAT_REQUEST.ord("OfflineLogDirs");
     let directories = view.values(OFFLINE_LOG_DIRS).take(MAX_DIRECTORIES);
     directories.filter_map(|directory| Some((directory.uuid()?, directory.range())))
@@ -215,17 +215,18 @@ pub(crate) fn offline_directories<'a>(view: &StructView<'a>) -> impl Iterator<It
 
 /// A BrokerHeartbeat response. After an error, its fields have no meaning.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct HeartbeatResponse {
+pub struct HeartbeatResponse {
     /// Whether the broker has caught up with the metadata log.
-    pub(crate) is_caught_up: bool,
+    pub is_caught_up: bool,
     /// Whether the broker is fenced, and the bytes of that flag; `None` if it was not captured.
-    pub(crate) is_fenced: Option<(bool, ByteRange)>,
+    pub is_fenced: Option<(bool, ByteRange)>,
     /// Whether the broker may shut down, and the bytes of that flag; `None` if it was not captured.
-    pub(crate) should_shut_down: Option<(bool, ByteRange)>,
+    pub should_shut_down: Option<(bool, ByteRange)>,
 }
 
 impl HeartbeatResponse {
-    pub(crate) fn read(view: &StructView) -> HeartbeatResponse {
+    /// Reads a BrokerHeartbeat response.
+    pub fn read(view: &StructView) -> HeartbeatResponse {
         const IS_CAUGHT_UP: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsCaughtUp");
         const IS_FENCED: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsFenced");
         const SHOULD_SHUT_DOWN: u16 = BROKER_HEARTBEAT_RESPONSE.ord("ShouldShutDown");

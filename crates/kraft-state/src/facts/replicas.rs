@@ -3,25 +3,24 @@
 use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::schema::messages::{ALTER_PARTITION_RESPONSE, METADATA_RESPONSE, PARTITION_CHANGE_RECORD};
+use kraft_protocol::util::{Name, NameKind, NameTable};
 use smallvec::SmallVec;
-
-use crate::bytes::tape::StructView;
-use crate::schema::messages::{ALTER_PARTITION_RESPONSE, METADATA_RESPONSE, PARTITION_CHANGE_RECORD};
-use crate::util::name::{Name, NameKind, NameTable};
 
 /// The maximum number of replicas that are read per partition. Most partitions have three.
 const MAX_REPLICAS: usize = 32;
 
 /// The leader id of a partition that has no leader.
-pub(crate) const NO_LEADER: i32 = -1;
+pub const NO_LEADER: i32 = -1;
 
 pub(crate) type BrokerIds = SmallVec<[i32; 4]>;
 
 /// The replicas and the ISR of one partition, according to one message or record.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct IsrUpdate {
+pub struct IsrUpdate {
     /// The topic id. In versions without topic ids, a hash of the name stands in for it.
-    pub(crate) topic: [u8; 16],
+    pub topic: [u8; 16],
     /// The partition index.
     pub(crate) partition: i32,
     /// All replicas; `None` if the update does not list them.
@@ -29,9 +28,9 @@ pub(crate) struct IsrUpdate {
     /// The in-sync replicas; `None` if the update does not list them.
     pub(crate) isr: Option<BrokerIds>,
     /// The new leader or [`NO_LEADER`], if a record of the metadata log changes it.
-    pub(crate) leader: Option<i32>,
+    pub leader: Option<i32>,
     /// Whether such a record elects a leader from outside the ISR (KIP-704).
-    pub(crate) is_unclean: bool,
+    pub is_unclean: bool,
 }
 
 /// The ordinals of the fields of an [`IsrUpdate`].

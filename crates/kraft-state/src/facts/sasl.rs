@@ -1,11 +1,10 @@
 //! Reads the steps of a SASL authentication. Nothing that is read here contains a password, a proof or a key.
 
-use crate::bytes::tape::{ByteRange, StructView};
-use crate::decode::sasl::{TokenInfo, oauth_expiry_secs, repeats_nonce, token_info};
-use crate::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE, SASL_HANDSHAKE_REQUEST};
-use crate::util::name::{Name, NameKind, NameTable};
-use crate::util::text::truncate_utf8;
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_protocol::bytes::{ByteRange, StructView};
+use kraft_protocol::decode::sasl::{TokenInfo, oauth_expiry_secs, repeats_nonce, token_info};
+use kraft_protocol::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE, SASL_HANDSHAKE_REQUEST};
+use kraft_protocol::util::text::truncate_utf8;
+use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
 
 /// The length in bytes to which a mechanism or a user name is truncated.
 const MAX_NAME_LENGTH: usize = 64;
@@ -16,7 +15,7 @@ const CHALLENGE_PREFIXES: [&[u8]; 2] = [b"r=", b"{\""];
 
 /// One message of a SASL authentication.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum SaslStep {
+pub enum SaslStep {
     /// A SaslHandshake request for this mechanism.
     Mechanism(Option<Name>),
     /// A SaslAuthenticate request.
@@ -39,7 +38,7 @@ pub(crate) enum SaslStep {
 
 impl SaslStep {
     /// Reads a message. `message` is the id of its type. Returns `None` if it is not a step of an authentication.
-    pub(crate) fn read(message: u16, view: &StructView, names: &NameTable) -> Option<SaslStep> {
+    pub fn read(message: u16, view: &StructView, names: &NameTable) -> Option<SaslStep> {
         match message {
             id if id == SASL_HANDSHAKE_REQUEST.id => Some(read_handshake(view, names)),
             id if id == SASL_AUTHENTICATE_REQUEST.id => Some(read_token(view, names)),
@@ -51,7 +50,7 @@ impl SaslStep {
     /// The time for which the token in a request has been expired at `now`, and the bytes of the token.
     ///
     /// Returns `None` if that is less than one second, which is the resolution of the expiry time.
-    pub(crate) fn expired_for(self, now: Timestamp) -> Option<(TimeDelta, ByteRange)> {
+    pub fn expired_for(self, now: Timestamp) -> Option<(TimeDelta, ByteRange)> {
         let SaslStep::Token { expires, .. } = self else {
             return None;
         };

@@ -4,6 +4,13 @@
 //! but Wireshark fills a table in a later pass when the user opens it or changes its filter.
 
 use hashlink::LinkedHashMap;
+use kraft_protocol::bytes::{FoundValue, StructView};
+use kraft_protocol::decode::records::batch_checksums;
+use kraft_protocol::schema::MessageSpec;
+use kraft_protocol::schema::messages::{
+    BROKER_HEARTBEAT_REQUEST, FETCH_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_RESPONSE, PRODUCE_REQUEST,
+};
+use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, truncate_name};
 use smallvec::SmallVec;
 
 use super::errors::ResponseErrors;
@@ -13,18 +20,10 @@ use super::metadata::{TopicLayout, resolve_topic, topic_layouts};
 use super::offsets::fetched_groups;
 use super::partitions::{PartitionEntry, PartitionKey, read_partitions};
 use super::produce::ProducerSettings;
-use crate::bytes::tape::{FoundValue, StructView};
-use crate::decode::records::batch_checksums;
-use crate::schema::MessageSpec;
-use crate::schema::messages::{
-    BROKER_HEARTBEAT_REQUEST, FETCH_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_RESPONSE, PRODUCE_REQUEST,
-};
-use crate::util::name::{Name, NameKind, NameTable, truncate_name};
-use crate::util::time::TimeDelta;
 
 /// The way in which a client uses a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TopicUse {
+pub enum TopicUse {
     /// The client produces to the topic.
     Produce,
     /// The client consumes from the topic.
@@ -33,70 +32,71 @@ pub(crate) enum TopicUse {
 
 /// The records and errors that one message carries for one topic.
 #[derive(Clone, Debug)]
-pub(crate) struct TopicTraffic {
+pub struct TopicTraffic {
     /// The name of the topic. As long as that is unknown, its id stands in for it.
-    pub(crate) topic: Option<Name>,
+    pub topic: Option<Name>,
     /// The topic id, if it stands in for the name.
-    pub(crate) unresolved_id: Option<[u8; 16]>,
+    pub unresolved_id: Option<[u8; 16]>,
     /// Whether the client produces or consumes.
-    pub(crate) usage: TopicUse,
+    pub usage: TopicUse,
     /// The number of records.
-    pub(crate) records: u32,
+    pub records: u32,
     /// The size of the record batches on the wire, in bytes.
-    pub(crate) bytes: u32,
+    pub bytes: u32,
     /// The number of partitions.
-    pub(crate) partitions: usize,
+    pub partitions: usize,
     /// The partitions with an error.
-    pub(crate) failed_partitions: Vec<PartitionKey>,
+    pub failed_partitions: Vec<PartitionKey>,
     /// For a Produce response: the number of records that the request has sent to those partitions.
-    pub(crate) rejected_records: i64,
+    pub rejected_records: i64,
     /// The CRCs of the record batches.
-    pub(crate) batch_checksums: SmallVec<[u32; 4]>,
+    pub batch_checksums: SmallVec<[u32; 4]>,
 }
 
 /// The parts of a message that the tables count.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct MessageTraffic {
+pub struct MessageTraffic {
     /// The group of the client, if the message names it.
-    pub(crate) group: Option<Name>,
+    pub group: Option<Name>,
     /// The groups in an OffsetFetch response. A monitoring tool asks for many at once.
-    pub(crate) fetched_groups: Vec<Name>,
+    pub fetched_groups: Vec<Name>,
     /// The topics with records or errors.
-    pub(crate) topics: SmallVec<[TopicTraffic; 1]>,
+    pub topics: SmallVec<[TopicTraffic; 1]>,
     /// All topics whose partitions the message lists, also those without records and errors.
-    pub(crate) named_topics: SmallVec<[Name; 2]>,
+    pub named_topics: SmallVec<[Name; 2]>,
     /// The first error code of a response, at any depth. Routine error codes do not count.
-    pub(crate) error: Option<i16>,
+    pub error: Option<i16>,
     /// The errors of a response, each once for its topic or group.
-    pub(crate) errors: Vec<CountedError>,
+    pub errors: Vec<CountedError>,
     /// The time for which a response throttles its client.
-    pub(crate) throttle: TimeDelta,
+    pub throttle: TimeDelta,
     /// The settings in a Produce request.
-    pub(crate) producer: Option<ProducerSettings>,
+    pub producer: Option<ProducerSettings>,
     /// The settings in a Fetch request.
-    pub(crate) fetch_config: Option<FetchConfig>,
+    pub fetch_config: Option<FetchConfig>,
     /// The topics in a Metadata response.
-    pub(crate) layouts: Vec<TopicLayout>,
+    pub layouts: Vec<TopicLayout>,
     /// The offset in the metadata log that a broker reports in its heartbeat.
-    pub(crate) metadata_offset: Option<i64>,
+    pub metadata_offset: Option<i64>,
 }
 
 /// An error in a response, for all the partitions of a topic that have it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CountedError {
-    pub(crate) code: i16,
+pub struct CountedError {
+    /// Kafka's error code.
+    pub code: i16,
     /// The topic, or else the group, that the response names.
-    pub(crate) resource: Option<Name>,
+    pub resource: Option<Name>,
     /// The partition index, if only one partition of the topic has the error.
-    pub(crate) partition: Option<i32>,
+    pub partition: Option<i32>,
     /// The start of the server's error message.
-    pub(crate) message: Option<Name>,
+    pub message: Option<Name>,
 }
 
 impl MessageTraffic {
     /// Reads a message. `is_complete` says whether it was decoded to its end. `dropped` has the byte offsets of the
     /// partitions whose records do not count, in ascending order.
-    pub(crate) fn read(
+    pub fn read(
         message: &'static MessageSpec,
         view: &StructView,
         is_complete: bool,
@@ -148,7 +148,7 @@ impl MessageTraffic {
     }
 
     /// Leaves only the errors of the topics, for a response that its client does not read.
-    pub(crate) fn discard_records(&mut self) {
+    pub fn discard_records(&mut self) {
         for topic in &mut self.topics {
             topic.records = 0;
             topic.bytes = 0;
@@ -244,7 +244,7 @@ impl TopicTraffic {
     }
 
     /// The change in the number of produced records. Records count as produced until a response rejects them.
-    pub(crate) fn produced_delta(&self) -> i64 {
+    pub fn produced_delta(&self) -> i64 {
         i64::from(self.records) - self.rejected_records
     }
 }

@@ -1,13 +1,12 @@
 //! Reads ApiVersions messages: the software of a client, and the APIs and features of a server.
 
-use crate::bytes::tape::StructView;
-use crate::schema::messages::{
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::schema::messages::{
     API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE, BROKER_REGISTRATION_REQUEST, FETCH_REQUEST,
     METADATA_REQUEST,
 };
-use crate::schema::{Versions, removed_in_kafka_4};
-use crate::util::name::{Name, NameKind, NameTable};
-use crate::util::pdu::PduId;
+use kraft_protocol::schema::{Versions, removed_in_kafka_4};
+use kraft_protocol::util::{Name, NameKind, NameTable, PduId};
 
 /// The maximum number of APIs that are read from a response. Kafka has about ninety.
 const MAX_APIS: usize = 200;
@@ -17,20 +16,20 @@ pub(crate) const MAX_FEATURES: usize = 64;
 
 /// The APIs that a server supports.
 #[derive(Clone, Debug)]
-pub(crate) struct ApiVersions {
+pub struct ApiVersions {
     /// The ApiVersions response.
-    pub(crate) response: PduId,
+    pub response: PduId,
     /// The supported API keys in ascending order, each with its versions.
     apis: Box<[(i16, Versions)]>,
     /// Whether the server lacks the old versions that Kafka 4 has removed.
-    pub(crate) is_kafka_4: bool,
+    pub is_kafka_4: bool,
     /// Whether the server is so old that it supports an API only in versions that Kafka 4 has removed.
-    pub(crate) forces_removed_versions: bool,
+    pub forces_removed_versions: bool,
 }
 
 impl ApiVersions {
     /// Reads the ApiVersions response in the PDU `response`.
-    pub(crate) fn read(view: &StructView, response: PduId) -> ApiVersions {
+    pub fn read(view: &StructView, response: PduId) -> ApiVersions {
         const APIS: u16 = RESPONSE.ord("ApiKeys");
         const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
         const MIN_VERSION: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
@@ -61,12 +60,12 @@ impl ApiVersions {
     }
 
     /// Whether the server supports the API with this key.
-    pub(crate) fn supports(&self, key: i16) -> bool {
+    pub fn supports(&self, key: i16) -> bool {
         self.versions_of(key).is_some()
     }
 
     /// The supported versions of the API with this key, or `None` if the server does not list it.
-    pub(crate) fn versions_of(&self, key: i16) -> Option<Versions> {
+    pub fn versions_of(&self, key: i16) -> Option<Versions> {
         let index = self.apis.binary_search_by_key(&key, |(key, _)| *key).ok()?;
         let (_, versions) = self.apis[index];
         Some(versions)
@@ -74,25 +73,25 @@ impl ApiVersions {
 
     /// Whether the server has said that it does not accept a request with this API key and version. It accepts
     /// ApiVersions in any version.
-    pub(crate) fn rules_out(&self, (key, version): (i16, i16)) -> bool {
+    pub fn rules_out(&self, (key, version): (i16, i16)) -> bool {
         let is_offered = self.versions_of(key).is_some_and(|versions| versions.contains(version));
         // A list that does not even have ApiVersions is not complete.
         !is_offered && key != REQUEST.key && self.supports(REQUEST.key) && self.apis.len() < MAX_APIS
     }
 
     /// Whether these are the APIs of a controller listener.
-    pub(crate) fn is_controller_listener(&self) -> bool {
+    pub fn is_controller_listener(&self) -> bool {
         self.supports(BROKER_REGISTRATION_REQUEST.key) && !self.supports(METADATA_REQUEST.key)
     }
 }
 
 /// A Kafka release, as its major and minor version: `3.7`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Release(pub(crate) u8, pub(crate) u8);
+pub struct Release(pub u8, pub u8);
 
 impl Release {
     /// Parses the start of a version such as `3.7.1` or `3.7-IV4`. Returns `None` unless it starts with two numbers.
-    pub(crate) fn parse(version: &[u8]) -> Option<Release> {
+    pub fn parse(version: &[u8]) -> Option<Release> {
         let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse().ok();
         let mut parts = version.split(|byte| !byte.is_ascii_digit());
         let major = number(parts.next()?)?;

@@ -1,15 +1,13 @@
 //! Follows a group from one coordinator to the next, as far as the capture does.
 
 use foldhash::HashMap;
+use kraft_protocol::util::{Direction, Endpoint, Name, Timestamp};
 
 use super::{ConsumerGroup, GroupMember, GroupMembers, GroupProgress, Groups};
-use crate::facts::client::ClientKey;
+use crate::State;
+use crate::facts::ClientKey;
 use crate::facts::group::REBALANCE_IN_PROGRESS;
-use crate::state::State;
 use crate::thresholds::STALE;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::Direction;
-use crate::util::time::Timestamp;
 
 /// The broker that coordinates a group.
 #[derive(Clone, Copy, Debug, Default)]
@@ -26,24 +24,24 @@ pub(crate) enum Coordinator {
 
 impl Groups {
     /// The groups whose state is known, because they have not [moved](Coordinator::Moved).
-    pub(crate) fn current(&self) -> impl Iterator<Item = (Name, &ConsumerGroup)> {
+    pub fn current(&self) -> impl Iterator<Item = (Name, &ConsumerGroup)> {
         self.all.iter().filter(|(_, group)| !group.has_moved())
     }
 }
 
 impl ConsumerGroup {
-    /// Whether the group has [moved](Coordinator::Moved) to a coordinator outside the capture.
-    pub(crate) const fn has_moved(&self) -> bool {
+    /// Whether the group has moved to a coordinator outside the capture.
+    pub const fn has_moved(&self) -> bool {
         matches!(self.coordinator, Coordinator::Moved(_))
     }
 
     /// Whether the group has done so after this time.
-    pub(crate) fn has_moved_since(&self, time: Timestamp) -> bool {
+    pub fn has_moved_since(&self, time: Timestamp) -> bool {
         matches!(self.coordinator, Coordinator::Moved(moved_at) if moved_at > time)
     }
 
     /// Records that a server does not coordinate the group. The other members may have found the next one already.
-    pub(in crate::state) fn record_former_coordinator(&mut self, server: Endpoint, now: Timestamp) {
+    pub(crate) fn record_former_coordinator(&mut self, server: Endpoint, now: Timestamp) {
         let was_coordinator = match self.coordinator {
             Coordinator::Unseen => true,
             Coordinator::At(coordinator) => coordinator == server,
@@ -78,7 +76,7 @@ impl ConsumerGroup {
 
 impl State {
     /// Records the broker that a FindCoordinator response names. Members may go there without getting NOT_COORDINATOR first.
-    pub(in crate::state) fn record_named_coordinator(&mut self, group: Name, broker: i32) {
+    pub(crate) fn record_named_coordinator(&mut self, group: Name, broker: i32) {
         let Some(Coordinator::At(server)) = self.groups.all.get(&group).map(|group| group.coordinator) else {
             return;
         };
@@ -89,7 +87,7 @@ impl State {
 
     /// Whether a member had a reason to look for another coordinator: its last request got an error or was given up, or
     /// the server has closed the connection. Its silence since then says nothing about it.
-    pub(crate) fn has_lost_coordinator(&self, member: &GroupMember) -> bool {
+    pub fn has_lost_coordinator(&self, member: &GroupMember) -> bool {
         if member.last_error.is_some_and(|error| error != REBALANCE_IN_PROGRESS) {
             return true;
         }
@@ -103,12 +101,12 @@ impl State {
     }
 
     /// Whether a member may be at a coordinator outside the capture by now.
-    pub(crate) fn may_be_elsewhere(&self, group: &ConsumerGroup, member: &GroupMember) -> bool {
+    pub fn may_be_elsewhere(&self, group: &ConsumerGroup, member: &GroupMember) -> bool {
         group.has_moved() || (self.now - member.last_request.time >= STALE && self.has_lost_coordinator(member))
     }
 
-    /// Whether the capture would show a later commit than the stored one. `members` are those [by client](GroupMembers::by_client).
-    pub(crate) fn is_commit_current(
+    /// Whether the capture would show a later commit than the stored one. `members` are those by client.
+    pub fn is_commit_current(
         &self,
         group: &ConsumerGroup,
         progress: &GroupProgress,

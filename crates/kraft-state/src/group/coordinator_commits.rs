@@ -1,15 +1,14 @@
 //! The commits that each coordinator has accepted while its cluster was unknown.
 //!
-//! If a group or a topic turns out to be [mixed](crate::util::name::namespace), its state starts anew in each cluster. Most of
+//! If a group or a topic turns out to exist in several clusters, its state starts anew in each cluster. Most of
 //! it comes back with the next messages, but the commits of a consumer that is stuck by then do not. The group
 //! itself cannot keep them, because those of the other cluster replace them there.
 
+use kraft_protocol::util::{Cache, Endpoint, Name, TimeDelta, Timestamp};
+
 use super::CommittedOffset;
-use crate::facts::errors::TopicPartition;
-use crate::state::State;
-use crate::util::bounded::Cache;
-use crate::util::name::{Endpoint, Name};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::State;
+use crate::facts::TopicPartition;
 
 /// The maximum number of [`CommitSeries`] that are stored.
 const MAX_SERIES: usize = 2_000;
@@ -58,7 +57,7 @@ impl CoordinatorCommits {
 
 impl State {
     /// Gives the commits under mixed names to the groups in the clusters of their coordinators.
-    pub(in crate::state) fn restore_commits(&mut self) {
+    pub(crate) fn restore_commits(&mut self) {
         let is_mixed = |name| self.names.namespaces().is_mixed(name);
         let newest_first = self.groups.coordinator_commits.0.iter().rev();
         let mixed = newest_first.filter(|((_, group, target), _)| is_mixed(*group) || is_mixed(target.topic));

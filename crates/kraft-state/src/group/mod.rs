@@ -4,36 +4,31 @@ mod coordinator;
 mod coordinator_commits;
 pub(crate) mod offsets;
 pub(crate) mod rebalance;
-pub(super) mod update_group;
-pub(super) mod update_rebalance;
+pub(crate) mod update_group;
+pub(crate) mod update_rebalance;
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{
+    BoundedMap, ConnectionId, Endpoint, Mergeable, Name, NameTable, PduId, PduRef, StateSummary, TimeDelta, TimeSeries,
+    Timestamp,
+};
 
 use self::coordinator::Coordinator;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::FetchedPartition;
-use crate::facts::group::{MemberId, MemberTimeouts};
-use crate::facts::partitions::PartitionKey;
-use crate::state::State;
-use crate::state::group::coordinator_commits::CoordinatorCommits;
-use crate::state::group::rebalance::Rebalances;
-use crate::state::occurrences::{Occurrences, RepeatedOffset, UsualDelay};
-use crate::state::partition::log_end::LogEnd;
-use crate::state::partition::topic::TopicSizes;
+use crate::State;
+use crate::facts::{ClientKey, FetchedPartition, MemberId, MemberTimeouts, PartitionKey, TopicPartition};
+use crate::group::coordinator_commits::CoordinatorCommits;
+use crate::group::rebalance::Rebalances;
+use crate::occurrences::{Occurrences, RepeatedOffset, UsualDelay};
+use crate::partition::log_end::LogEnd;
+use crate::partition::topic::TopicSizes;
 use crate::thresholds::{
     ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG, LONG_WAIT, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, REPEATED,
     STALE, WINDOW,
 };
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name, NameTable};
-use crate::util::pdu::{ConnectionId, PduId, PduRef};
-use crate::util::series::{Mergeable, StateSummary, TimeSeries};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of groups that are stored.
 const MAX_GROUPS: usize = 100_000;
@@ -50,9 +45,9 @@ const MAX_HISTORIES: usize = 1_000;
 
 /// The state of all groups.
 #[derive(Debug, Default)]
-pub(crate) struct Groups {
+pub struct Groups {
     /// The groups, by group id. Only [`Groups::entry`] adds one.
-    pub(crate) all: BoundedMap<Name, ConsumerGroup, MAX_GROUPS>,
+    pub all: BoundedMap<Name, ConsumerGroup, MAX_GROUPS>,
     /// The number of partitions of all groups together. Each [`GroupPartitions`] keeps it up to date.
     partition_count: Rc<Cell<usize>>,
     /// The number of times that there was no room for a group or partition that only monitoring shows.
@@ -60,7 +55,7 @@ pub(crate) struct Groups {
     /// The recent commits at each coordinator whose cluster is not known yet.
     pub(crate) coordinator_commits: CoordinatorCommits,
     /// The rebalances of all groups.
-    pub(crate) rebalances: Rebalances,
+    pub rebalances: Rebalances,
 }
 
 impl Groups {
@@ -74,7 +69,7 @@ impl Groups {
     }
 
     /// The number of partitions of all groups together.
-    pub(crate) fn partition_count(&self) -> usize {
+    pub fn partition_count(&self) -> usize {
         self.partition_count.get()
     }
 
@@ -87,7 +82,7 @@ impl Groups {
     }
 
     /// Moves the progress and the assignments of topic ids to the names that they have got.
-    pub(in crate::state) fn name_topics(&mut self, names: &NameTable) {
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
         for group in self.all.peek_all_mut() {
             group.partitions.name_topics(names);
             for member in group.members.by_id.peek_all_mut() {
@@ -104,7 +99,7 @@ impl Groups {
     }
 
     /// The number of groups, members and partitions that were evicted, or found no room.
-    pub(super) fn evicted(&self) -> u64 {
+    pub(crate) fn evicted(&self) -> u64 {
         let mut count = self.all.evictions() + self.rejected + self.rebalances.evicted_groups();
         for group in self.all.values() {
             count +=
@@ -116,46 +111,48 @@ impl Groups {
 
 impl State {
     /// The member of a group that has this id, if there is one.
-    pub(crate) fn member(&self, group: Name, id: Option<MemberId>) -> Option<&GroupMember> {
+    pub fn member(&self, group: Name, id: Option<MemberId>) -> Option<&GroupMember> {
         self.groups.all.get(&group)?.members.all().get(&id?)
     }
 }
 
 /// A member of a consumer group.
 #[derive(Clone, Debug)]
-pub(crate) struct GroupMember {
-    pub(crate) client: ClientKey,
+pub struct GroupMember {
+    /// The client that sends the member's requests.
+    pub client: ClientKey,
     /// The `group.instance.id` of a static member (KIP-345).
-    pub(crate) instance_id: Option<Name>,
+    pub instance_id: Option<Name>,
     /// The session timeout and the maximum poll interval.
-    pub(crate) timeouts: MemberTimeouts,
+    pub timeouts: MemberTimeouts,
     /// The request with which the member joined, or else its first captured request.
-    pub(crate) first_request: PduId,
+    pub first_request: PduId,
     /// The time of `first_request`.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
     /// Whether `first_request` is the one with which the member joined.
-    pub(crate) is_join_captured: bool,
+    pub is_join_captured: bool,
     /// The code of an error that the member has got since its last successful heartbeat or join.
-    pub(crate) last_error: Option<i64>,
-    pub(crate) last_request: PduRef,
+    pub last_error: Option<i64>,
+    /// The member's last request to the coordinator.
+    pub last_request: PduRef,
     /// The time of the member's JoinGroup request, while it waits for the response.
     joining_since: Option<Timestamp>,
     /// The connection of `last_request`.
-    pub(crate) connection: ConnectionId,
+    pub connection: ConnectionId,
     /// The number of assigned partitions, and the response with the assignment. `None` in a share group.
-    pub(crate) assigned: Option<(u32, PduRef)>,
+    pub assigned: Option<(u32, PduRef)>,
     /// The partitions of the member's latest assignment, sorted; `None` if that was not captured. A topic may be the
     /// placeholder of an id.
-    pub(crate) partitions: Option<Rc<[TopicPartition]>>,
+    pub partitions: Option<Rc<[TopicPartition]>>,
     /// The topics that the member subscribes to; `None` if they were not captured.
-    pub(crate) subscription: Option<Rc<[Name]>>,
+    pub subscription: Option<Rc<[Name]>>,
     /// The response to the member's first commit, or to its last commit of a higher offset.
-    pub(crate) last_advance: Option<PduRef>,
+    pub last_advance: Option<PduRef>,
 }
 
 impl GroupMember {
     /// Whether the member has been silent for its session timeout, so that the coordinator removes it.
-    pub(crate) fn is_session_expired(&self, now: Timestamp) -> bool {
+    pub fn is_session_expired(&self, now: Timestamp) -> bool {
         now >= self.session_end()
     }
 
@@ -169,14 +166,14 @@ impl GroupMember {
     }
 
     /// Whether the member has been in the group for at least `max.poll.interval.ms`.
-    pub(crate) fn has_outlasted_poll_interval(&self, now: Timestamp) -> bool {
+    pub fn has_outlasted_poll_interval(&self, now: Timestamp) -> bool {
         now - self.began >= self.timeouts.max_poll_interval()
     }
 }
 
 /// The members of a group, by member id.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct GroupMembers {
+pub struct GroupMembers {
     by_id: BoundedMap<MemberId, GroupMember, MAX_MEMBERS>,
     /// The end of each member's session. The state of the group is needed after each message, and must not take a
     /// search among members that have fallen silent.
@@ -185,7 +182,7 @@ pub(crate) struct GroupMembers {
 
 impl GroupMembers {
     /// All members, from the least to the most recently active.
-    pub(crate) fn all(&self) -> &BoundedMap<MemberId, GroupMember, MAX_MEMBERS> {
+    pub fn all(&self) -> &BoundedMap<MemberId, GroupMember, MAX_MEMBERS> {
         &self.by_id
     }
 
@@ -223,19 +220,19 @@ impl GroupMembers {
     }
 
     /// The member with this `group.instance.id` other than `except`, if it is among the most recently active.
-    pub(crate) fn static_member(&self, instance: Name, except: Option<MemberId>) -> Option<(MemberId, &GroupMember)> {
+    pub fn static_member(&self, instance: Name, except: Option<MemberId>) -> Option<(MemberId, &GroupMember)> {
         self.recent()
             .find(|(id, member)| Some(*id) != except && member.instance_id == Some(instance))
     }
 
     /// The most recently active members, newest first. A search among them takes a bounded time.
-    pub(crate) fn recent(&self) -> impl Iterator<Item = (MemberId, &GroupMember)> {
+    pub fn recent(&self) -> impl Iterator<Item = (MemberId, &GroupMember)> {
         const MAX_SEARCHED: usize = 1000;
         self.by_id.iter().rev().take(MAX_SEARCHED)
     }
 
     /// The most recently active member of each client.
-    pub(crate) fn by_client(&self) -> HashMap<ClientKey, &GroupMember> {
+    pub fn by_client(&self) -> HashMap<ClientKey, &GroupMember> {
         self.by_id.values().map(|member| (member.client, member)).collect()
     }
 
@@ -301,7 +298,7 @@ impl GroupMembers {
     }
 
     /// Whether the session of any member other than `id` has not expired.
-    pub(crate) fn is_any_live_except(&self, id: Option<MemberId>, now: Timestamp) -> bool {
+    pub fn is_any_live_except(&self, id: Option<MemberId>, now: Timestamp) -> bool {
         let latest = self.session_ends.iter().rfind(|(_, other)| Some(*other) != id);
         latest.is_some_and(|(end, _)| now < *end)
     }
@@ -309,18 +306,18 @@ impl GroupMembers {
 
 /// The position and lag of a consumer in a partition at one time.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LagSample {
+pub struct LagSample {
     /// The Fetch or OffsetCommit response that shows it.
-    pub(crate) response: PduRef,
+    pub response: PduRef,
     /// The next offset to consume.
-    pub(crate) offset: i64,
+    pub offset: i64,
     /// The number of records from `offset` to the end of the partition.
-    pub(crate) lag: i64,
+    pub lag: i64,
 }
 
 impl LagSample {
     /// The position of a consumer after it has received `fetched`.
-    pub(crate) fn of(fetched: &FetchedPartition, response: PduRef) -> LagSample {
+    pub fn of(fetched: &FetchedPartition, response: PduRef) -> LagSample {
         LagSample {
             response,
             offset: fetched.next_offset,
@@ -336,11 +333,11 @@ impl LagSample {
 
 /// The development of consumer lag since it was last at its lowest.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LagTrend {
+pub struct LagTrend {
     /// The latest sample with the lowest lag so far.
-    pub(crate) best: LagSample,
+    pub best: LagSample,
     /// The latest sample.
-    pub(crate) last: LagSample,
+    pub last: LagSample,
     /// The highest lag from `best` to `last`.
     peak: i64,
     /// The sample whose records are being timed, until the consumer has reached their end.
@@ -351,7 +348,7 @@ pub(crate) struct LagTrend {
 
 impl LagTrend {
     /// Starts a trend with one sample.
-    pub(super) fn new(sample: LagSample) -> LagTrend {
+    pub(crate) fn new(sample: LagSample) -> LagTrend {
         LagTrend {
             best: sample,
             last: sample,
@@ -362,7 +359,7 @@ impl LagTrend {
     }
 
     /// Returns `previous` with one more sample. The trend starts again unless the lag is above its lowest.
-    pub(crate) fn after(previous: Option<LagTrend>, sample: LagSample) -> LagTrend {
+    pub fn after(previous: Option<LagTrend>, sample: LagSample) -> LagTrend {
         let Some(mut trend) = previous.filter(|trend| trend.best.lag < sample.lag) else {
             return LagTrend::new(sample);
         };
@@ -383,7 +380,7 @@ impl LagTrend {
     }
 
     /// Whether the lag grows, and records are seen waiting for long.
-    pub(crate) fn is_falling_behind(&self) -> bool {
+    pub fn is_falling_behind(&self) -> bool {
         self.grows_with_wait(self.wait())
     }
 
@@ -407,25 +404,26 @@ impl LagTrend {
 
 /// The last offset that a group has committed in a partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CommittedOffset {
-    pub(crate) offset: i64,
+pub struct CommittedOffset {
+    /// The committed offset, which is that of the next record to consume.
+    pub offset: i64,
     /// The committing client and its coordinator; `None` if the commit was not captured or is transactional.
-    pub(crate) by: Option<(ClientKey, Endpoint)>,
+    pub by: Option<(ClientKey, Endpoint)>,
     /// The last OffsetCommit or OffsetFetch response with this offset.
-    pub(crate) response: PduRef,
+    pub response: PduRef,
 }
 
 /// A period in which the committed offset has not changed, although the log was longer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Standstill {
+pub struct Standstill {
     /// The first response from which on records are known to have waited.
-    pub(crate) since: PduRef,
+    pub since: PduRef,
     /// An earlier response with the same committed offset.
-    pub(crate) offset_seen_in: PduRef,
+    pub offset_seen_in: PduRef,
     /// The end of the log as it was known at `since`.
-    pub(crate) first_end: i64,
+    pub first_end: i64,
     /// Whether the group has committed the same offset again in this period.
-    pub(crate) is_committed_again: bool,
+    pub is_committed_again: bool,
 }
 
 impl CommittedOffset {
@@ -440,16 +438,16 @@ impl CommittedOffset {
 
 /// A series of messages of a group, and the client of the latest one.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ClientOccurrences {
+pub struct ClientOccurrences {
     /// The messages.
-    pub(crate) occurrences: Occurrences<PduRef>,
+    pub occurrences: Occurrences<PduRef>,
     /// The client of the latest message.
-    pub(crate) client: ClientKey,
+    pub client: ClientKey,
 }
 
 impl ClientOccurrences {
     /// Returns `previous` with one more message, or starts a series if `previous` is `None`.
-    pub(super) fn after(previous: Option<ClientOccurrences>, client: ClientKey, pdu: PduRef) -> ClientOccurrences {
+    pub(crate) fn after(previous: Option<ClientOccurrences>, client: ClientKey, pdu: PduRef) -> ClientOccurrences {
         let earlier = previous.map(|previous| previous.occurrences);
         ClientOccurrences {
             occurrences: Occurrences::after(earlier, pdu),
@@ -460,38 +458,39 @@ impl ClientOccurrences {
 
 /// The development of consumer lag, measured at the commits.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CommitTrend {
+pub struct CommitTrend {
     /// The lag behind the committed offset.
-    pub(crate) trend: LagTrend,
+    pub trend: LagTrend,
     /// The commits since the lag was at its lowest.
-    pub(crate) commits: Occurrences<PduRef>,
+    pub commits: Occurrences<PduRef>,
 }
 
 /// A run of commits that have moved an offset backward.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BackwardCommits {
-    pub(crate) commits: Occurrences<PduRef>,
+pub struct BackwardCommits {
+    /// The number of these commits, with the first and the last one.
+    pub commits: Occurrences<PduRef>,
     /// The higher offset before the latest of them.
-    pub(crate) from: CommittedOffset,
+    pub from: CommittedOffset,
     /// The offset in the latest of them.
-    pub(crate) to: i64,
+    pub to: i64,
 }
 
 /// Consumers that have started at the same offset and received records, without committing beyond it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Restarts {
+pub struct Restarts {
     /// The offset, and the first Fetch response of each start.
-    pub(crate) starts: RepeatedOffset,
+    pub starts: RepeatedOffset,
     /// The consumer that started last.
-    pub(crate) client: ClientKey,
+    pub client: ClientKey,
 }
 
 /// The last Fetch response with a partition to a member of a group. A later group may use the same client id, so the
 /// state of the client does not tell this.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct GroupFetch {
+pub struct GroupFetch {
     /// The consumer.
-    pub(crate) client: ClientKey,
+    pub client: ClientKey,
     /// The connection of the response.
     pub(crate) connection: ConnectionId,
     /// The key of the partition on that connection.
@@ -502,35 +501,35 @@ pub(crate) struct GroupFetch {
 
 /// The progress of a group in one partition.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct GroupProgress {
+pub struct GroupProgress {
     /// The lag behind the fetch position. It is boxed, because a partition that is only monitored has none.
     fetch_trend: Option<Box<LagTrend>>,
     /// The response that has given `fetch_trend` its last sample.
-    pub(crate) last_fetch: Option<GroupFetch>,
+    pub last_fetch: Option<GroupFetch>,
     /// The time of the first commit, or of the last one that advanced the offset.
-    pub(crate) advanced_at: Option<Timestamp>,
+    pub advanced_at: Option<Timestamp>,
     /// The last committed offset.
-    pub(crate) committed: Option<CommittedOffset>,
+    pub committed: Option<CommittedOffset>,
     /// Set if that offset was seen again while the log was longer, according to others than the consumer.
-    pub(crate) standstill: Option<Box<Standstill>>,
+    pub standstill: Option<Box<Standstill>>,
     /// The commits of that same offset while records were waiting.
-    pub(crate) stalled_commits: Option<Box<Occurrences<PduRef>>>,
+    pub stalled_commits: Option<Box<Occurrences<PduRef>>>,
     /// The Fetch responses since a consumer received records beyond the committed offset.
-    pub(crate) uncommitted_backlog: Option<Box<ClientOccurrences>>,
+    pub uncommitted_backlog: Option<Box<ClientOccurrences>>,
     /// The number of commits that advanced the offset.
-    pub(crate) advance_count: u32,
+    pub advance_count: u32,
     /// The time that fetched records wait for such a commit.
     pub(crate) usual_commit_delay: UsualDelay,
     /// The shortest time between two such commits. A commit timer cannot have a longer interval.
     shortest_commit_interval: Option<TimeDelta>,
     /// The lag behind the committed offset.
-    pub(crate) commit_trend: Option<Box<CommitTrend>>,
+    pub commit_trend: Option<Box<CommitTrend>>,
     /// The latest run of commits that moved the offset backward, without long pauses.
-    pub(crate) backward_commits: Option<Box<BackwardCommits>>,
+    pub backward_commits: Option<Box<BackwardCommits>>,
     /// The consumers that have started at an offset beyond which nothing was committed yet.
-    pub(crate) restarts: Option<Box<Restarts>>,
+    pub restarts: Option<Box<Restarts>>,
     /// Whether the committed offset was that of the last delivered record, instead of the next one.
-    pub(super) is_commit_short: bool,
+    pub(crate) is_commit_short: bool,
     /// The number of offsets that were committed like that.
     short_commits: u8,
 }
@@ -547,18 +546,18 @@ pub(crate) fn consumer_lag(log_end: i64, committed: Option<i64>) -> Option<i64> 
 
 impl GroupProgress {
     /// How long records may wait for a commit before that is unusual for this group.
-    pub(crate) fn commit_patience(&self) -> TimeDelta {
+    pub fn commit_patience(&self) -> TimeDelta {
         PATIENCE.max(self.usual_commit_delay.longest * MISSED_COMMITS.into())
     }
 
     /// Whether a commit timer could explain this wait. If records are rare, their earlier waits were short by chance.
-    pub(crate) fn may_await_timer(&self, waited: TimeDelta) -> bool {
+    pub fn may_await_timer(&self, waited: TimeDelta) -> bool {
         self.shortest_commit_interval
             .is_some_and(|interval| waited < WINDOW.min(interval + STALE))
     }
 
     /// Whether records have waited for a commit so long that the checks have to look at the partition.
-    pub(super) fn has_long_wait(&self, now: Timestamp) -> bool {
+    pub(crate) fn has_long_wait(&self, now: Timestamp) -> bool {
         let starts = [
             self.standstill.as_ref().map(|standstill| standstill.since),
             self.stalled_commits.as_ref().map(|commits| commits.first),
@@ -571,13 +570,13 @@ impl GroupProgress {
     }
 
     /// Whether a new committed `offset` ends a long time without progress.
-    pub(super) fn is_resumed_by(&self, offset: i64, now: Timestamp) -> bool {
+    pub(crate) fn is_resumed_by(&self, offset: i64, now: Timestamp) -> bool {
         self.committed.is_none_or(|committed| committed.offset < offset)
             && self.advanced_at.is_none_or(|at| now - at >= LONG)
     }
 
     /// Compares the `offset` that was just committed with that of the last record that the consumer has received.
-    pub(super) fn compare_commit(&mut self, offset: i64, last_record: i64) {
+    pub(crate) fn compare_commit(&mut self, offset: i64, last_record: i64) {
         if offset == last_record && !self.is_commit_short {
             self.is_commit_short = true;
             self.short_commits = self.short_commits.saturating_add(1);
@@ -635,7 +634,7 @@ impl GroupProgress {
     }
 
     /// The lag behind the fetch position. `None` if no Fetch response was captured.
-    pub(crate) fn fetch_trend(&self) -> Option<LagTrend> {
+    pub fn fetch_trend(&self) -> Option<LagTrend> {
         self.fetch_trend.as_deref().copied()
     }
 
@@ -714,7 +713,7 @@ impl GroupProgress {
     }
 
     /// Whether the capture shows the group at work in the partition. It may have an offset from long ago.
-    pub(crate) const fn is_consumed(&self) -> bool {
+    pub const fn is_consumed(&self) -> bool {
         self.last_fetch.is_some() || self.advanced_at.is_some() || self.stalled_commits.is_some()
     }
 
@@ -765,7 +764,7 @@ impl GroupProgress {
     }
 
     /// Forgets the records that have waited for a commit since before their group [reconnected](ConsumerGroup::reconnected_at).
-    pub(super) fn forget_backlog_before(&mut self, reconnected_at: Option<PduId>) {
+    pub(crate) fn forget_backlog_before(&mut self, reconnected_at: Option<PduId>) {
         self.uncommitted_backlog
             .take_if(|backlog| Some(backlog.occurrences.first.pdu) < reconnected_at);
     }
@@ -801,7 +800,7 @@ impl GroupProgress {
 
 /// The progress of a group in each partition that it consumes.
 #[derive(Debug, Default)]
-pub(crate) struct GroupPartitions {
+pub struct GroupPartitions {
     by_partition: BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS>,
     /// The sum of the lags that are known. It is needed after each fetch or commit, so it is kept up to date.
     total_lag: i128,
@@ -819,7 +818,7 @@ impl Drop for GroupPartitions {
 
 impl GroupPartitions {
     /// All partitions, from the least to the most recently active.
-    pub(crate) fn all(&self) -> &BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS> {
+    pub fn all(&self) -> &BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS> {
         &self.by_partition
     }
 
@@ -866,16 +865,16 @@ impl GroupPartitions {
 
 /// The partitions that the leader of a group has assigned to the members.
 #[derive(Clone, Debug)]
-pub(crate) struct Assignment {
+pub struct Assignment {
     /// The group leader, and its SyncGroup request.
-    pub(crate) by: (ClientKey, PduRef),
+    pub by: (ClientKey, PduRef),
     /// The partitions of all members together.
-    pub(crate) partitions: HashSet<TopicPartition>,
+    pub partitions: HashSet<TopicPartition>,
 }
 
 /// The state of a group. The variants are ordered from the most usual to the least usual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum GroupState {
+pub enum GroupState {
     /// The group has no members.
     Empty,
     /// The members have their partitions.
@@ -888,7 +887,7 @@ pub(crate) enum GroupState {
 
 impl GroupState {
     /// The name of the state in tables.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             GroupState::Empty => "empty",
             GroupState::Stable => "stable",
@@ -900,18 +899,19 @@ impl GroupState {
 
 /// A group according to a DescribeGroups or ConsumerGroupDescribe response.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct GroupDescription {
+pub struct GroupDescription {
     /// The time of the response.
-    pub(crate) time: Timestamp,
-    pub(crate) state: GroupState,
+    pub time: Timestamp,
+    /// The state that the coordinator reports.
+    pub state: GroupState,
     /// The number of members, including those whose requests are not captured.
-    pub(crate) members: u32,
+    pub members: u32,
 }
 
 /// The lag of a group in a time series, in records; `None` if it is unknown. Of two values in one interval, the later
 /// one is kept.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LagValue(pub(crate) Option<i64>);
+pub struct LagValue(pub Option<i64>);
 
 impl Mergeable for LagValue {
     fn merge(self, later: LagValue) -> LagValue {
@@ -921,61 +921,61 @@ impl Mergeable for LagValue {
 
 /// The state and lag of a group over time. The first pass records them, because later passes only see the final state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct GroupHistory {
+pub struct GroupHistory {
     /// The state after each message of a member.
-    pub(crate) states: TimeSeries<StateSummary<GroupState>>,
+    pub states: TimeSeries<StateSummary<GroupState>>,
     /// The lag after the first fetch or commit of each interval.
-    pub(crate) lags: TimeSeries<LagValue>,
+    pub lags: TimeSeries<LagValue>,
     /// The time of the last fetch or commit.
-    pub(crate) last_consumed_at: Option<Timestamp>,
+    pub last_consumed_at: Option<Timestamp>,
 }
 
 /// The state of one consumer group.
 #[derive(Debug, Default)]
-pub(crate) struct ConsumerGroup {
+pub struct ConsumerGroup {
     /// The group protocol: `classic`, `consumer`, `share` or `streams`; `None` if only commits were captured.
-    pub(crate) protocol: Option<&'static str>,
+    pub protocol: Option<&'static str>,
     /// The assignor; `None` if it was not captured, or if the coordinator uses its default, which no message names.
-    pub(crate) assignor: Option<Name>,
+    pub assignor: Option<Name>,
     /// The broker that coordinates the group.
     coordinator: Coordinator,
-    /// The last request of a member that had [lost its coordinator](crate::state::State::has_lost_coordinator). Its commits
+    /// The last request of a member that had [lost its coordinator](crate::State::has_lost_coordinator). Its commits
     /// before that may have failed, or may have gone to another broker.
-    pub(crate) reconnected_at: Option<PduId>,
+    pub reconnected_at: Option<PduId>,
     /// The last response that has shown a member after a long time without any. A quick restart of a stuck consumer is none.
-    pub(crate) occupied_since: Option<PduRef>,
+    pub occupied_since: Option<PduRef>,
     /// The time of the last request of a member that had joined.
     active_at: Option<Timestamp>,
     /// The client that joined last.
-    pub(crate) last_joined: Option<ClientKey>,
+    pub last_joined: Option<ClientKey>,
     /// The messages since a client has begun to wait for an assignment; `None` if none waits. Unlike the history of
     /// rebalances, this includes rejected joins, and lasts until a SyncGroup response.
-    pub(crate) rebalance: Option<ClientOccurrences>,
+    pub rebalance: Option<ClientOccurrences>,
     /// Whether the coordinator has accepted a JoinGroup request since `rebalance` began.
-    pub(crate) has_completed_join: bool,
+    pub has_completed_join: bool,
     /// The last client whose JoinGroup request was rejected, and the error code, until that client is accepted.
-    pub(crate) rejected_join: Option<(ClientKey, i64)>,
+    pub rejected_join: Option<(ClientKey, i64)>,
     /// The last assignment of the group leader, if it was captured.
-    pub(crate) assignment: Option<Box<Assignment>>,
+    pub assignment: Option<Box<Assignment>>,
     /// The topics that members have subscribed to since the last rebalance began.
-    pub(crate) subscribed: BoundedMap<Name, (), MAX_PARTITIONS>,
+    pub subscribed: BoundedMap<Name, (), MAX_PARTITIONS>,
     /// The time of the last commit that advanced an offset.
-    pub(crate) advanced_at: Option<Timestamp>,
+    pub advanced_at: Option<Timestamp>,
     /// Whether the group has sent a commit, whether or not it has succeeded.
-    pub(crate) has_tried_commit: bool,
+    pub has_tried_commit: bool,
     /// Whether a commit has covered all records that a partition had delivered. The group then knows which offset to
     /// commit, and a lower one only means that a record was fetched but not processed.
-    pub(super) has_exact_commit: bool,
+    pub(crate) has_exact_commit: bool,
     /// Whether the group is a streams application whose source topics are missing.
     pub(crate) lacks_topics: bool,
     /// The last description.
-    pub(super) description: Option<GroupDescription>,
+    pub(crate) description: Option<GroupDescription>,
     /// The members whose requests are captured.
-    pub(crate) members: GroupMembers,
+    pub members: GroupMembers,
     /// The progress in each partition that the group consumes.
-    pub(crate) partitions: GroupPartitions,
+    pub partitions: GroupPartitions,
     /// The state and lag over time; `None` if there were already too many groups when this one appeared.
-    pub(crate) history: Option<Box<GroupHistory>>,
+    pub history: Option<Box<GroupHistory>>,
 }
 
 impl ConsumerGroup {
@@ -995,7 +995,7 @@ impl ConsumerGroup {
     }
 
     /// The members that are missing from the coordinator's member list. An empty `listed` means that it sent no list.
-    pub(crate) fn unlisted_members(&self, listed: HashSet<MemberId>) -> impl Iterator<Item = (MemberId, &GroupMember)> {
+    pub fn unlisted_members(&self, listed: HashSet<MemberId>) -> impl Iterator<Item = (MemberId, &GroupMember)> {
         let members = if listed.is_empty() {
             None
         } else {
@@ -1008,7 +1008,7 @@ impl ConsumerGroup {
     }
 
     /// The members whose session has not expired.
-    pub(crate) fn live_members(&self, now: Timestamp) -> impl Iterator<Item = &GroupMember> {
+    pub fn live_members(&self, now: Timestamp) -> impl Iterator<Item = &GroupMember> {
         self.members
             .all()
             .values()
@@ -1016,7 +1016,7 @@ impl ConsumerGroup {
     }
 
     /// The member with the latest request, even if its session has expired since. `None` if all members have left.
-    pub(crate) fn last_active_member(&self) -> Option<&GroupMember> {
+    pub fn last_active_member(&self) -> Option<&GroupMember> {
         self.members.all().values().max_by_key(|member| member.last_request.pdu)
     }
 
@@ -1028,13 +1028,13 @@ impl ConsumerGroup {
     }
 
     /// The last description of the group, unless it is out of date at `now`.
-    pub(crate) fn description(&self, now: Timestamp) -> Option<GroupDescription> {
+    pub fn description(&self, now: Timestamp) -> Option<GroupDescription> {
         self.description
             .filter(|description| now - description.time <= MONITORING_INTERVAL)
     }
 
     /// The state of the group at `now`, according to the requests of its members.
-    pub(crate) fn state(&self, now: Timestamp) -> GroupState {
+    pub fn state(&self, now: Timestamp) -> GroupState {
         if !self.members.is_any_live(now) {
             GroupState::Empty
         } else if self.lacks_topics {
@@ -1048,13 +1048,13 @@ impl ConsumerGroup {
 
     /// Whether the group has several times committed the offset of the last record that a partition has delivered, and
     /// has never committed the one after such a record.
-    pub(crate) fn commits_one_short(&self, target: TopicPartition) -> bool {
+    pub fn commits_one_short(&self, target: TopicPartition) -> bool {
         let progress = self.partitions.all().get(&target);
         !self.has_exact_commit && progress.is_some_and(|progress| u32::from(progress.short_commits) >= REPEATED)
     }
 
     /// The committed offset of a partition, if it is one short and the group [always commits so](Self::commits_one_short).
-    pub(crate) fn habitual_short_commit(&self, target: TopicPartition) -> Option<i64> {
+    pub fn habitual_short_commit(&self, target: TopicPartition) -> Option<i64> {
         let progress = self.partitions.all().get(&target)?;
         if !progress.is_commit_short || !self.commits_one_short(target) {
             return None;
@@ -1063,7 +1063,7 @@ impl ConsumerGroup {
     }
 
     /// Whether the group has fetched, and has left no record waiting that it is known not to have processed.
-    pub(crate) fn is_caught_up(&self) -> bool {
+    pub fn is_caught_up(&self) -> bool {
         let partitions = self.partitions.all().values();
         let mut lags = partitions
             .filter_map(|progress| progress.lag().or(Some(progress.fetch_trend()?.last.lag)))
@@ -1072,12 +1072,12 @@ impl ConsumerGroup {
     }
 
     /// Whether the group is known to lag in any partition.
-    pub(crate) const fn has_lag(&self) -> bool {
+    pub const fn has_lag(&self) -> bool {
         self.partitions.total_lag > 0 && !self.has_moved()
     }
 
-    /// The [total](total_lag) of the [lags](GroupProgress::lag) that are known, in records; `None` if the group has moved.
-    pub(crate) fn lag(&self, sizes: &TopicSizes) -> Option<i64> {
+    /// The [total](total_lag) of the lags that are known, in records; `None` if the group has moved.
+    pub fn lag(&self, sizes: &TopicSizes) -> Option<i64> {
         let partitions = &self.partitions;
         if partitions.known_lags == 0 || self.has_moved() {
             return None;
@@ -1092,7 +1092,7 @@ impl ConsumerGroup {
 
 /// The lag of a group from the `sum` of those that are known. It is only 0 if that sum `is_complete`, because it would say
 /// that the group has caught up.
-pub(crate) const fn total_lag(sum: i64, is_complete: bool) -> Option<i64> {
+pub const fn total_lag(sum: i64, is_complete: bool) -> Option<i64> {
     if sum > 0 || is_complete { Some(sum) } else { None }
 }
 

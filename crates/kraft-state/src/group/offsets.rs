@@ -1,33 +1,34 @@
 //! The offsets and the lag of a group in one partition, as far as they still hold at the latest frame.
 
+use kraft_protocol::util::{ConnectionId, Timestamp};
+
 use super::{GroupProgress, consumer_lag};
-use crate::facts::errors::TopicPartition;
-use crate::state::State;
+use crate::State;
+use crate::facts::TopicPartition;
 use crate::thresholds::{MONITORING_INTERVAL, STALE};
-use crate::util::pdu::ConnectionId;
-use crate::util::time::Timestamp;
 
 /// The numbers of `kafka-consumer-groups.sh --describe` for one partition. Each is `None` if it is unknown or outdated.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct CurrentOffsets {
-    pub(crate) committed: Option<i64>,
+pub struct CurrentOffsets {
+    /// The committed offset, which is that of the next record to consume.
+    pub committed: Option<i64>,
     /// The time of the last response with that offset, if the commits themselves are not captured.
     sampled_at: Option<Timestamp>,
     /// The time at which the committed offset has last advanced.
-    pub(crate) advanced_at: Option<Timestamp>,
+    pub advanced_at: Option<Timestamp>,
     /// The next offset to fetch.
-    pub(crate) position: Option<i64>,
+    pub position: Option<i64>,
     /// The high watermark, whatever the isolation level is.
-    pub(crate) log_end: Option<i64>,
+    pub log_end: Option<i64>,
     /// Whether `committed` holds for the time of `log_end`.
     has_lag: bool,
     /// The time of the last fetch.
-    pub(crate) fetched_at: Option<Timestamp>,
+    pub fetched_at: Option<Timestamp>,
 }
 
 impl CurrentOffsets {
     /// The offsets in `target`. The committed one only counts if it [is current](State::is_commit_current).
-    pub(crate) fn new(
+    pub fn new(
         target: TopicPartition,
         progress: &GroupProgress,
         is_commit_current: bool,
@@ -83,7 +84,7 @@ impl CurrentOffsets {
     }
 
     /// The consumer lag. `None` without a recent log end, or without a commit although the partition has had records.
-    pub(crate) fn lag(&self) -> Option<i64> {
+    pub fn lag(&self) -> Option<i64> {
         if !self.has_lag {
             return None;
         }
@@ -94,7 +95,7 @@ impl CurrentOffsets {
 impl State {
     /// Whether a log end that a reader last asked for at `fetched_at` still tells its lag. A reader that has stopped fetching
     /// does not see the records that were produced since. `connection` is that of its last response.
-    pub(crate) fn is_fetch_recent(&self, fetched_at: Timestamp, connection: ConnectionId) -> bool {
+    pub fn is_fetch_recent(&self, fetched_at: Timestamp, connection: ConnectionId) -> bool {
         self.now - fetched_at <= STALE + self.connection(connection).fetch.config.max_wait
     }
 }

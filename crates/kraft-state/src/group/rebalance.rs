@@ -6,15 +6,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
+use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, PduRef, TimeDelta, Timestamp};
+
 use super::ClientOccurrences;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::group::MemberId;
-use crate::state::occurrences::Occurrences;
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::Name;
-use crate::util::pdu::{PduId, PduRef};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::facts::{ClientKey, MemberId, TopicPartition};
+use crate::occurrences::Occurrences;
 
 /// The maximum number of rebalances that are stored, of all groups together.
 const MAX_REBALANCES: usize = 10_000;
@@ -29,7 +25,7 @@ const MAX_OVERLAPPING: usize = 8;
 
 /// The identity of a member, as far as the capture shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MemberLabel {
+pub enum MemberLabel {
     /// A member whose own requests were captured.
     Client(ClientKey),
     /// A member that only the group leader mentions, with the client id or instance id that its member id begins with.
@@ -38,7 +34,7 @@ pub(crate) enum MemberLabel {
 
 /// The way in which a member has triggered a rebalance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TriggerKind {
+pub enum TriggerKind {
     /// A new member has joined.
     Joined,
     /// A member has joined again, although the coordinator had not asked it to.
@@ -59,29 +55,31 @@ pub(crate) enum TriggerKind {
 
 /// The event that has started a rebalance.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RebalanceTrigger {
-    pub(crate) member: MemberLabel,
+pub struct RebalanceTrigger {
+    /// The member that the event is about.
+    pub member: MemberLabel,
     /// The action of the member.
-    pub(crate) kind: TriggerKind,
+    pub kind: TriggerKind,
 }
 
 /// The first captured message of a rebalance.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RebalanceStart {
+pub struct RebalanceStart {
     /// The message.
-    pub(crate) pdu: PduId,
+    pub pdu: PduId,
     /// The time of the message.
-    pub(crate) time: Timestamp,
+    pub time: Timestamp,
     /// The trigger; `None` if the capture does not show it.
-    pub(crate) trigger: Option<RebalanceTrigger>,
+    pub trigger: Option<RebalanceTrigger>,
 }
 
 /// A member with the partitions that it has in one generation.
 #[derive(Clone, Debug)]
-pub(crate) struct Assignee {
-    pub(crate) member: MemberLabel,
+pub struct Assignee {
+    /// The member that has the partitions.
+    pub member: MemberLabel,
     /// The partitions, sorted; `None` if they were not captured, or if the group does not assign partitions.
-    pub(crate) partitions: Option<Rc<[TopicPartition]>>,
+    pub partitions: Option<Rc<[TopicPartition]>>,
 }
 
 impl Assignee {
@@ -94,16 +92,17 @@ impl Assignee {
 
 /// One rebalance of a group.
 #[derive(Clone, Debug)]
-pub(crate) struct Rebalance {
-    pub(crate) group: Name,
+pub struct Rebalance {
+    /// The group id.
+    pub group: Name,
     /// The resulting generation or member epoch; `None` if the capture does not show it.
-    pub(crate) generation: Option<i64>,
+    pub generation: Option<i64>,
     /// The first captured message.
-    pub(crate) start: RebalanceStart,
+    pub start: RebalanceStart,
     /// The last response that gave a member its assignment, and its time; `None` if there was none.
-    pub(crate) end: Option<(PduId, Timestamp)>,
+    pub end: Option<(PduId, Timestamp)>,
     /// The members. Without an `end`, these are only what the group leader has proposed.
-    pub(crate) assignees: BTreeMap<MemberId, Assignee>,
+    pub assignees: BTreeMap<MemberId, Assignee>,
     /// Whether `assignees` is the group leader's list, which includes the members that were not captured.
     lists_all_members: bool,
 }
@@ -162,11 +161,11 @@ struct Joiner {
 
 /// Consecutive rebalances of a group, without long pauses. Each is represented by the first response with its generation.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RebalanceSeries {
+pub struct RebalanceSeries {
     /// All rebalances, including the one that forms the group.
-    pub(crate) all: Occurrences<PduRef>,
+    pub all: Occurrences<PduRef>,
     /// The rebalances whose response went to a client that was a member before.
-    pub(crate) of_members: Option<ClientOccurrences>,
+    pub of_members: Option<ClientOccurrences>,
 }
 
 /// The progress of one group.
@@ -195,7 +194,7 @@ pub(crate) enum JoinStage {
 
 /// The rebalances of all groups. The oldest ones are evicted first.
 #[derive(Debug, Default)]
-pub(crate) struct Rebalances {
+pub struct Rebalances {
     stored: VecDeque<Rebalance>,
     /// The number of evicted rebalances, which is also the number of the first stored one.
     evicted: u64,
@@ -213,17 +212,17 @@ impl Rebalances {
     }
 
     /// Forgets the generation of a group. Its past rebalances stay.
-    pub(in crate::state) fn forget_group(&mut self, group: Name) {
+    pub(crate) fn forget_group(&mut self, group: Name) {
         self.groups.remove(&group);
     }
 
     /// The rebalances that are no longer pending, from the oldest to the newest.
-    pub(crate) fn past(&self) -> impl Iterator<Item = &Rebalance> {
+    pub fn past(&self) -> impl Iterator<Item = &Rebalance> {
         self.stored.iter()
     }
 
     /// The rebalances that are under way, and have no generation yet.
-    pub(crate) fn under_way(&self) -> impl Iterator<Item = Rebalance> {
+    pub fn under_way(&self) -> impl Iterator<Item = Rebalance> {
         self.groups.iter().filter_map(|(name, group)| {
             let pending = group.pending.filter(|pending| pending.is_confirmed)?;
             Some(Rebalance::new(name, None, pending.start))
@@ -231,22 +230,22 @@ impl Rebalances {
     }
 
     /// The number of rebalances that were evicted.
-    pub(crate) fn evicted(&self) -> u64 {
+    pub fn evicted(&self) -> u64 {
         self.evicted
     }
 
     /// The latest generation or member epoch of a group; `None` if no message has shown one.
-    pub(crate) fn generation(&self, group: Name) -> Option<i64> {
+    pub fn generation(&self, group: Name) -> Option<i64> {
         self.groups.get(&group)?.generation
     }
 
     /// The latest series of rebalances of a group; `None` if none has led to a new generation.
-    pub(crate) fn series(&self, group: Name) -> Option<RebalanceSeries> {
+    pub fn series(&self, group: Name) -> Option<RebalanceSeries> {
         self.groups.get(&group)?.series
     }
 
     /// Whether a member has no reason to join again.
-    pub(crate) fn is_settled(&self, id: MemberId) -> bool {
+    pub fn is_settled(&self, id: MemberId) -> bool {
         self.join_stages.get(&id) == Some(&JoinStage::Settled)
     }
 

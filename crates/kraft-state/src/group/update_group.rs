@@ -1,23 +1,24 @@
 //! Updates the state from the messages between a group coordinator and the members.
 
-use super::coordinator::Coordinator;
-use super::update_rebalance;
-use super::{Assignment, GroupDescription, GroupMember, GroupState, record_state};
-use crate::facts::group::{
-    CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, DescribedGroup, GroupRequest, GroupResponse, LeavingMember,
-    MemberAction, MemberId, PendingGroupRequest, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
-};
-use crate::facts::message::Facts;
-use crate::schema::error_codes::code;
-use crate::schema::messages::{
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::{
     JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, OFFSET_COMMIT_RESPONSE, SHARE_GROUP_HEARTBEAT_RESPONSE,
     SYNC_GROUP_RESPONSE,
 };
-use crate::state::State;
-use crate::state::client::Membership;
-use crate::state::timeline::changes::{Change, GroupChange};
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Name, NameKind};
+use kraft_protocol::util::{BoundedMap, Name, NameKind};
+
+use super::coordinator::Coordinator;
+use super::update_rebalance;
+use super::{Assignment, GroupDescription, GroupMember, GroupState, record_state};
+use crate::State;
+use crate::client::Membership;
+use crate::facts::group::{
+    CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
+};
+use crate::facts::{
+    DescribedGroup, Facts, GroupRequest, GroupResponse, LeavingMember, MemberAction, MemberId, PendingGroupRequest,
+};
+use crate::timeline::changes::{Change, GroupChange};
 
 /// The codes of a coordinator that serves a group. After a JoinGroup request, it goes on with the rebalance.
 const SERVING_CODES: [i64; 4] = [

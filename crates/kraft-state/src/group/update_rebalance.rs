@@ -2,28 +2,21 @@
 
 use std::rc::Rc;
 
-use super::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
-use crate::facts::errors::TopicPartition;
-use crate::facts::group::{
-    CLASSIC_PROTOCOL, GroupRequest, GroupResponse, MEMBER_ID_REQUIRED, MemberAction, MemberId, PendingGroupRequest,
-    REBALANCE_IN_PROGRESS, protocol_of,
+use kraft_protocol::schema::messages::{
+    HEARTBEAT_RESPONSE, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, SYNC_GROUP_RESPONSE,
 };
-use crate::facts::message::Facts;
-use crate::schema::messages::{HEARTBEAT_RESPONSE, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, SYNC_GROUP_RESPONSE};
-use crate::state::State;
-use crate::util::name::Name;
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_protocol::util::{Name, TimeDelta, Timestamp};
+
+use super::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
+use crate::State;
+use crate::facts::group::{CLASSIC_PROTOCOL, MEMBER_ID_REQUIRED, REBALANCE_IN_PROGRESS, protocol_of};
+use crate::facts::{Facts, GroupRequest, GroupResponse, MemberAction, MemberId, PendingGroupRequest, TopicPartition};
 
 /// The time by which a request on one connection may overtake an earlier one on another connection.
 const REORDERING: TimeDelta = TimeDelta::from_secs(1);
 
 /// Applies a request of a member.
-pub(in crate::state) fn on_request(
-    facts: &Facts,
-    request: &GroupRequest,
-    pending: &PendingGroupRequest,
-    state: &mut State,
-) {
+pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
     if let Some(generation) = pending.generation {
         state
             .groups
@@ -178,12 +171,7 @@ fn on_proposal(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequ
 }
 
 /// Applies a response with an error code.
-pub(in crate::state) fn on_error(
-    facts: &Facts,
-    request: &PendingGroupRequest,
-    response: &GroupResponse,
-    state: &mut State,
-) {
+pub(crate) fn on_error(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
     let (error, _) = response.error;
     if let Some(id) = request.member.filter(|id| state.groups.rebalances.is_settled(*id)) {
         state.groups.rebalances.join_stages.remove(&id);
@@ -219,7 +207,7 @@ fn confirm(facts: &Facts, request: &PendingGroupRequest, state: &mut State) {
 }
 
 /// Applies a successful response. `assigned` are the partitions in it, if it has any assignment.
-pub(in crate::state) fn on_success(
+pub(crate) fn on_success(
     facts: &Facts,
     request: &PendingGroupRequest,
     response: &GroupResponse,

@@ -6,20 +6,17 @@
 use std::cmp::Reverse;
 use std::ops::{Index, IndexMut};
 
+use kraft_protocol::util::{Endpoint, PduRef, TimeDelta, Timestamp};
 use smallvec::SmallVec;
 
-use crate::facts::client::ClientKey;
-use crate::facts::fetch::FetchLimits;
-use crate::net::tcp_timing::{SegmentStats, StallFrames};
-use crate::state::occurrences::Occurrences;
+use crate::facts::{ClientKey, FetchLimits};
+use crate::net::{SegmentStats, StallFrames};
+use crate::occurrences::Occurrences;
 use crate::thresholds::LONG;
-use crate::util::name::Endpoint;
-use crate::util::pdu::PduRef;
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// An activity or wait that the time of a connection is attributed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Phase {
+pub enum Phase {
     /// The client has records to produce or to fetch, but sends no request.
     Client,
     /// The client's receive window is closed: it does not read its socket.
@@ -53,7 +50,7 @@ pub(crate) enum Phase {
 
 impl Phase {
     /// The phases that count as latency. Long polls, rebalances, throttling and idle time do not.
-    pub(crate) const BUSY: [Phase; 9] = [
+    pub const BUSY: [Phase; 9] = [
         Phase::Client,
         Phase::ClientZeroWindow,
         Phase::Network,
@@ -65,12 +62,12 @@ impl Phase {
         Phase::SlowFollower,
     ];
     /// The phases in which the broker is handling a request.
-    pub(crate) const SERVING: [Phase; 3] = [Phase::Broker, Phase::Replication, Phase::SlowFollower];
+    pub const SERVING: [Phase; 3] = [Phase::Broker, Phase::Replication, Phase::SlowFollower];
 }
 
 /// The time spent in each [`Phase`].
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct PhaseTimes([TimeDelta; Phase::NotCaptured as usize + 1]);
+pub struct PhaseTimes([TimeDelta; Phase::NotCaptured as usize + 1]);
 
 impl Index<Phase> for PhaseTimes {
     type Output = TimeDelta;
@@ -95,27 +92,27 @@ impl PhaseTimes {
     }
 
     /// The time of all phases.
-    pub(crate) fn total(&self) -> TimeDelta {
+    pub fn total(&self) -> TimeDelta {
         self.0.into_iter().sum()
     }
 
     /// The time of all phases except [`Phase::NotCaptured`].
-    pub(crate) fn captured(&self) -> TimeDelta {
+    pub fn captured(&self) -> TimeDelta {
         self.total() - self[Phase::NotCaptured]
     }
 
     /// The time of the given phases.
-    pub(crate) fn sum(&self, phases: &[Phase]) -> TimeDelta {
+    pub fn sum(&self, phases: &[Phase]) -> TimeDelta {
         phases.iter().map(|phase| self[*phase]).sum()
     }
 
     /// The time of the given phases, in percent of the [captured](PhaseTimes::captured) time.
-    pub(crate) fn percent(&self, phases: &[Phase]) -> i64 {
+    pub fn percent(&self, phases: &[Phase]) -> i64 {
         self.sum(phases).percent_of(self.captured())
     }
 
     /// The [busy](Phase::BUSY) phase with the most time.
-    pub(crate) fn largest(&self) -> Phase {
+    pub fn largest(&self) -> Phase {
         Phase::BUSY
             .into_iter()
             .max_by_key(|phase| self[*phase])
@@ -125,23 +122,23 @@ impl PhaseTimes {
 
 /// The retransmissions between a client and a server, in both directions.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct PacketLoss {
+pub struct PacketLoss {
     /// The segments of both sides.
-    pub(crate) traffic: SegmentStats,
+    pub traffic: SegmentStats,
     /// The time in which their connections waited for retransmissions.
-    pub(crate) stalled: TimeDelta,
+    pub stalled: TimeDelta,
     /// The whole time of these connections.
-    pub(crate) total: TimeDelta,
+    pub total: TimeDelta,
 }
 
 impl PacketLoss {
     /// The share of the time that retransmissions take, in percent.
-    pub(crate) fn percent(&self) -> i64 {
+    pub fn percent(&self) -> i64 {
         self.stalled.percent_of(self.total)
     }
 
     /// Whether loss costs time. A link without any also has a few retransmissions, when an acknowledgment is late.
-    pub(crate) fn is_significant(&self) -> bool {
+    pub fn is_significant(&self) -> bool {
         let retransmits = self.traffic.retransmits;
         retransmits >= 5 && retransmits >= self.traffic.segments / 100 && self.percent() >= 5
     }
@@ -149,19 +146,19 @@ impl PacketLoss {
 
 /// The part of a latency breakdown that TLS connections show without their keys.
 #[derive(Debug)]
-pub(crate) struct EncryptedBreakdown {
+pub struct EncryptedBreakdown {
     /// The encrypted responses.
-    pub(crate) responses: Occurrences,
+    pub responses: Occurrences,
     /// The retransmissions. Their time is measured up to the last response of each connection.
-    pub(crate) loss: PacketLoss,
+    pub loss: PacketLoss,
     /// The first of those retransmissions.
-    pub(crate) stall_frames: StallFrames,
+    pub stall_frames: StallFrames,
 }
 
 /// The purpose of a connection. Roles are counted separately, so that an idle connection to the coordinator does not
 /// dilute a busy connection to the same broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) enum ConnectionRole {
+pub enum ConnectionRole {
     /// The connection has carried Produce requests.
     Producer,
     /// The connection has carried the Fetch requests of a consumer.
@@ -175,43 +172,44 @@ pub(crate) enum ConnectionRole {
 
 /// Identifies the connections that share a [`LatencyBreakdown`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct BreakdownKey {
-    pub(crate) client: ClientKey,
+pub struct BreakdownKey {
+    /// The client that has opened the connections.
+    pub client: ClientKey,
     /// The broker.
-    pub(crate) server: Endpoint,
+    pub server: Endpoint,
     /// The purpose of the connections.
-    pub(crate) role: ConnectionRole,
+    pub role: ConnectionRole,
 }
 
 /// The statistics of a client's connections to a broker, each from its first request to its last response.
 #[derive(Clone, Debug)]
-pub(crate) struct LatencyBreakdown {
+pub struct LatencyBreakdown {
     /// The messages that completed an exchange.
-    pub(crate) exchanges: Occurrences<PduRef>,
+    pub exchanges: Occurrences<PduRef>,
     /// The time spent in each phase.
-    pub(crate) phases: PhaseTimes,
+    pub phases: PhaseTimes,
     /// The round-trip time between client and broker; `None` until both have acknowledged data.
-    pub(crate) round_trip: Option<TimeDelta>,
+    pub round_trip: Option<TimeDelta>,
     /// Whether the client has got beyond bootstrapping.
-    pub(crate) has_worked: bool,
+    pub has_worked: bool,
     /// The TCP segments from the client.
-    pub(crate) sent: SegmentStats,
+    pub sent: SegmentStats,
     /// The TCP segments from the broker.
-    pub(crate) received: SegmentStats,
+    pub received: SegmentStats,
     /// The first retransmissions and zero windows.
-    pub(crate) stall_frames: StallFrames,
+    pub stall_frames: StallFrames,
     /// The Produce and Fetch requests of a producer or consumer. For the other roles, all requests.
-    pub(crate) load: RequestStats,
+    pub load: RequestStats,
     /// The counters that only apply to Fetch responses.
-    pub(crate) fetches: FetchCounters,
+    pub fetches: FetchCounters,
     /// The id of each follower that was the last to replicate some records, and the time spent waiting for it.
-    pub(crate) followers: SmallVec<[(i32, TimeDelta); 1]>,
+    pub followers: SmallVec<[(i32, TimeDelta); 1]>,
     /// The other requests that were queued for long behind a Fetch request, with their total queue time.
-    pub(crate) behind_fetch: Option<Box<TimedResponses>>,
+    pub behind_fetch: Option<Box<TimedResponses>>,
     /// The latest run of slow requests.
-    pub(crate) slow: Option<Box<SlowRequests>>,
+    pub slow: Option<Box<SlowRequests>>,
     /// The earlier runs that have lasted, longest first.
-    pub(crate) earlier_slow: Vec<SlowRequests>,
+    pub earlier_slow: Vec<SlowRequests>,
 }
 
 impl LatencyBreakdown {
@@ -291,10 +289,11 @@ impl LatencyBreakdown {
 
 /// A series of responses, and the sum of a duration that was measured for each.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TimedResponses {
-    pub(crate) responses: Occurrences<PduRef>,
+pub struct TimedResponses {
+    /// The number of responses, with the first and the last one.
+    pub responses: Occurrences<PduRef>,
     /// The sum of the durations.
-    pub(crate) total: TimeDelta,
+    pub total: TimeDelta,
 }
 
 impl TimedResponses {
@@ -315,30 +314,30 @@ impl TimedResponses {
 
 /// Counters and times for a set of requests.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RequestStats {
+pub struct RequestStats {
     /// The number of requests.
-    pub(crate) requests: u32,
+    pub requests: u32,
     /// The number of records that were produced or fetched.
-    pub(crate) records: u64,
+    pub records: u64,
     /// The number of requests whose queue time and service time are known.
-    pub(crate) timed: u32,
+    pub timed: u32,
     /// The sum of the queue times.
-    pub(crate) queue: TimeDelta,
+    pub queue: TimeDelta,
     /// The number of requests that were queued for at least [`NOTICEABLE_DELAY`](crate::thresholds::NOTICEABLE_DELAY).
-    pub(crate) queued: u32,
+    pub queued: u32,
     /// The sum of the service times.
-    pub(crate) service: TimeDelta,
+    pub service: TimeDelta,
     /// The longest service time.
-    pub(crate) longest: TimeDelta,
+    pub longest: TimeDelta,
     /// The response with that service time.
-    pub(crate) slowest: Option<PduRef>,
+    pub slowest: Option<PduRef>,
     /// The number of requests that shared a TCP segment with the previous request.
-    pub(crate) coalesced: u32,
+    pub coalesced: u32,
 }
 
 impl RequestStats {
     /// Divides `sum` by the number of timed requests. Returns `None` if there are none.
-    pub(crate) fn mean(&self, sum: TimeDelta) -> Option<TimeDelta> {
+    pub fn mean(&self, sum: TimeDelta) -> Option<TimeDelta> {
         if self.timed == 0 {
             return None;
         }
@@ -348,58 +347,59 @@ impl RequestStats {
 
 /// Counters for the Fetch responses to a consumer.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct FetchCounters {
+pub struct FetchCounters {
     /// The number of responses after which more records were waiting.
-    pub(crate) with_backlog: u32,
+    pub with_backlog: u32,
     /// The size of the records in those responses, in bytes.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
     /// The size limits in the request of the last such response.
-    pub(crate) limits: FetchLimits,
+    pub limits: FetchLimits,
     /// The number of responses with neither records nor errors.
-    pub(crate) empty: u32,
+    pub empty: u32,
     /// The number of long pauses of the client while records were waiting.
-    pub(crate) pauses: u32,
+    pub pauses: u32,
     /// The longest of those pauses, and the response to the request that has ended it.
-    pub(crate) longest_pause: Option<(TimeDelta, PduRef)>,
+    pub longest_pause: Option<(TimeDelta, PduRef)>,
     /// The number of pauses that took about one second, which is librdkafka's backoff.
-    pub(crate) backoffs: u32,
+    pub backoffs: u32,
     /// The number of responses with records that the broker held for seconds because of `fetch.min.bytes`.
-    pub(crate) held_back: u32,
+    pub held_back: u32,
     /// The `fetch.max.wait.ms` of the last response that was held.
-    pub(crate) held_max_wait: TimeDelta,
+    pub held_max_wait: TimeDelta,
     /// The `fetch.min.bytes` of the last response that was held.
-    pub(crate) held_min_bytes: u32,
+    pub held_min_bytes: u32,
 }
 
 /// A run of requests that each took at least [`SlowRequests::THRESHOLD`], without long pauses between them.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SlowRequests {
-    pub(crate) responses: Occurrences<PduRef>,
+pub struct SlowRequests {
+    /// The number of responses, with the first and the last one.
+    pub responses: Occurrences<PduRef>,
     /// The time of the first byte of the first request.
-    pub(crate) began: Timestamp,
+    pub began: Timestamp,
     /// The number of all exchanges of the breakdown before the first slow one.
     exchanges_before_first: u32,
     /// The number of all exchanges of the breakdown up to and including the last slow one.
     exchanges_until_last: u32,
     /// The latency of the slowest request.
-    pub(crate) longest: TimeDelta,
+    pub longest: TimeDelta,
     /// The API key of the slowest request.
-    pub(crate) longest_api: i16,
+    pub longest_api: i16,
     /// The response to the slowest request.
-    pub(crate) slowest: PduRef,
+    pub slowest: PduRef,
     /// The time of the slow requests, each from its first byte to the end of its response.
-    pub(crate) phases: PhaseTimes,
+    pub phases: PhaseTimes,
 }
 
 impl SlowRequests {
     /// The latency from which a request is slow. Waits that the client has asked for do not count.
-    pub(crate) const THRESHOLD: TimeDelta = TimeDelta::from_secs(1);
+    pub const THRESHOLD: TimeDelta = TimeDelta::from_secs(1);
     /// A run ends after this time without a slow request.
     pub(crate) const MAX_GAP: TimeDelta = TimeDelta::from_secs(10);
 
     /// Whether the run is more than a slow start or a hiccup: several requests, over seconds, and at least a fifth of
     /// all requests in that time.
-    pub(crate) fn is_sustained(&self) -> bool {
+    pub fn is_sustained(&self) -> bool {
         let slow_count = self.responses.count;
         slow_count >= 3
             && self.responses.duration() >= TimeDelta::from_secs(3)

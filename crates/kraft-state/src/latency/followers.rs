@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use crate::util::time::Timestamp;
+use kraft_protocol::util::Timestamp;
 
 /// The number of acknowledgments that are kept per leader. Only those during the service time of one request matter.
 const MAX_ACKS: usize = 512;
@@ -38,7 +38,7 @@ pub(crate) struct SlowestFollower {
 
 /// The most recent acknowledgments to one leader, oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct FollowerAcks(VecDeque<FollowerAck>);
+pub struct FollowerAcks(VecDeque<FollowerAck>);
 
 impl FollowerAcks {
     /// Adds the newest acknowledgement, and evicts the oldest if there are too many.

@@ -7,19 +7,16 @@ pub(crate) mod breakdown;
 pub(crate) mod followers;
 pub(crate) mod patterns;
 pub(crate) mod tracker;
-pub(crate) mod update_latency;
+pub mod update_latency;
+
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, PduId, SearchCursor, TimeDelta};
 
 use self::breakdown::{BreakdownKey, EncryptedBreakdown, LatencyBreakdown};
 use self::followers::FollowerAcks;
 use self::patterns::ClientPatterns;
 use self::tracker::Timing;
-use crate::facts::client::ClientKey;
-use crate::net::tcp_timing::RttEstimator;
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::cursor::SearchCursor;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::PduId;
-use crate::util::time::TimeDelta;
+use crate::facts::ClientKey;
+use crate::net::RttEstimator;
 
 /// The maximum number of breakdowns that are stored, of clients with patterns, and of pairs of hosts.
 const MAX_BREAKDOWNS: usize = 100_000;
@@ -28,23 +25,23 @@ const MAX_LEADERS: usize = 200;
 
 /// All latency measurements of a capture.
 #[derive(Debug, Default)]
-pub(crate) struct LatencyState {
+pub struct LatencyState {
     /// Whether nobody reads the measurements, so that they need not be taken. Only reports, statistics and the fields
     /// for queue time and service time read them.
-    pub(crate) is_skipped: bool,
+    pub is_skipped: bool,
     /// The latency breakdown for each client, broker and connection role.
-    pub(crate) breakdowns: BoundedMap<BreakdownKey, LatencyBreakdown, MAX_BREAKDOWNS>,
+    pub breakdowns: BoundedMap<BreakdownKey, LatencyBreakdown, MAX_BREAKDOWNS>,
     /// The breakdown of the connections that cannot be decrypted, for each client host and server.
-    pub(crate) encrypted: BoundedMap<(Name, Endpoint), EncryptedBreakdown, MAX_BREAKDOWNS>,
+    pub encrypted: BoundedMap<(Name, Endpoint), EncryptedBreakdown, MAX_BREAKDOWNS>,
     /// The request patterns of each client.
-    pub(crate) patterns: BoundedMap<ClientKey, ClientPatterns, MAX_BREAKDOWNS>,
+    pub patterns: BoundedMap<ClientKey, ClientPatterns, MAX_BREAKDOWNS>,
     /// The round-trip time from the capture point to the first host, measured on all its connections to the second.
     /// One connection is not enough: a client that only fetches hardly ever sends an immediate ACK.
     pub(crate) delays: Cache<(Name, Name), RttEstimator, MAX_BREAKDOWNS>,
     /// The follower acknowledgments to each leader. The key is the host, because clients may use another port.
-    pub(crate) follower_acks: Cache<Name, FollowerAcks, MAX_LEADERS>,
+    pub follower_acks: Cache<Name, FollowerAcks, MAX_LEADERS>,
     /// The timing of each exchange.
-    pub(crate) timings: Timings,
+    pub timings: Timings,
 }
 
 /// A duration in whole microseconds, which takes half the memory of a [`TimeDelta`].
@@ -81,7 +78,7 @@ struct StoredTiming {
 
 /// The timings of all exchanges, by response. The first pass stores them, so that later passes can show them.
 #[derive(Debug, Default)]
-pub(crate) struct Timings {
+pub struct Timings {
     /// The timings in capture order.
     entries: Vec<StoredTiming>,
     /// The position at which the last search in `entries` ended.
@@ -105,7 +102,7 @@ impl Timings {
     /// The timing of the exchange that `response` completes, to the microsecond.
     ///
     /// Returns `None` if none was stored, or if the request or its long poll took more than about an hour.
-    pub(crate) fn get(&self, response: PduId) -> Option<Timing> {
+    pub fn get(&self, response: PduId) -> Option<Timing> {
         let index = self
             .cursor
             .partition_point(&self.entries, |entry| entry.response < response);

@@ -3,19 +3,19 @@
 //! One connection does not show them: a producer that waits for each record alternates between its brokers, and offset
 //! commits use a connection of their own.
 
+use kraft_protocol::util::{PduRef, TimeDelta, Timestamp};
+
 use super::breakdown::TimedResponses;
-use crate::state::occurrences::Occurrences;
+use crate::occurrences::Occurrences;
 use crate::thresholds::{IMMEDIATE_SEND, MIN_LINGER};
-use crate::util::pdu::PduRef;
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// A number of requests, and the sum of a duration that was measured for each.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct TimeSum {
+pub struct TimeSum {
     /// The number of requests.
-    pub(crate) count: u32,
+    pub count: u32,
     /// The sum of the durations.
-    pub(crate) time: TimeDelta,
+    pub time: TimeDelta,
 }
 
 impl TimeSum {
@@ -26,20 +26,20 @@ impl TimeSum {
     }
 
     /// The mean duration.
-    pub(crate) fn mean(&self) -> TimeDelta {
+    pub fn mean(&self) -> TimeDelta {
         self.time / self.count.into()
     }
 }
 
 /// The request patterns of one client.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ClientPatterns {
+pub struct ClientPatterns {
     /// The pattern of the Produce requests.
-    pub(crate) produce: Option<Box<ProducePattern>>,
+    pub produce: Option<Box<ProducePattern>>,
     /// The pattern of the offset commits.
-    pub(crate) commits: Option<Box<CommitPattern>>,
+    pub commits: Option<Box<CommitPattern>>,
     /// The successful Metadata responses, with the total latency of all but the first.
-    pub(crate) metadata: Option<Box<TimedResponses>>,
+    pub metadata: Option<Box<TimedResponses>>,
 }
 
 impl ClientPatterns {
@@ -103,27 +103,28 @@ pub(crate) struct ProduceSample {
 
 /// The pattern of a client's successful Produce requests.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ProducePattern {
-    pub(crate) responses: Occurrences<PduRef>,
+pub struct ProducePattern {
+    /// The number of responses, with the first and the last one.
+    pub responses: Occurrences<PduRef>,
     /// The number of produced records.
-    pub(crate) records: u64,
+    pub records: u64,
     /// The number of requests that were sent before the previous response had arrived.
-    pub(crate) pipelined: u32,
+    pub pipelined: u32,
     /// The requests that were sent right after the previous response, each with the time from response to response.
-    pub(crate) synchronous: TimeSum,
+    pub synchronous: TimeSum,
     /// The requests whose first record was created right after the previous response but sent much later
     /// (`linger.ms`), each with that delay.
-    pub(crate) lingering: TimeSum,
+    pub lingering: TimeSum,
     /// The shortest delay in `lingering`. A timer causes the same delay each time.
-    pub(crate) shortest_linger: Option<TimeDelta>,
+    pub shortest_linger: Option<TimeDelta>,
     /// The regularity of the requests.
-    pub(crate) cadence: SendCadence,
+    pub cadence: SendCadence,
     /// The round-trip time at the last request.
-    pub(crate) round_trip: Option<TimeDelta>,
+    pub round_trip: Option<TimeDelta>,
     /// The number of transactions that were ended since the first request.
-    pub(crate) transactions: u32,
+    pub transactions: u32,
     /// The total latency of all requests of the client since the first Produce request.
-    pub(crate) busy: TimeDelta,
+    pub busy: TimeDelta,
 }
 
 impl ProducePattern {
@@ -191,14 +192,14 @@ struct RequestSpacing {
 /// In the middle of a connection, both only send an ACK with their next request. But the first has constant pauses
 /// after responses, and the second has constant periods between requests.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct SendCadence {
+pub struct SendCadence {
     last: Option<RequestSpacing>,
     /// The sum of the changes in the pause from request to request.
     pause_jitter: TimeDelta,
     /// The sum of the changes in the period from request to request.
     period_jitter: TimeDelta,
     /// Whether the cadence has to decide, because the pauses consist mostly of an unreliable round-trip estimate.
-    pub(crate) is_needed: bool,
+    pub is_needed: bool,
 }
 
 impl SendCadence {
@@ -213,7 +214,7 @@ impl SendCadence {
     }
 
     /// Whether requests that seem to follow responses immediately may just as well follow a timer.
-    pub(crate) fn may_be_timer(&self) -> bool {
+    pub fn may_be_timer(&self) -> bool {
         self.is_needed && self.pause_jitter * 10 >= self.period_jitter * 9
     }
 }
@@ -234,12 +235,13 @@ pub(crate) struct CommitProgress {
 
 /// The pattern of a client's successful offset commits.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CommitPattern {
-    pub(crate) responses: Occurrences<PduRef>,
+pub struct CommitPattern {
+    /// The number of responses, with the first and the last one.
+    pub responses: Occurrences<PduRef>,
     /// The number of commits that advanced by exactly one record.
-    pub(crate) single_record: u32,
+    pub single_record: u32,
     /// The number of commits while more records were waiting.
-    pub(crate) with_backlog: u32,
+    pub with_backlog: u32,
     /// The total latency of all commits but the first.
-    pub(crate) busy: TimeDelta,
+    pub busy: TimeDelta,
 }

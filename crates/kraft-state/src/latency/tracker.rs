@@ -5,13 +5,13 @@
 
 use std::ops::Range;
 
+use kraft_protocol::util::{TimeDelta, Timestamp};
+
 use super::breakdown::{ConnectionRole, Phase, PhaseTimes};
 use super::followers::SlowestFollower;
 use super::patterns::CommitProgress;
-use crate::facts::fetch::FetchedPartition;
-use crate::net::recognize::Side;
-use crate::net::tcp_timing::{StallCause, TcpStall, TcpTiming};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::facts::FetchedPartition;
+use crate::net::{Side, StallCause, TcpStall, TcpTiming};
 
 /// The totals of a Fetch response to a consumer.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,11 +40,11 @@ impl FetchStats {
 
 /// The content of a response, as far as it affects the latency breakdown.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ResponseOutcome {
+pub struct ResponseOutcome {
     /// The throttle time in the response.
-    pub(crate) throttle: TimeDelta,
+    pub throttle: TimeDelta,
     /// Whether the response has an error.
-    pub(crate) has_error: bool,
+    pub has_error: bool,
     /// The totals of a Fetch response to a consumer.
     pub(crate) fetch: Option<FetchStats>,
     /// The progress of an offset commit.
@@ -55,16 +55,16 @@ pub(crate) struct ResponseOutcome {
 
 /// Attributes the time of one connection to phases, one exchange after the other.
 #[derive(Debug, Default)]
-pub(crate) struct LatencyTracker {
+pub struct LatencyTracker {
     /// The round-trip times and stalls that TCP shows.
-    pub(crate) wire: TcpTiming,
+    pub wire: TcpTiming,
     /// Whether the round-trip times were measured at the start of a connection. Otherwise, they may include the wait
     /// for the next message.
     pub(crate) is_delay_reliable: bool,
     /// The purpose of the connection.
     pub(crate) role: ConnectionRole,
     /// The end of the last response. All time up to here has been attributed.
-    pub(crate) accounted_until: Option<Timestamp>,
+    pub accounted_until: Option<Timestamp>,
     /// The last period in which the broker has held a request on purpose, or may have.
     last_hold: Range<Timestamp>,
     /// The API key of the last response.
@@ -76,16 +76,16 @@ pub(crate) struct LatencyTracker {
     /// The time of the last byte of the last request.
     pub(crate) last_request_at: Timestamp,
     /// The content of the response that is being processed.
-    pub(crate) outcome: ResponseOutcome,
+    pub outcome: ResponseOutcome,
 }
 
 /// The times at which a message passed the capture point.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct MessageTimes {
+pub struct MessageTimes {
     /// The time of the first byte.
-    pub(crate) first_byte: Timestamp,
+    pub first_byte: Timestamp,
     /// The time of the last byte.
-    pub(crate) last_byte: Timestamp,
+    pub last_byte: Timestamp,
 }
 
 /// The timestamps of a request and its response, and the phases that depend on their content.

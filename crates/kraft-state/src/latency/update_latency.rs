@@ -2,6 +2,10 @@
 
 use std::ops::Range;
 
+use kraft_protocol::decode::records::batch_headers;
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::util::{ConnectionId, FrameRef, PduRef, TimeDelta, Timestamp};
+
 use super::LatencyState;
 use super::breakdown::{
     BreakdownKey, ConnectionRole, EncryptedBreakdown, FetchCounters, LatencyBreakdown, PacketLoss, Phase, RequestStats,
@@ -10,22 +14,14 @@ use super::breakdown::{
 use super::followers::FollowerAck;
 use super::patterns::{ClientPatterns, ProduceSample, has_lingered};
 use super::tracker::{ExchangeLatency, ExchangeTimes, FetchStats, LatencyTracker, MessageTimes, ResponseOutcome};
-use crate::decode::records::batch_headers;
-use crate::facts::fetch::FetchConfig;
-use crate::facts::partitions::PartitionEntry;
-use crate::net::correlation::Exchange;
-use crate::net::recognize::Side;
-use crate::net::tcp::WindowScale;
-use crate::net::tcp_timing::{StallFrames, TimedSegment};
-use crate::schema::messages::*;
-use crate::state::State;
-use crate::state::connection::fetch::is_fetch_api;
-use crate::state::connection::usage::{is_regular_api, is_workload_api};
-use crate::state::connection::{Connection, PendingRequest};
-use crate::state::occurrences::Occurrences;
+use crate::State;
+use crate::connection::fetch::is_fetch_api;
+use crate::connection::usage::{is_regular_api, is_workload_api};
+use crate::connection::{Connection, PendingRequest};
+use crate::facts::{FetchConfig, PartitionEntry};
+use crate::net::{Exchange, Side, StallFrames, TimedSegment, WindowScale};
+use crate::occurrences::Occurrences;
 use crate::thresholds::{BUSY_PAUSE, NOTICEABLE_DELAY};
-use crate::util::pdu::{ConnectionId, FrameRef, PduRef};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The APIs whose service time includes replication, because the coordinator writes them to an internal topic.
 const REPLICATED_APIS: [i16; 6] = [
@@ -38,7 +34,7 @@ const REPLICATED_APIS: [i16; 6] = [
 ];
 
 /// Applies the TCP header of a segment, before the messages in the segment are read.
-pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &mut State) {
+pub fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &mut State) {
     let (connection, latency) = state.connection_and_latency_mut(id);
     let sender = segment.sender as usize;
     let receiver = segment.sender.other() as usize;
@@ -64,7 +60,7 @@ pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &m
 }
 
 /// Records a complete request with the API key `api`. Returns whether it shared a segment with the previous request.
-pub(crate) fn on_request(api: i16, times: MessageTimes, connection: &mut Connection) -> bool {
+pub fn on_request(api: i16, times: MessageTimes, connection: &mut Connection) -> bool {
     // Before its first regular request, an application may be mistaken for a node because of its client id.
     let is_node = connection.is_from_node() && is_regular_api(api);
     let tracker = &mut connection.latency;
@@ -86,7 +82,7 @@ pub(crate) fn on_request(api: i16, times: MessageTimes, connection: &mut Connect
 /// Records the offsets that a Fetch request acknowledges, if a follower has sent it.
 ///
 /// The connection must still have the fetch offsets of the previous request.
-pub(crate) fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId, now: Timestamp, state: &mut State) {
+pub fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId, now: Timestamp, state: &mut State) {
     if state.latency.is_skipped {
         return;
     }
@@ -113,7 +109,7 @@ pub(crate) fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId,
 }
 
 /// Stores the totals of a Fetch response in its outcome, if a follower gets it. So a follower that is behind is not idle.
-pub(crate) fn on_follower_response(partitions: &[PartitionEntry], id: ConnectionId, state: &mut State) {
+pub fn on_follower_response(partitions: &[PartitionEntry], id: ConnectionId, state: &mut State) {
     if state.latency.is_skipped {
         return;
     }
@@ -137,12 +133,7 @@ pub(crate) fn on_follower_response(partitions: &[PartitionEntry], id: Connection
 }
 
 /// Finds the follower that a Produce request with `acks=all` had to wait for, and stores it in the response's outcome.
-pub(crate) fn find_slowest_follower(
-    partitions: &[PartitionEntry],
-    id: ConnectionId,
-    sent_at: Timestamp,
-    state: &mut State,
-) {
+pub fn find_slowest_follower(partitions: &[PartitionEntry], id: ConnectionId, sent_at: Timestamp, state: &mut State) {
     /// The number of partitions that are checked. A request has either a few large partitions, or many similar ones.
     const MAX_PARTITIONS: usize = 16;
 
@@ -170,7 +161,7 @@ pub(crate) fn find_slowest_follower(
 ///
 /// `last_pdu` is the response, whose first byte came at `response_start`. For a request that gets no response,
 /// `last_pdu` is the request itself and `response_start` is `None`.
-pub(crate) fn on_exchange_end(
+pub fn on_exchange_end(
     exchange: &Exchange<PendingRequest>,
     response_start: Option<Timestamp>,
     id: ConnectionId,
@@ -234,7 +225,7 @@ pub(crate) fn on_exchange_end(
 }
 
 /// Adds the time up to a response whose request was not captured.
-pub(crate) fn on_unmatched_response(id: ConnectionId, client_side: Side, response: PduRef, state: &mut State) {
+pub fn on_unmatched_response(id: ConnectionId, client_side: Side, response: PduRef, state: &mut State) {
     let (connection, latency) = state.connection_and_latency_mut(id);
     let phases = connection
         .latency
@@ -252,7 +243,7 @@ pub(crate) fn on_unmatched_response(id: ConnectionId, client_side: Side, respons
 }
 
 /// Adds the time up to a response that cannot be decrypted.
-pub(crate) fn on_encrypted_response(id: ConnectionId, client_side: Side, at: FrameRef, state: &mut State) {
+pub fn on_encrypted_response(id: ConnectionId, client_side: Side, at: FrameRef, state: &mut State) {
     if state.latency.is_skipped {
         return;
     }

@@ -61,7 +61,7 @@ impl Certificate {
     }
 
     /// Whether one of the names matches `host`. A leading `*` stands for exactly one label (RFC 6125).
-    pub(crate) fn matches_host(&self, host: &str) -> bool {
+    pub fn matches_host(&self, host: &str) -> bool {
         self.names.iter().any(|name| match name.strip_prefix("*.") {
             Some(domain) => host
                 .split_once('.')

@@ -3,36 +3,36 @@
 //! Many conclusions rest on silence: no heartbeat for 9 s, no response for 35 s. They only hold if the capture was
 //! recording all the time, with one clock that ran forward.
 
+use kraft_protocol::util::{FrameRef, TimeDelta, Timestamp};
+
 use super::recognize::Side;
 use super::streams::Duplicate;
-use crate::util::pdu::FrameRef;
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// A frame may be this much older than an earlier frame without any step of the clock. With several interfaces, dumpcap
 /// writes the packets of each in batches of about 250 ms.
-pub(crate) const MAX_DISORDER: TimeDelta = TimeDelta::from_secs(1);
+pub const MAX_DISORDER: TimeDelta = TimeDelta::from_secs(1);
 
 /// A smaller offset between two clocks is not reported: NTP leaves as much, and a packet may take as long.
 const MIN_OFFSET: TimeDelta = TimeDelta::from_millis(10);
 
 /// The steps back of the clock.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct StepsBack {
+pub struct StepsBack {
     /// The number of steps.
-    pub(crate) count: u64,
+    pub count: u64,
     /// The frame after the first step.
-    pub(crate) frame: u32,
+    pub frame: u32,
     /// The size of the first step.
-    pub(crate) size: TimeDelta,
+    pub size: TimeDelta,
 }
 
 /// Follows the timestamps of the frames.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct CaptureClock {
+pub struct CaptureClock {
     /// The latest timestamp since the last step back. `None` before the first frame.
     latest: Option<Timestamp>,
     /// `None` if the clock has never stepped back.
-    pub(crate) steps_back: Option<StepsBack>,
+    pub steps_back: Option<StepsBack>,
     /// For each sending [`Side`], the shortest delay of a duplicate that may come from another clock.
     duplicate_delays: [Option<TimeDelta>; 2],
     /// How many of those duplicates were captured after their own acknowledgment.
@@ -43,7 +43,7 @@ pub(crate) struct CaptureClock {
 
 impl CaptureClock {
     /// Processes the timestamp of a frame.
-    pub(crate) fn tick(&mut self, at: FrameRef) {
+    pub fn tick(&mut self, at: FrameRef) {
         let latest = self.latest.unwrap_or(at.time);
         let size = latest - at.time;
         if size <= MAX_DISORDER {
@@ -61,12 +61,12 @@ impl CaptureClock {
     }
 
     /// The time that the capture has reached. Returns `None` before the first frame.
-    pub(crate) const fn now(&self) -> Option<Timestamp> {
+    pub const fn now(&self) -> Option<Timestamp> {
         self.latest
     }
 
     /// Records that nothing was recorded for some time between two frames, for example because a file is missing.
-    pub(crate) fn on_interruption(&mut self, before: FrameRef, after: FrameRef) {
+    pub fn on_interruption(&mut self, before: FrameRef, after: FrameRef) {
         // Each connection shows the same interruption when it sends its next segment.
         if !self.is_interrupted_since(before.frame) {
             self.resumed_at = Some(after);
@@ -79,13 +79,13 @@ impl CaptureClock {
     }
 
     /// Whether the capture was interrupted after this frame. If so, nothing follows from the silence since the frame.
-    pub(crate) fn is_interrupted_since(&self, frame: u32) -> bool {
+    pub fn is_interrupted_since(&self, frame: u32) -> bool {
         self.resumed_at.is_some_and(|resumed_at| frame < resumed_at.frame)
     }
 
     /// The time from `since` to `now`, as far as the capture has covered it without an interruption. If two clocks
     /// differ, the two times may come from different ones, so their offset does not count.
-    pub(crate) fn observed_time(&self, since: Timestamp, now: Timestamp) -> TimeDelta {
+    pub fn observed_time(&self, since: Timestamp, now: Timestamp) -> TimeDelta {
         let start = self.resumed_at.map_or(since, |resumed_at| resumed_at.time.max(since));
         let elapsed = now - start;
         match self.offset() {
@@ -95,7 +95,7 @@ impl CaptureClock {
     }
 
     /// Processes a segment from `sender` that was captured before.
-    pub(crate) fn on_duplicate(&mut self, sender: Side, duplicate: Duplicate) {
+    pub fn on_duplicate(&mut self, sender: Side, duplicate: Duplicate) {
         if duplicate.delay < MIN_OFFSET {
             return;
         }
@@ -107,7 +107,7 @@ impl CaptureClock {
     }
 
     /// How far the clocks of two capture points are apart. Returns `None` unless duplicates prove that they differ.
-    pub(crate) fn offset(&self) -> Option<TimeDelta> {
+    pub fn offset(&self) -> Option<TimeDelta> {
         // A network may also duplicate a packet now and then, and delay the duplicate.
         const MIN_PROOFS: u32 = 2;
 

@@ -5,20 +5,19 @@
 
 use std::collections::BTreeMap;
 
-use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
-use crate::util::pdu::PduId;
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_protocol::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
+use kraft_protocol::util::{PduId, TimeDelta, Timestamp};
 
 /// The first bytes of a correlation id, from a response that ends inside the id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct CorrelationIdPrefix {
+pub struct CorrelationIdPrefix {
     bytes: [u8; 3],
     len: u8,
 }
 
 impl CorrelationIdPrefix {
     /// Stores up to three bytes. With four or more the id is complete, and the prefix is empty.
-    pub(crate) fn new(bytes: &[u8]) -> CorrelationIdPrefix {
+    pub fn new(bytes: &[u8]) -> CorrelationIdPrefix {
         let mut prefix = CorrelationIdPrefix::default();
         if let Some(destination) = prefix.bytes.get_mut(..bytes.len()) {
             destination.copy_from_slice(bytes);
@@ -36,29 +35,29 @@ impl CorrelationIdPrefix {
 
 /// A request and the data that is needed to interpret its response.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Exchange<F> {
+pub struct Exchange<F> {
     /// The PDU of the request.
-    pub(crate) request: PduId,
+    pub request: PduId,
     /// The API key and version.
-    pub(crate) api: (i16, i16),
+    pub api: (i16, i16),
     /// When the request was sent.
-    pub(crate) sent_at: Timestamp,
+    pub sent_at: Timestamp,
     /// The size of the request in bytes.
-    pub(crate) length: u32,
+    pub length: u32,
     /// The content of the request, as far as the response does not repeat it.
-    pub(crate) fact: F,
+    pub fact: F,
 }
 
 impl<F> Exchange<F> {
     /// Whether the group coordinator delays the response until all members have joined (JoinGroup, SyncGroup).
-    pub(crate) fn waits_for_group(&self) -> bool {
+    pub fn waits_for_group(&self) -> bool {
         let (key, _) = self.api;
         api_waits_for_group(key)
     }
 }
 
 /// Whether a request with this API key waits for the other members of its group.
-pub(crate) fn api_waits_for_group(key: i16) -> bool {
+pub fn api_waits_for_group(key: i16) -> bool {
     key == JOIN_GROUP_REQUEST.key || key == SYNC_GROUP_REQUEST.key
 }
 
@@ -74,7 +73,7 @@ struct LastResponse {
 
 /// The requests on one connection that have no response yet.
 #[derive(Debug)]
-pub(crate) struct InFlightRequests<F> {
+pub struct InFlightRequests<F> {
     /// Sorted by correlation id, then in capture order. The values are boxed, because a node has room for eleven, and
     /// most connections have one.
     pending: BTreeMap<(i32, PduId), Box<Exchange<F>>>,
@@ -95,7 +94,7 @@ impl<F> Default for InFlightRequests<F> {
 
 impl<F: Default> InFlightRequests<F> {
     /// Adds a request that expects a response.
-    pub(crate) fn add_request(&mut self, correlation_id: i32, exchange: Exchange<F>) {
+    pub fn add_request(&mut self, correlation_id: i32, exchange: Exchange<F>) {
         let mut stored = self.spare.take().unwrap_or_default();
         *stored = exchange;
         self.pending.insert((correlation_id, stored.request), stored);
@@ -108,7 +107,7 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// Whether a request with this correlation id is pending.
-    pub(crate) fn contains(&self, correlation_id: i32) -> bool {
+    pub fn contains(&self, correlation_id: i32) -> bool {
         self.first_with_id(correlation_id).is_some()
     }
 
@@ -119,17 +118,12 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// The oldest pending request with this correlation id.
-    pub(crate) fn first_with_id(&self, correlation_id: i32) -> Option<PduId> {
+    pub fn first_with_id(&self, correlation_id: i32) -> Option<PduId> {
         self.with_id(correlation_id, PduId(0)).next()
     }
 
     /// Removes and returns the request that a response belongs to. Returns `None` if no pending request has its id.
-    pub(crate) fn match_response(
-        &mut self,
-        correlation_id: i32,
-        response: PduId,
-        time: Timestamp,
-    ) -> Option<Exchange<F>> {
+    pub fn match_response(&mut self, correlation_id: i32, response: PduId, time: Timestamp) -> Option<Exchange<F>> {
         let newest_request = self.last_response.map_or(PduId(0), |last| last.newest_request);
         let mut stored = self.remove_request(correlation_id, newest_request)?;
         let exchange = std::mem::take(&mut *stored);
@@ -162,7 +156,7 @@ impl<F: Default> InFlightRequests<F> {
 
     /// The request of a response that ends inside its correlation id. Returns `None` unless exactly one request is
     /// pending and its id starts with `prefix`. The request stays pending, because the complete response may follow.
-    pub(crate) fn match_partial_response(&self, prefix: CorrelationIdPrefix) -> Option<PduId> {
+    pub fn match_partial_response(&self, prefix: CorrelationIdPrefix) -> Option<PduId> {
         let (&(correlation_id, request), _) = self.pending.first_key_value()?;
         if self.len() == 1 && prefix.matches(correlation_id) {
             Some(request)
@@ -173,7 +167,7 @@ impl<F: Default> InFlightRequests<F> {
 
     /// The request that the server has to respond to next, given that clients count correlation ids upwards. Returns
     /// `None` if no request is pending, apart from skipped ones and those with a repeated id.
-    pub(crate) fn next_expected(&self) -> Option<&Exchange<F>> {
+    pub fn next_expected(&self) -> Option<&Exchange<F>> {
         let Some(last) = self.last_response else {
             return self.first();
         };
@@ -198,7 +192,7 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// The time from the last response to the request of `exchange`. Zero if there was no response before it.
-    pub(crate) fn idle_time_before(&self, exchange: &Exchange<F>) -> TimeDelta {
+    pub fn idle_time_before(&self, exchange: &Exchange<F>) -> TimeDelta {
         match self.last_response {
             Some(last) => (exchange.sent_at - last.time).max(TimeDelta::ZERO),
             None => TimeDelta::ZERO,
@@ -206,17 +200,17 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// The pending request with the lowest correlation id. Clients count upwards, so it is usually the oldest one.
-    pub(crate) fn first(&self) -> Option<&Exchange<F>> {
+    pub fn first(&self) -> Option<&Exchange<F>> {
         self.pending.values().next().map(Box::as_ref)
     }
 
     /// The correlation id of the last response that matched a request, if there was one.
-    pub(crate) fn last_correlation_id(&self) -> Option<i32> {
+    pub fn last_correlation_id(&self) -> Option<i32> {
         self.last_response.map(|last| last.correlation_id)
     }
 
     /// Whether any response has matched a request.
-    pub(crate) fn has_seen_response(&self) -> bool {
+    pub fn has_seen_response(&self) -> bool {
         self.last_response.is_some()
     }
 
@@ -226,7 +220,7 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// Whether no request is pending.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.pending.is_empty()
     }
 
@@ -265,8 +259,9 @@ impl<F: Default> InFlightRequests<F> {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::schema::messages::PRODUCE_REQUEST;
+
     use super::*;
-    use crate::schema::messages::PRODUCE_REQUEST;
 
     struct Matches {
         /// For each response, the index of its request.

@@ -19,13 +19,13 @@ pub enum DecryptionFailure {
 
 /// The part of a connection that could not be decrypted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct DecryptionOutcome {
+pub struct DecryptionOutcome {
     /// Set while a direction has encrypted records, and no key. Those may all belong to the handshake.
-    pub(crate) failure: Option<DecryptionFailure>,
+    pub failure: Option<DecryptionFailure>,
     /// The number of whole records that could not be opened, and are known to follow the handshake.
-    pub(crate) failed_records: u32,
+    pub failed_records: u32,
     /// Whether plaintext was skipped, because the connection was not recognized as Kafka by then.
-    pub(crate) has_skipped: bool,
+    pub has_skipped: bool,
 }
 
 /// The number of a cipher suite in IANA's registry.
@@ -39,7 +39,7 @@ impl CipherSuite {
     }
 
     /// The name of a common suite that is not supported, or else the number in hex.
-    pub(crate) fn name(self) -> String {
+    pub fn name(self) -> String {
         let name = match self.0 {
             0x002f => "TLS_RSA_WITH_AES_128_CBC_SHA",
             0x0033 => "TLS_DHE_RSA_WITH_AES_128_CBC_SHA",

@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
+use kraft_protocol::util::{Cache, TimeDelta, Timestamp};
+
 use super::relay::MessageHash;
-use crate::util::bounded::Cache;
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The length of the DNS header in bytes.
 const HEADER_LENGTH: usize = 12;
@@ -23,7 +23,7 @@ const TYPE_AAAA: [u8; 2] = [0, 28];
 
 /// The meaning of a DNS message for its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum DnsKind {
+pub enum DnsKind {
     /// The message is a query.
     Query,
     /// The name has an address.
@@ -40,16 +40,16 @@ pub(crate) enum DnsKind {
 
 /// An address query, or its response.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct DnsMessage {
+pub struct DnsMessage {
     /// The queried name, in lower case.
-    pub(crate) name: Vec<u8>,
+    pub name: Vec<u8>,
     /// The meaning of the message.
-    pub(crate) kind: DnsKind,
+    pub kind: DnsKind,
 }
 
 impl DnsMessage {
     /// Parses an A or AAAA query or its response. Returns `None` for other messages, and if the question is cut off.
-    pub(crate) fn parse(message: &[u8]) -> Option<DnsMessage> {
+    pub fn parse(message: &[u8]) -> Option<DnsMessage> {
         let (header, mut rest) = message.split_first_chunk::<HEADER_LENGTH>()?;
         let mut name = Vec::new();
         loop {
@@ -95,14 +95,14 @@ pub(crate) fn without_search_domains(name: &[u8]) -> impl Iterator<Item = &[u8]>
 
 /// The DNS messages that were captured last.
 #[derive(Debug, Default)]
-pub(crate) struct RecentDnsMessages {
+pub struct RecentDnsMessages {
     /// When each message was sent to each host.
     times: Cache<(MessageHash, IpAddr), Timestamp, 256>,
 }
 
 impl RecentDnsMessages {
     /// Records a message to `receiver`. Returns whether the same packet was just captured on another interface.
-    pub(crate) fn is_duplicate(&mut self, message: &[u8], receiver: IpAddr, time: Timestamp) -> bool {
+    pub fn is_duplicate(&mut self, message: &[u8], receiver: IpAddr, time: Timestamp) -> bool {
         /// A new query has another id, and a resolver waits much longer than this before it repeats one.
         const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(10);
 

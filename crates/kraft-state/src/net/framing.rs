@@ -7,19 +7,20 @@
 //! Without a known boundary, a size prefix is only a *candidate*. The host then reassembles one segment at a time, and a
 //! message that starts with a later segment replaces the candidate. So a wrong size does not swallow what follows.
 
+use kraft_protocol::util::Direction;
+
 use super::recognize::{
     CORRELATION_ID_LENGTH, HEADER_TO_CLIENT_ID, RequestLikelihood, api_key_and_version, client_id_likelihood,
     find_produce, is_kerberos_token, is_valid_so_far, request_likelihood, size_prefix_offsets, starts_with_produce,
 };
 use super::sequence::{SeqRange, seq_distance};
-use crate::util::pdu::Direction;
 
 /// The default of Kafka's `socket.request.max.bytes`. A larger size prefix is implausible, unless the user raises the
 /// limit.
-pub(crate) const MAX_SIZE: u32 = 100 << 20;
+pub const MAX_SIZE: u32 = 100 << 20;
 
 /// The length in bytes of the size prefix that starts every PDU.
-pub(crate) const SIZE_PREFIX_LENGTH: u32 = 4;
+pub const SIZE_PREFIX_LENGTH: u32 = 4;
 
 /// The largest API key and version that a client's first request can have, with a margin for newer releases. Many
 /// protocols start with a length as Kafka does, but differ in the bytes after it.
@@ -61,7 +62,7 @@ impl<'a> Segment<'a> {
 
     /// The part of the segment from `offset` on, which may be empty. Returns `None` if the byte at `offset` was sent
     /// but not captured.
-    pub(crate) fn slice_from(&self, offset: u32) -> Option<Segment<'a>> {
+    pub fn slice_from(&self, offset: u32) -> Option<Segment<'a>> {
         let captured = self.captured.get(offset as usize..)?;
         if captured.is_empty() && offset != self.length {
             return None;
@@ -146,7 +147,7 @@ impl<'a> Segment<'a> {
 
 /// The length of a PDU or of a TLS record, as far as its first bytes show it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PduLength {
+pub enum PduLength {
     /// The length in bytes, including the header.
     Known(u32),
     /// The header continues in the next segment.
@@ -159,7 +160,7 @@ pub(crate) enum PduLength {
 ///
 /// If the size prefix is implausible, the rest of the segment counts as one PDU, so that reassembly does not wait for
 /// more. The decoder then reports the invalid size. `pdu_length` in `shim.c` does the same for Wireshark.
-pub(crate) fn pdu_length(segment: &Segment) -> PduLength {
+pub fn pdu_length(segment: &Segment) -> PduLength {
     match segment.size_prefix_at(0) {
         Some(size) if size <= segment.max_size => PduLength::Known(size.saturating_add(SIZE_PREFIX_LENGTH)),
         Some(_) => PduLength::Known(segment.length),
@@ -169,7 +170,7 @@ pub(crate) fn pdu_length(segment: &Segment) -> PduLength {
 
 /// Whether a size prefix may be followed by an API key and a version here. This check is cheap, and excludes nearly all
 /// traffic of other protocols.
-pub(crate) fn may_start_request(bytes: &[u8]) -> bool {
+pub fn may_start_request(bytes: &[u8]) -> bool {
     let [_, _, _, _, 0, key, 0, version, ..] = *bytes else {
         return false;
     };
@@ -201,7 +202,7 @@ pub enum ForeignProtocol {
 
 /// Detects the protocols that Kafka clients run into when they are misconfigured. Their first bytes are never a
 /// plausible size prefix. Returns `None` for anything else.
-pub(crate) fn detect_foreign_protocol(bytes: &[u8]) -> Option<ForeignProtocol> {
+pub fn detect_foreign_protocol(bytes: &[u8]) -> Option<ForeignProtocol> {
     match bytes {
         // Content type 20 to 23, major version 3 (RFC 8446, section 5.1).
         [20..=23, 3, ..] => Some(ForeignProtocol::Tls),
@@ -212,7 +213,7 @@ pub(crate) fn detect_foreign_protocol(bytes: &[u8]) -> Option<ForeignProtocol> {
 }
 
 /// Whether `bytes` start with an HTTP request, or with the preface of HTTP/2. As a size prefix, each would exceed 1 GB.
-pub(crate) fn starts_with_http_request(bytes: &[u8]) -> bool {
+pub fn starts_with_http_request(bytes: &[u8]) -> bool {
     const STARTS: [&str; 8] = [
         "GET /", "POST /", "PUT /", "HEAD /", "DELETE /", "PATCH /", "OPTIONS ", "PRI * ",
     ];
@@ -262,16 +263,16 @@ impl TrailingPdu {
 
 /// How much of an incomplete PDU has been sent.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PduProgress {
+pub struct PduProgress {
     /// The length of the whole PDU in bytes.
-    pub(crate) size: u32,
+    pub size: u32,
     /// The number of its bytes that were sent.
-    pub(crate) sent: u32,
+    pub sent: u32,
 }
 
 /// Tracks the PDU boundaries in one direction of a connection.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Framer {
+pub struct Framer {
     state: FramingState,
     /// The sequence number of the first captured byte.
     first_seq: Option<u32>,
@@ -294,13 +295,13 @@ impl Framer {
     }
 
     /// Whether the size of the incomplete PDU is only a guess, so that the host has to pass it again with the next segment.
-    pub(crate) const fn has_candidate(&self) -> bool {
+    pub const fn has_candidate(&self) -> bool {
         matches!(self.state, FramingState::Guessed(1..))
     }
 
     /// Whether the last `segment` was joined from several, and has nothing but a candidate from `offset` on. Wireshark 4.0
     /// cannot drop the start of a reassembly, so the bytes before the candidate have to wait with it.
-    pub(crate) fn defers(&self, segment: &Segment, offset: u32) -> bool {
+    pub fn defers(&self, segment: &Segment, offset: u32) -> bool {
         matches!(self.state, FramingState::Guessed(2..))
             && segment
                 .slice_from(offset)
@@ -308,7 +309,7 @@ impl Framer {
     }
 
     /// Whether `segment` holds the first bytes of this direction, and they cannot be Kafka.
-    pub(crate) fn starts_with_other_protocol(&self, segment: &Segment, from_client: bool) -> bool {
+    pub fn starts_with_other_protocol(&self, segment: &Segment, from_client: bool) -> bool {
         if !matches!(self.state, FramingState::New | FramingState::MidStream) {
             return false;
         }
@@ -322,7 +323,7 @@ impl Framer {
 
     /// The progress of the last PDU, given the number of bytes that this direction has sent in total. Returns `None` if
     /// that PDU is complete, or if its size is unknown.
-    pub(crate) fn partial_pdu_progress(&self, total_sent: u32) -> Option<PduProgress> {
+    pub fn partial_pdu_progress(&self, total_sent: u32) -> Option<PduProgress> {
         let pdu = self.partial_pdu?;
         let sent_before_pdu = pdu.start.wrapping_sub(self.first_seq?);
         Some(PduProgress {
@@ -332,7 +333,7 @@ impl Framer {
     }
 
     /// An upper bound for the number of bytes in the last PDU. Returns `None` if that PDU is complete.
-    pub(crate) fn partial_pdu_limit(&self) -> Option<u32> {
+    pub fn partial_pdu_limit(&self) -> Option<u32> {
         match self.partial_pdu {
             Some(pdu) => Some(pdu.end.map_or(SIZE_PREFIX_LENGTH, |end| end.wrapping_sub(pdu.start))),
             None => Some(self.partial_size?.saturating_add(SIZE_PREFIX_LENGTH)),
@@ -340,7 +341,7 @@ impl Framer {
     }
 
     /// Whether the last PDU is complete, and the start of the next one is known.
-    pub(crate) fn is_between_messages(&self) -> bool {
+    pub fn is_between_messages(&self) -> bool {
         self.partial_pdu.is_none() && self.partial_size.is_none() && self.state != FramingState::Lost
     }
 
@@ -350,7 +351,7 @@ impl Framer {
     }
 
     /// Marks the start of the next PDU as unknown.
-    pub(crate) fn lose_sync(&mut self) {
+    pub fn lose_sync(&mut self) {
         self.state = FramingState::Lost;
     }
 
@@ -468,7 +469,7 @@ impl Framer {
     }
 
     /// Whether a segment starts after the expected byte. Retransmitted and reassembled segments start before it.
-    pub(crate) fn follows_gap(&self, segment: &Segment) -> bool {
+    pub fn follows_gap(&self, segment: &Segment) -> bool {
         match (self.next_seq, segment.sequence) {
             (Some(expected), Some(range)) => seq_distance(range.start, expected) > 0,
             _ => false,
@@ -637,7 +638,7 @@ fn read_u32(bytes: &[u8]) -> Option<u32> {
 
 /// Detects a snap length that truncates every full-sized segment.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct SnapLength {
+pub struct SnapLength {
     first_truncated: Option<TruncatedFrame>,
 }
 
@@ -650,7 +651,7 @@ struct TruncatedFrame {
 
 impl SnapLength {
     /// Processes a segment in the first pass.
-    pub(crate) fn observe(&mut self, segment: &Segment, frame: u32) {
+    pub fn observe(&mut self, segment: &Segment, frame: u32) {
         let captured = segment.captured.len() as u32;
         if captured < segment.length.min(BELOW_FULL_SEGMENT) {
             self.first_truncated.get_or_insert(TruncatedFrame { frame, captured });
@@ -659,7 +660,7 @@ impl SnapLength {
 
     /// Whether so much of the segment's last PDU is still to come that the snap length will truncate it. The result is
     /// the same in every pass.
-    pub(crate) fn will_truncate(&self, segment: &Segment, frame: u32) -> bool {
+    pub fn will_truncate(&self, segment: &Segment, frame: u32) -> bool {
         let Some(first) = self.first_truncated else {
             return false;
         };
@@ -676,8 +677,9 @@ impl SnapLength {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST;
+
     use super::*;
-    use crate::schema::messages::BROKER_REGISTRATION_REQUEST;
 
     /// The last `length` bytes of a 24-byte response with this correlation id.
     fn response(correlation_id: u8, length: usize) -> Vec<u8> {

@@ -1,7 +1,8 @@
 //! The parts of a connection that the capture lacks: packets, the ends of packets, or a whole direction.
 
+use kraft_protocol::util::Timestamp;
+
 use super::recognize::Side;
-use crate::util::time::Timestamp;
 
 /// The gaps that the TCP headers of a connection show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,47 +17,47 @@ pub struct StreamGaps {
 
 /// The gaps in the capture of one connection, and whether they matter for its last requests.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct CaptureGaps {
+pub struct CaptureGaps {
     /// The gaps after the last segment. `None` if no TCP header was seen.
-    pub(crate) stream: Option<StreamGaps>,
+    pub stream: Option<StreamGaps>,
     /// Whether there was a hole since the last response.
-    pub(crate) has_recent_gap: bool,
+    pub has_recent_gap: bool,
     /// The time of the last frame that has shown a gap.
-    pub(crate) last_gap_at: Option<Timestamp>,
+    pub last_gap_at: Option<Timestamp>,
     /// Whether a snap length has truncated segments.
-    pub(crate) is_truncated: bool,
+    pub is_truncated: bool,
     /// Whether the first bytes of the connection were not read.
-    pub(crate) lacks_start: bool,
+    pub lacks_start: bool,
     /// Whether the capture has only the payload, like a file of exported PDUs. It does not show a FIN or a RST then.
-    pub(crate) lacks_tcp: bool,
+    pub lacks_tcp: bool,
     /// The number of signs so far that bytes were missing or out of order, even if they have arrived later.
-    pub(crate) holes: u16,
+    pub holes: u16,
     /// The value of `holes` during the last complete exchange. `None` if there was none.
-    pub(crate) holes_at_last_exchange: Option<u16>,
+    pub holes_at_last_exchange: Option<u16>,
 }
 
 impl CaptureGaps {
     /// Records a sign that bytes were missing or out of order.
-    pub(crate) fn count_hole(&mut self) {
+    pub fn count_hole(&mut self) {
         self.holes = self.holes.saturating_add(1);
     }
 
     /// Whether any bytes after the first captured one may not have been read.
-    pub(crate) const fn has_holes(&self) -> bool {
+    pub const fn has_holes(&self) -> bool {
         self.holes > 0 || self.is_truncated
     }
 
     /// Whether messages are read from where they start, and responses are matched with the right requests. That holds
     /// from the start of a connection, and again after an exchange without a hole. Only then is a malformed message the
     /// fault of its sender.
-    pub(crate) fn is_in_step(&self) -> bool {
+    pub fn is_in_step(&self) -> bool {
         let is_whole = !self.lacks_start && self.holes == 0;
         let has_recovered = self.holes < u16::MAX && self.holes_at_last_exchange == Some(self.holes);
         !self.is_truncated && !self.is_one_sided() && (is_whole || has_recovered)
     }
 
     /// The number of places where data reached its receiver but is missing from the capture.
-    pub(crate) fn missing(&self) -> u32 {
+    pub fn missing(&self) -> u32 {
         self.stream.map_or(0, |stream| stream.missing_places)
     }
 
@@ -67,12 +68,12 @@ impl CaptureGaps {
     }
 
     /// Whether only one side was captured, although the other side evidently responds.
-    pub(crate) fn lacks_direction(&self) -> bool {
+    pub fn lacks_direction(&self) -> bool {
         self.is_one_sided() && self.stream.is_some_and(|stream| stream.peer_responds)
     }
 
     /// Whether a response to the last requests, or a close, may have been sent without appearing in the capture.
-    pub(crate) fn may_hide_response(&self) -> bool {
+    pub fn may_hide_response(&self) -> bool {
         self.has_recent_gap || self.is_partial()
     }
 

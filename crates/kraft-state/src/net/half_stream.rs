@@ -6,8 +6,9 @@
 
 use std::collections::VecDeque;
 
+use kraft_protocol::util::{TimeDelta, Timestamp};
+
 use super::sequence::{MAX_RETRANSMISSION_DISTANCE, SeqRange, seq_distance};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// A segment that appears again or late within this time was reordered, not lost.
 const REORDER_WINDOW: TimeDelta = TimeDelta::from_millis(3);
@@ -43,15 +44,15 @@ pub(crate) enum PayloadKind {
 
 /// The result of adding a segment to its direction.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct PayloadAnalysis {
+pub struct PayloadAnalysis {
     /// How the payload relates to earlier segments.
     pub(crate) kind: PayloadKind,
     /// The number of sequence numbers by which the segment extends its direction, including a hole before it.
     pub(crate) extension: u32,
     /// Whether the segment starts after bytes that were not captured.
-    pub(crate) follows_hole: bool,
+    pub follows_hole: bool,
     /// Whether the payload is new, although the capture already has its acknowledgment.
-    pub(crate) is_late: bool,
+    pub is_late: bool,
     /// For the retransmission of a lost segment: since when its bytes have been missing. `None` for a tail loss probe
     /// or a reordered segment.
     pub(crate) lost_since: Option<Timestamp>,
@@ -59,7 +60,7 @@ pub(crate) struct PayloadAnalysis {
 
 /// The information that an ACK provides.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct AckAnalysis {
+pub struct AckAnalysis {
     /// Whether an earlier ACK has acknowledged more, so that the window in this one is out of date.
     pub(crate) is_stale: bool,
     /// Whether the ACK completes a segment that was in flight.
@@ -69,7 +70,7 @@ pub(crate) struct AckAnalysis {
     /// Whether the ACK covers a hole, which is therefore missing only from the capture.
     pub(crate) covers_hole: bool,
     /// Whether the ACK goes beyond the last captured byte.
-    pub(crate) acks_unseen: bool,
+    pub acks_unseen: bool,
 }
 
 /// How unacknowledged bytes have appeared in the capture.

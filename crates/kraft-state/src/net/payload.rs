@@ -1,13 +1,14 @@
 //! The amount of payload that one side of a TCP connection has sent, whether or not anybody has read it.
 
+use kraft_protocol::util::Timestamp;
+
 use super::half_stream::{PayloadAnalysis, PayloadKind};
 use super::tcp::TcpHeader;
 use crate::thresholds::{PATIENCE, TRANSIT};
-use crate::util::time::Timestamp;
 
 /// The payload of one direction. Each byte counts once, and also if only the sequence numbers show it.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct SentPayload {
+pub struct SentPayload {
     /// The number of sequence numbers that were used. A FIN takes one.
     sequence_numbers: u64,
     /// The time of the first byte.
@@ -32,7 +33,7 @@ pub(crate) struct SentPayload {
 
 impl SentPayload {
     /// The number of bytes.
-    pub(crate) fn bytes(&self) -> u64 {
+    pub fn bytes(&self) -> u64 {
         self.sequence_numbers.saturating_sub(self.has_fin.into())
     }
 

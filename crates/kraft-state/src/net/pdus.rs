@@ -1,22 +1,17 @@
 //! An index of all PDUs. The first pass records each PDU once, and later passes look it up by its [`PduId`].
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{Direction, FrameRef, Name, NumberedList, PduId, PduRef, SearchCursor, Timestamp};
 
 use super::correlation::CorrelationIdPrefix;
-use crate::schema::Direction;
-use crate::util::cursor::SearchCursor;
-use crate::util::name::Name;
-use crate::util::numbered::NumberedList;
-use crate::util::pdu::{FrameRef, PduId, PduRef};
-use crate::util::time::Timestamp;
 
 /// The header of a request that a broker forwards to the controller in an Envelope (KIP-590).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ForwardedHeader {
+pub struct ForwardedHeader {
     /// The API key and version.
-    pub(crate) api: (i16, i16),
+    pub api: (i16, i16),
     /// The client id of the original sender.
-    pub(crate) client_id: Option<Name>,
+    pub client_id: Option<Name>,
 }
 
 /// The kind of data in a PDU.
@@ -32,17 +27,17 @@ pub enum PduKind {
 
 /// The header fields of a PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PduHeader {
+pub struct PduHeader {
     /// Whether the PDU is a request or a response.
-    pub(crate) direction: Direction,
+    pub direction: Direction,
     /// The correlation id. `None` if the PDU ends before it.
-    pub(crate) correlation_id: Option<i32>,
+    pub correlation_id: Option<i32>,
     /// The API key and version. A response gets them from its request.
-    pub(crate) api: Option<(i16, i16)>,
+    pub api: Option<(i16, i16)>,
     /// The kind of data in the PDU.
-    pub(crate) kind: PduKind,
+    pub kind: PduKind,
     /// The first bytes of the correlation id, if a response ends inside it.
-    pub(crate) id_prefix: CorrelationIdPrefix,
+    pub id_prefix: CorrelationIdPrefix,
 }
 
 /// The broker id in a request. Only a limited number of brokers is distinguished, to keep the statistics small.
@@ -104,7 +99,7 @@ impl PduIndex {
     }
 
     /// Starts a new frame in the first pass.
-    pub(crate) fn begin_frame(&mut self) {
+    pub fn begin_frame(&mut self) {
         let next = self.next_id();
         // If no PDU ended in the previous frame, its entry is reused.
         if self.first_in_frame.last() != Some(&next) {
@@ -113,7 +108,7 @@ impl PduIndex {
     }
 
     /// The first PDU of a frame, or `None` if no PDU ends in it.
-    pub(crate) fn first_of_frame(&self, frame: u32) -> Option<PduId> {
+    pub fn first_of_frame(&self, frame: u32) -> Option<PduId> {
         let frame_of = |id: PduId| self.get(id).map_or(u32::MAX, |record| record.frame);
         let end = self
             .cursor
@@ -123,7 +118,7 @@ impl PduIndex {
     }
 
     /// All PDUs that end in a frame.
-    pub(crate) fn in_frame(&self, frame: u32) -> impl Iterator<Item = PduId> {
+    pub fn in_frame(&self, frame: u32) -> impl Iterator<Item = PduId> {
         let PduId(first) = self.first_of_frame(frame).unwrap_or(self.next_id());
         (first..)
             .map(PduId)
@@ -132,7 +127,7 @@ impl PduIndex {
 
     /// Records a PDU that could not be dissected, so that later PDUs in the same frame get the right ids. The PDU does
     /// not count as stray, so decoding continues after it. Does nothing if `id` was already recorded.
-    pub(crate) fn record_undissected(&mut self, id: PduId, frame: FrameRef) {
+    pub fn record_undissected(&mut self, id: PduId, frame: FrameRef) {
         if self.next_id() != id {
             return;
         }
@@ -147,7 +142,7 @@ impl PduIndex {
     }
 
     /// Records a PDU and returns its id. A response is linked with its `request` in both directions.
-    pub(crate) fn record(&mut self, frame: FrameRef, header: &PduHeader, request: Option<PduId>) -> PduId {
+    pub fn record(&mut self, frame: FrameRef, header: &PduHeader, request: Option<PduId>) -> PduId {
         let id = self.next_id();
         let mut record = PduRecord {
             time: frame.time,
@@ -186,37 +181,37 @@ impl PduIndex {
     }
 
     /// Records that Kafka drops the records of the partition at this byte offset of a request, without a response.
-    pub(crate) fn add_dropped_partition(&mut self, request: PduId, at: u32) {
+    pub fn add_dropped_partition(&mut self, request: PduId, at: u32) {
         self.dropped_partitions.entry(request).or_default().push(at);
     }
 
     /// The byte offsets of the partitions in a request whose records Kafka drops without a response, in ascending order.
-    pub(crate) fn dropped_partitions(&self, request: PduId) -> &[u32] {
+    pub fn dropped_partitions(&self, request: PduId) -> &[u32] {
         self.dropped_partitions.get(&request).map_or(&[], Vec::as_slice)
     }
 
     /// Records the header inside an Envelope request.
-    pub(crate) fn set_forwarded_header(&mut self, envelope: PduId, header: ForwardedHeader) {
+    pub fn set_forwarded_header(&mut self, envelope: PduId, header: ForwardedHeader) {
         self.forwarded.insert(envelope, header);
     }
 
     /// The header inside an Envelope request. Returns `None` for other PDUs.
-    pub(crate) fn forwarded_header(&self, envelope: PduId) -> Option<ForwardedHeader> {
+    pub fn forwarded_header(&self, envelope: PduId) -> Option<ForwardedHeader> {
         self.forwarded.get(&envelope).copied()
     }
 
     /// The API key and version inside an Envelope request. Returns `None` for other PDUs.
-    pub(crate) fn forwarded_api(&self, envelope: PduId) -> Option<(i16, i16)> {
+    pub fn forwarded_api(&self, envelope: PduId) -> Option<(i16, i16)> {
         Some(self.forwarded_header(envelope)?.api)
     }
 
     /// Records that the next PDU consists of `length` stray bytes, and that its segment continues after them.
-    pub(crate) fn set_next_stray_bytes(&mut self, length: u32) {
+    pub fn set_next_stray_bytes(&mut self, length: u32) {
         self.strays.insert(self.next_id(), length);
     }
 
     /// The number of stray bytes at the start of a segment of `segment_length` bytes, whose first PDU would be `id`.
-    pub(crate) fn stray_bytes(&self, id: PduId, frame: u32, segment_length: u32) -> u32 {
+    pub fn stray_bytes(&self, id: PduId, frame: u32, segment_length: u32) -> u32 {
         let is_stray = self
             .get(id)
             .is_some_and(|record| record.frame == frame && record.kind == PduKind::Stray);
@@ -230,7 +225,7 @@ impl PduIndex {
     }
 
     /// Records the broker id that a request names.
-    pub(crate) fn set_named_broker(&mut self, request: PduId, broker: i32) {
+    pub fn set_named_broker(&mut self, request: PduId, broker: i32) {
         let index = self.broker_index(broker);
         if let Some(record) = self.records.get_mut(request.0) {
             record.broker = index;
@@ -277,22 +272,22 @@ impl PduIndex {
     }
 
     /// A PDU with its frame and time. Returns `None` if they were evicted.
-    pub(crate) fn pdu_ref(&self, id: PduId) -> Option<PduRef> {
+    pub fn pdu_ref(&self, id: PduId) -> Option<PduRef> {
         Some(PduRef::new(id, self.frame_ref(id)?))
     }
 
     /// The number of the frame that completes a PDU.
-    pub(crate) fn frame(&self, id: PduId) -> Option<u32> {
+    pub fn frame(&self, id: PduId) -> Option<u32> {
         Some(self.get(id)?.frame)
     }
 
     /// Whether a PDU is a request or a response.
-    pub(crate) fn direction(&self, id: PduId) -> Option<Direction> {
+    pub fn direction(&self, id: PduId) -> Option<Direction> {
         Some(self.get(id)?.direction)
     }
 
     /// The kind of data in a PDU.
-    pub(crate) fn kind(&self, id: PduId) -> Option<PduKind> {
+    pub fn kind(&self, id: PduId) -> Option<PduKind> {
         Some(self.get(id)?.kind)
     }
 
@@ -305,7 +300,7 @@ impl PduIndex {
     }
 
     /// The API key and version of a request. Both are -1 if its header was unreadable.
-    pub(crate) fn api(&self, request: PduId) -> Option<(i16, i16)> {
+    pub fn api(&self, request: PduId) -> Option<(i16, i16)> {
         Some(self.get(request)?.api)
     }
 }

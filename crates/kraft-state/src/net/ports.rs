@@ -13,26 +13,26 @@ const MSK_PORTS: [u16; 3] = [9094, 9096, 9098];
 pub(crate) const ASSUMED_PORTS: RangeInclusive<u16> = 9090..=9098;
 
 /// The lowest port that Linux gives to clients.
-pub(crate) const FIRST_EPHEMERAL_PORT: u16 = 32_768;
+pub const FIRST_EPHEMERAL_PORT: u16 = 32_768;
 
 /// The port of Prometheus and of many metrics endpoints. Strimzi's controllers have it, too.
-pub(crate) const PROMETHEUS: u16 = 9090;
+pub const PROMETHEUS: u16 = 9090;
 
 /// ZooKeeper's client port.
-pub(crate) const ZOOKEEPER: u16 = 2181;
+pub const ZOOKEEPER: u16 = 2181;
 
 /// The ports on which Kafka is expected. A port is only a hint: a connection whose first bytes cannot be Kafka is left
 /// to other dissectors.
 #[derive(Clone, Debug)]
-pub(crate) struct Ports {
+pub struct Ports {
     /// The ports of controller listeners.
-    pub(crate) controllers: Vec<RangeInclusive<u16>>,
+    pub controllers: Vec<RangeInclusive<u16>>,
     /// The ports of broker listeners.
-    pub(crate) brokers: Vec<u16>,
+    pub brokers: Vec<u16>,
     /// The ports on which TLS is assumed to carry Kafka, but plaintext is not assumed to be Kafka.
-    pub(crate) tls: Vec<RangeInclusive<u16>>,
+    pub tls: Vec<RangeInclusive<u16>>,
     /// The ports that the user has given to Wireshark's built-in Kafka dissector.
-    pub(crate) builtin: Vec<u16>,
+    pub builtin: Vec<u16>,
 }
 
 impl Default for Ports {
@@ -48,22 +48,22 @@ impl Default for Ports {
 
 impl Ports {
     /// Whether `port` is configured as a controller port.
-    pub(crate) fn is_controller_port(&self, port: u16) -> bool {
+    pub fn is_controller_port(&self, port: u16) -> bool {
         self.controllers.iter().any(|range| range.contains(&port))
     }
 
     /// Whether `port` is configured as a broker or controller port.
-    pub(crate) fn is_server_port(&self, port: u16) -> bool {
+    pub fn is_server_port(&self, port: u16) -> bool {
         self.brokers.contains(&port) || self.is_controller_port(port)
     }
 
     /// Whether only TLS on `port` is assumed to be Kafka.
-    pub(crate) fn is_tls_only_port(&self, port: u16) -> bool {
+    pub fn is_tls_only_port(&self, port: u16) -> bool {
         self.tls.iter().any(|range| range.contains(&port)) && !self.is_server_port(port)
     }
 
     /// Whether `port` is configured for Kafka, or commonly used for it.
-    pub(crate) fn may_be_server_port(&self, port: u16) -> bool {
+    pub fn may_be_server_port(&self, port: u16) -> bool {
         self.is_server_port(port)
             || self.is_tls_only_port(port)
             || is_common_controller_port(port)
@@ -79,18 +79,18 @@ pub(crate) const fn is_common_controller_port(port: u16) -> bool {
 }
 
 /// Whether brokers usually use `port` (9092, 19092 and so on), so that nobody expects a controller there.
-pub(crate) const fn is_common_broker_port(port: u16) -> bool {
+pub const fn is_common_broker_port(port: u16) -> bool {
     port % 10_000 == DEFAULT_BROKER_PORT
 }
 
 /// Whether `port` resembles those in Kafka's samples: 9092 to 9094, 19092 or 9192. Hardly any other software uses such
 /// ports for TLS.
-pub(crate) const fn resembles_default_port(port: u16) -> bool {
+pub const fn resembles_default_port(port: u16) -> bool {
     matches!(port % 10_000, 9092..=9094) || (port / 1000 == 9 && matches!(port % 100, 92..=94))
 }
 
 /// Whether `port` may be a typo for `controller_port`.
-pub(crate) fn may_be_typo_of(port: u16, controller_port: u16) -> bool {
+pub fn may_be_typo_of(port: u16, controller_port: u16) -> bool {
     const MAX_DISTANCE: u16 = 10;
     port.abs_diff(controller_port) <= MAX_DISTANCE && !is_common_broker_port(port)
 }

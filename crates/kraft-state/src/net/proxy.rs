@@ -7,7 +7,7 @@ const SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
 const MAX_V1_LENGTH: usize = 107;
 
 /// The length in bytes of the PROXY header at the start of `bytes`. Returns 0 if there is none, or if it is incomplete.
-pub(crate) fn header_length(bytes: &[u8]) -> u32 {
+pub fn header_length(bytes: &[u8]) -> u32 {
     let length = v2_length(bytes).or_else(|| v1_length(bytes));
     match length {
         Some(length) if length <= bytes.len() => length as u32,

@@ -1,6 +1,6 @@
 //! Remembers the packets that were captured recently, so that their copies can be recognized.
 
-use crate::util::time::Timestamp;
+use kraft_protocol::util::Timestamp;
 
 /// The number of packets that are remembered, as a power of two. Copies from two interfaces are next to each other, or
 /// one batch of the capture program apart.

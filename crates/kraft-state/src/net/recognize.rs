@@ -4,13 +4,11 @@
 //! request contains its API key, version and client id. Ports are used only if the content is not enough. They can
 //! mislead: with *Decode As*, inside TLS, or if both ports are configured for Kafka.
 
-use crate::bytes::expert::Severity;
-use crate::bytes::fault::StopReason;
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::{StructView, Tape, TapeEvent};
-use crate::decode::message::decode;
-use crate::schema::messages::*;
-use crate::schema::{Direction, MessageSpec, api, header, removed_in_kafka_4};
+use kraft_protocol::bytes::{ByteReader, Severity, StopReason, StructView, Tape, TapeEvent};
+use kraft_protocol::decode::decode;
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::schema::{MessageSpec, api, header, removed_in_kafka_4};
+use kraft_protocol::util::Direction;
 
 /// The offset of the client id's length in a request: after the size prefix, API key, version and correlation id.
 const CLIENT_ID_OFFSET: u32 = 12;
@@ -19,7 +17,7 @@ const CLIENT_ID_OFFSET: u32 = 12;
 pub(super) const CORRELATION_ID_LENGTH: u32 = 4;
 
 /// The number of bytes before the text of the client id. With fewer bytes, a request cannot be recognized.
-pub(crate) const HEADER_TO_CLIENT_ID: u32 = 14;
+pub const HEADER_TO_CLIENT_ID: u32 = 14;
 
 /// A version is plausible if it exceeds the newest known version by at most this much.
 const FUTURE_VERSIONS: i16 = 2;
@@ -108,7 +106,7 @@ pub enum RequestLikelihood {
 }
 
 /// Whether a request gets no response, which is the case for Produce with acks=0.
-pub(crate) fn expects_no_response<'a>(message: &MessageSpec, view: impl FnOnce() -> StructView<'a>) -> bool {
+pub fn expects_no_response<'a>(message: &MessageSpec, view: impl FnOnce() -> StructView<'a>) -> bool {
     message.id == PRODUCE_REQUEST.id && view().int(ACKS) == Some(0)
 }
 
@@ -145,7 +143,7 @@ pub fn request_likelihood(captured: &[u8], length: u32) -> RequestLikelihood {
 
 /// How likely it is that `bytes` start with a client id, including its length. `remaining` is the number of bytes from
 /// there to the end of the PDU on the wire.
-pub(crate) fn client_id_likelihood(bytes: &[u8], remaining: usize) -> RequestLikelihood {
+pub fn client_id_likelihood(bytes: &[u8], remaining: usize) -> RequestLikelihood {
     let Some((length, text)) = bytes.split_first_chunk::<2>() else {
         return if remaining < 2 {
             RequestLikelihood::None
@@ -172,7 +170,7 @@ pub(crate) fn client_id_likelihood(bytes: &[u8], remaining: usize) -> RequestLik
 
 /// Whether a PDU is a request with an empty or null client id. Its header proves little, so its body has to be valid, too.
 /// Some responses pass this test, so the sender must be known as the client.
-pub(crate) fn is_anonymous_request(captured: &[u8], length: u32) -> bool {
+pub fn is_anonymous_request(captured: &[u8], length: u32) -> bool {
     let id_length = captured.get(CLIENT_ID_OFFSET as usize..HEADER_TO_CLIENT_ID as usize);
     matches!(id_length, Some([0, 0] | [0xff, 0xff]))
         && request_likelihood(captured, length) == RequestLikelihood::Weak
@@ -180,7 +178,7 @@ pub(crate) fn is_anonymous_request(captured: &[u8], length: u32) -> bool {
 }
 
 /// Whether a PDU is the first token of Kerberos (RFC 2743, section 3.1). A broker accepts it without SaslHandshake (KIP-43).
-pub(crate) fn is_kerberos_token(captured: &[u8]) -> bool {
+pub fn is_kerberos_token(captured: &[u8]) -> bool {
     const KERBEROS_OID: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
     // The size prefix, the tag, and the length in one of the forms of DER.
     match captured.get(4..) {
@@ -434,7 +432,7 @@ pub(super) fn starts_with_produce(captured: &[u8], max_size: u32) -> bool {
 
 /// The offset of the first Produce request that starts in these bytes, or `None` if there is none. Only a producer
 /// sends so much that its requests start in the middle of segments.
-pub(crate) fn find_produce(captured: &[u8], max_size: u32) -> Option<u32> {
+pub fn find_produce(captured: &[u8], max_size: u32) -> Option<u32> {
     let mut tape = Tape::new();
     let mut offsets = size_prefix_offsets(captured, max_size);
     let offset = offsets.find(|offset| is_produce(&captured[*offset..], max_size, &mut tape))?;
@@ -527,12 +525,7 @@ fn first_batch_offset(request: &StructView, version: i16) -> Option<usize> {
 /// Whether a PDU from `sender` is a request or a response.
 ///
 /// `client` is the side that is known to be the client. `server` is the side that is the server according to its port.
-pub(crate) fn direction(
-    sender: Side,
-    client: Option<Side>,
-    server: Option<Side>,
-    likelihood: RequestLikelihood,
-) -> Direction {
+pub fn direction(sender: Side, client: Option<Side>, server: Option<Side>, likelihood: RequestLikelihood) -> Direction {
     let is_request = if let Some(client) = client {
         sender == client
     } else if likelihood == RequestLikelihood::Strong {

@@ -15,11 +15,8 @@
 use std::hash::BuildHasher;
 
 use foldhash::fast::FixedState;
+use kraft_protocol::util::{Cache, ConnectionId, Endpoint, Name, NameTable, PduId, is_loopback};
 use smallvec::SmallVec;
-
-use crate::util::bounded::Cache;
-use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
-use crate::util::pdu::{ConnectionId, PduId};
 
 /// The maximum number of different requests that wait for their copy or for their response.
 const MAX_REQUESTS: usize = 4096;
@@ -28,18 +25,18 @@ const MAX_IDENTICAL: usize = 64;
 
 /// A hash of the bytes of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct MessageHash(u64);
+pub struct MessageHash(u64);
 
 impl MessageHash {
     /// Hashes the captured bytes of a message, which start with its size.
-    pub(crate) fn of(captured: &[u8]) -> MessageHash {
+    pub fn of(captured: &[u8]) -> MessageHash {
         MessageHash(FixedState::default().hash_one(captured))
     }
 }
 
 /// A host that may be a proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum ProxyHost {
+pub enum ProxyHost {
     /// The host of the capture, by any of its loopback addresses.
     Loopback,
     /// The host with this address.
@@ -48,7 +45,7 @@ pub(crate) enum ProxyHost {
 
 impl ProxyHost {
     /// The host that has an address.
-    pub(crate) fn of(address: Name, names: &NameTable) -> ProxyHost {
+    pub fn of(address: Name, names: &NameTable) -> ProxyHost {
         if is_loopback(&names.bytes(address)) {
             ProxyHost::Loopback
         } else {
@@ -59,19 +56,19 @@ impl ProxyHost {
 
 /// A request, and the connection on which it was sent.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct WatchedRequest {
+pub struct WatchedRequest {
     /// The PDU of the request.
-    pub(crate) id: PduId,
+    pub id: PduId,
     /// The hash of its bytes.
-    pub(crate) hash: MessageHash,
+    pub hash: MessageHash,
     /// The connection on which it was sent.
-    pub(crate) connection: ConnectionId,
+    pub connection: ConnectionId,
     /// The host that has sent it.
-    pub(crate) sender: ProxyHost,
+    pub sender: ProxyHost,
     /// The host that has received it.
-    pub(crate) receiver: ProxyHost,
+    pub receiver: ProxyHost,
     /// The address to which it was sent.
-    pub(crate) server: Endpoint,
+    pub server: Endpoint,
 }
 
 impl WatchedRequest {
@@ -86,7 +83,7 @@ impl WatchedRequest {
 
 /// The conclusion about an outbound request from the response to an inbound one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RelayOutcome {
+pub enum RelayOutcome {
     /// An outbound exchange from this host was nested in the inbound one, and had the same bytes.
     Nested(ProxyHost),
     /// The inbound exchange has ended while the one on this connection has no response, at least not in the capture.
@@ -114,7 +111,7 @@ struct IdenticalRequests {
 
 /// The requests that a proxy may be forwarding.
 #[derive(Debug, Default)]
-pub(crate) struct RelayedRequests {
+pub struct RelayedRequests {
     /// By the host that may be a proxy, and the hash of the request.
     requests: Cache<(ProxyHost, MessageHash), IdenticalRequests, MAX_REQUESTS>,
 }
@@ -132,7 +129,7 @@ impl RelayedRequests {
 
     /// The inbound request of which `request` may be the copy: its sender has received the same bytes, and has neither
     /// forwarded them nor responded. Returns `None` if there is no such request.
-    pub(crate) fn find_inbound(&self, request: &WatchedRequest) -> Option<WatchedRequest> {
+    pub fn find_inbound(&self, request: &WatchedRequest) -> Option<WatchedRequest> {
         request
             .possible_proxies()
             .find_map(|proxy| self.find_inbound_at(proxy, request))
@@ -149,7 +146,7 @@ impl RelayedRequests {
     }
 
     /// Records a request for which [`find_inbound`](Self::find_inbound) has found `inbound`.
-    pub(crate) fn add_outbound(&mut self, inbound: &WatchedRequest, request: &WatchedRequest) {
+    pub fn add_outbound(&mut self, inbound: &WatchedRequest, request: &WatchedRequest) {
         let identical = self.requests.entry((inbound.receiver, request.hash));
         identical.outbound.push(OutboundRequest {
             id: request.id,
@@ -160,7 +157,7 @@ impl RelayedRequests {
     }
 
     /// Processes the response to a watched request. Returns `None` if it shows nothing about any outbound request.
-    pub(crate) fn on_response(&mut self, request: &WatchedRequest, response: &[u8]) -> Option<RelayOutcome> {
+    pub fn on_response(&mut self, request: &WatchedRequest, response: &[u8]) -> Option<RelayOutcome> {
         for proxy in request.possible_proxies() {
             let Some(identical) = self.requests.get_mut(&(proxy, request.hash)) else {
                 continue;

@@ -7,32 +7,32 @@ use super::recognize::Side;
 
 /// The two ends of a packet. Arrays are indexed by [`Side`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Route {
+pub struct Route {
     /// The IP addresses. `None` if the network layer is not IP.
-    pub(crate) hosts: Option<[IpAddr; 2]>,
+    pub hosts: Option<[IpAddr; 2]>,
     /// The TCP ports.
-    pub(crate) ports: [u16; 2],
+    pub ports: [u16; 2],
     /// The side that sent the packet.
-    pub(crate) sender: Side,
+    pub sender: Side,
     /// The destination port of the SYN. `None` if the handshake was not captured.
-    pub(crate) server_port: Option<u16>,
+    pub server_port: Option<u16>,
 }
 
 impl Route {
     /// The address and port of each side. Returns `None` if the network layer is not IP.
-    pub(crate) fn socket_addrs(&self) -> Option<[SocketAddr; 2]> {
+    pub fn socket_addrs(&self) -> Option<[SocketAddr; 2]> {
         let hosts = self.hosts?;
         Some([0, 1].map(|side| SocketAddr::new(hosts[side], self.ports[side])))
     }
 
     /// The side that opened the connection. Returns `None` if the handshake was not captured, or both ports are equal.
-    pub(crate) fn initiator(&self) -> Option<Side> {
+    pub fn initiator(&self) -> Option<Side> {
         self.client_by_port(|port| Some(port) == self.server_port)
     }
 
     /// The side that must be the client, because it opened the connection or only its peer has a server port. Returns
     /// `None` if neither applies.
-    pub(crate) fn client(&self, ports: &Ports) -> Option<Side> {
+    pub fn client(&self, ports: &Ports) -> Option<Side> {
         self.initiator()
             .or_else(|| self.client_by_port(|port| ports.is_server_port(port)))
             .or_else(|| self.client_by_port(|port| ports.is_tls_only_port(port)))

@@ -2,11 +2,11 @@
 
 /// A segment that is more than this many bytes behind is no retransmission. The sequence numbers have jumped, or an
 /// earlier one was wrong.
-pub(crate) const MAX_RETRANSMISSION_DISTANCE: i32 = 64 << 20;
+pub const MAX_RETRANSMISSION_DISTANCE: i32 = 64 << 20;
 
 /// The number of bytes by which the sequence number `to` is ahead of `from`, allowing for wraparound. The result is
 /// negative if `to` is behind.
-pub(crate) const fn seq_distance(to: u32, from: u32) -> i32 {
+pub const fn seq_distance(to: u32, from: u32) -> i32 {
     to.wrapping_sub(from) as i32
 }
 
@@ -21,7 +21,7 @@ pub struct SeqRange {
 
 impl SeqRange {
     /// The number of bytes in the range.
-    pub(crate) const fn length(self) -> u32 {
+    pub const fn length(self) -> u32 {
         self.end.wrapping_sub(self.start)
     }
 

@@ -9,9 +9,8 @@
 use std::rc::Rc;
 
 use foldhash::HashMap;
-
-use crate::decode::records::batch_size;
-use crate::util::pdu::{ConnectionId, PduId};
+use kraft_protocol::decode::records::batch_size;
+use kraft_protocol::util::{ConnectionId, PduId};
 
 /// The maximum size of a reassembled batch in bytes. Kafka's batches have up to 8 MiB
 /// (`KafkaRaftClient.MAX_BATCH_SIZE_BYTES`).
@@ -29,31 +28,31 @@ const BATCH_PREFIX_LENGTH: usize = 12;
 
 /// Identifies a snapshot that is being fetched on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct SnapshotKey {
+pub struct SnapshotKey {
     /// The connection of the FetchSnapshot requests.
-    pub(crate) connection: ConnectionId,
+    pub connection: ConnectionId,
     /// The partition index. In practice there is only one partition, that of the metadata log.
-    pub(crate) partition: i32,
+    pub partition: i32,
     /// The offset after the last record of the snapshot.
-    pub(crate) end_offset: i64,
+    pub end_offset: i64,
     /// The leader epoch of the last record.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
 }
 
 /// The part of a snapshot that one FetchSnapshot response carries.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SnapshotChunk<'a> {
+pub struct SnapshotChunk<'a> {
     /// The snapshot that the chunk belongs to.
-    pub(crate) snapshot: SnapshotKey,
+    pub snapshot: SnapshotKey,
     /// The position of the chunk in the snapshot, in bytes.
-    pub(crate) position: i64,
+    pub position: i64,
     /// The content of the chunk.
-    pub(crate) bytes: &'a [u8],
+    pub bytes: &'a [u8],
 }
 
 /// How the first bytes of a chunk relate to the record batches of the snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ChunkBeginning {
+pub enum ChunkBeginning {
     /// The start of a batch.
     Batch,
     /// The end of a batch that started in an earlier response. Contains the earlier bytes.
@@ -107,7 +106,7 @@ impl SnapshotTransfer {
 
 /// Reassembles the snapshots in one capture.
 #[derive(Debug, Default)]
-pub(crate) struct SnapshotReassembler {
+pub struct SnapshotReassembler {
     transfers: HashMap<SnapshotKey, SnapshotTransfer>,
     /// The beginning of the chunk in each response.
     beginnings: HashMap<PduId, ChunkBeginning>,
@@ -117,7 +116,7 @@ pub(crate) struct SnapshotReassembler {
 
 impl SnapshotReassembler {
     /// Processes the chunk in a response, in the first pass.
-    pub(crate) fn add_chunk(&mut self, response: PduId, chunk: &SnapshotChunk) {
+    pub fn add_chunk(&mut self, response: PduId, chunk: &SnapshotChunk) {
         let beginning = self.advance(chunk);
         // The first chunk always starts with a batch, so there is nothing to store.
         let is_implied = beginning == ChunkBeginning::Batch && chunk.position == 0;
@@ -127,7 +126,7 @@ impl SnapshotReassembler {
     }
 
     /// The beginning of the chunk in a response. `position` is the chunk's position in the snapshot, in bytes.
-    pub(crate) fn chunk_start(&self, response: Option<PduId>, position: i64) -> ChunkBeginning {
+    pub fn chunk_start(&self, response: Option<PduId>, position: i64) -> ChunkBeginning {
         match response.and_then(|response| self.beginnings.get(&response)) {
             Some(beginning) => beginning.clone(),
             None if position == 0 => ChunkBeginning::Batch,
@@ -236,7 +235,7 @@ impl SnapshotReassembler {
 
 /// The number of bytes at the start of `chunk` that complete `partial_batch`. Returns `None` if the batch continues
 /// after the chunk. A batch with an invalid length ends with its chunk.
-pub(crate) fn bytes_to_complete_batch(partial_batch: &[u8], chunk: &[u8]) -> Option<usize> {
+pub fn bytes_to_complete_batch(partial_batch: &[u8], chunk: &[u8]) -> Option<usize> {
     // The length of the batch may itself be split between two chunks.
     let mut prefix = [0; BATCH_PREFIX_LENGTH];
     let from_batch = partial_batch.len().min(BATCH_PREFIX_LENGTH);

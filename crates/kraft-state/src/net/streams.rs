@@ -10,6 +10,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use foldhash::HashMap;
+use kraft_protocol::util::{ConnectionId, FrameRef, NumberedList, TimeDelta, Timestamp};
 
 use super::decryption::DecryptionOutcome;
 use super::gaps::StreamGaps;
@@ -20,9 +21,6 @@ use super::recognize::Side;
 use super::route::Route;
 use super::tcp::{TcpEvent, TcpFrame, TcpHeader, WindowScale};
 use super::tcp_tracker::{SeqAnalysis, TcpTracker};
-use crate::util::numbered::NumberedList;
-use crate::util::pdu::{ConnectionId, FrameRef};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// If a retransmission would have the same header, a repeated segment is only a duplicate within this time.
 const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(3);
@@ -38,7 +36,7 @@ const MIN_RANDOM_NUMBER: u32 = 1 << 24;
 
 /// The addresses of a connection, indexed by [`Side`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct StreamKey {
+pub struct StreamKey {
     /// IPv4 addresses are mapped to IPv6.
     hosts: (u128, u128),
     ports: (u16, u16),
@@ -46,7 +44,7 @@ pub(crate) struct StreamKey {
 
 impl StreamKey {
     /// The key of a segment's connection, and its sender. Side A has the lower port, or else the lower address.
-    pub(crate) fn of(header: &TcpHeader) -> (StreamKey, Side) {
+    pub fn of(header: &TcpHeader) -> (StreamKey, Side) {
         let source = (header.source.port(), to_ipv6_bits(header.source.ip()));
         let destination = (header.destination.port(), to_ipv6_bits(header.destination.ip()));
         let sender = if source > destination { Side::B } else { Side::A };
@@ -89,19 +87,19 @@ struct Lead {
 
 /// One TCP connection between two addresses.
 #[derive(Debug)]
-pub(crate) struct TcpStream {
+pub struct TcpStream {
     /// The sequence numbers and flags.
-    pub(crate) tcp: TcpTracker,
+    pub tcp: TcpTracker,
     /// The connection in the analysis. `None` until the payload is dissected.
-    pub(crate) connection: Option<ConnectionId>,
+    pub connection: Option<ConnectionId>,
     /// Whether the survey knows what the connection carries, and needs no further segments.
-    pub(crate) is_surveyed: bool,
+    pub is_surveyed: bool,
     /// The result of decryption in the offline reader. `None` without TLS or without any secrets, and in the plugin.
-    pub(crate) decryption: Option<DecryptionOutcome>,
+    pub decryption: Option<DecryptionOutcome>,
     /// The last frame that was no duplicate.
-    pub(crate) last_frame: FrameRef,
+    pub last_frame: FrameRef,
     /// The address of each side.
-    pub(crate) addresses: [SocketAddr; 2],
+    pub addresses: [SocketAddr; 2],
     /// Whether the first segment or the handshake had numbers that look random.
     has_random_numbers: bool,
     /// Whether the stream has taken over from another leg that has ended. The messages in between count on neither.
@@ -128,19 +126,19 @@ impl TcpStream {
     }
 
     /// The parts of the connection that the analysis lacks so far.
-    pub(crate) fn gaps(&self) -> StreamGaps {
+    pub fn gaps(&self) -> StreamGaps {
         let mut gaps = self.tcp.gaps();
         gaps.missing_places = gaps.missing_places.saturating_add(self.has_taken_over.into());
         gaps
     }
 
     /// Whether the stream is the copy of another one, from the other side of a NAT.
-    pub(crate) const fn is_copy(&self) -> bool {
+    pub const fn is_copy(&self) -> bool {
         matches!(self.leg, NatLeg::Copy { .. })
     }
 
     /// The addresses of a segment from `sender`.
-    pub(crate) fn route(&self, sender: Side) -> Route {
+    pub fn route(&self, sender: Side) -> Route {
         let ports = self.addresses.map(|address| address.port());
         Route {
             hosts: Some(self.addresses.map(|address| address.ip())),
@@ -165,17 +163,17 @@ impl TcpStream {
     }
 
     /// The scale of the windows that a side advertises.
-    pub(crate) fn window_scale(&self, side: Side) -> WindowScale {
+    pub fn window_scale(&self, side: Side) -> WindowScale {
         self.tcp.window_scale(side)
     }
 
     /// Whether the client's first data was a PROXY protocol header.
-    pub(crate) const fn has_proxy_header(&self) -> bool {
+    pub const fn has_proxy_header(&self) -> bool {
         self.tcp.has_proxy_header
     }
 
     /// The state of the connection after a segment.
-    pub(crate) fn to_frame(&self, segment: &TrackedSegment, ports: &Ports) -> TcpFrame {
+    pub fn to_frame(&self, segment: &TrackedSegment, ports: &Ports) -> TcpFrame {
         let route = self.route(segment.sender);
         let halves = self.tcp.halves.each_ref();
         TcpFrame {
@@ -204,7 +202,7 @@ impl TcpStream {
 
 /// A segment that was captured before.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Duplicate {
+pub struct Duplicate {
     /// The time since the first copy.
     pub(crate) delay: TimeDelta,
     /// Whether the duplicate is later than the acknowledgment of its payload. With one clock, that is impossible.
@@ -215,20 +213,21 @@ pub(crate) struct Duplicate {
 #[derive(Clone, Copy, Debug)]
 pub struct TrackedSegment {
     /// The index of the connection. Connections are numbered in the order of their first frames.
-    pub(crate) stream: u32,
+    pub stream: u32,
     /// The side that has sent the segment.
-    pub(crate) sender: Side,
-    pub(crate) frame: FrameRef,
+    pub sender: Side,
+    /// The frame with the segment.
+    pub frame: FrameRef,
     /// The previous frame of the connection.
-    pub(crate) previous_frame: FrameRef,
+    pub previous_frame: FrameRef,
     /// `None` unless the same packet was captured before, with the same addresses.
-    pub(crate) duplicate: Option<Duplicate>,
+    pub duplicate: Option<Duplicate>,
     /// `None` unless the segment is on the copy of a connection, and was captured on the other side of the NAT before.
-    pub(crate) translated_duplicate: Option<Duplicate>,
+    pub translated_duplicate: Option<Duplicate>,
     /// How the segment relates to earlier segments. Empty for a duplicate.
-    pub(crate) analysis: SeqAnalysis,
+    pub analysis: SeqAnalysis,
     /// The connection of the other NAT leg, if that leg has become the copy with this segment.
-    pub(crate) demoted: Option<ConnectionId>,
+    pub demoted: Option<ConnectionId>,
 }
 
 impl TrackedSegment {
@@ -240,7 +239,7 @@ impl TrackedSegment {
 
 /// The TCP connections of a capture.
 #[derive(Debug, Default)]
-pub(crate) struct TcpStreams {
+pub struct TcpStreams {
     streams: NumberedList<TcpStream>,
     /// The index of the newest connection between each pair of addresses.
     indexes: HashMap<StreamKey, u32>,
@@ -249,24 +248,24 @@ pub(crate) struct TcpStreams {
 
 impl TcpStreams {
     /// The connection with this index. Returns `None` if it was evicted.
-    pub(crate) fn get(&self, index: u32) -> Option<&TcpStream> {
+    pub fn get(&self, index: u32) -> Option<&TcpStream> {
         self.streams.get(index)
     }
 
     /// All connections that were not evicted, with their indexes.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (u32, &TcpStream)> {
+    pub fn iter(&self) -> impl Iterator<Item = (u32, &TcpStream)> {
         self.streams.iter()
     }
 
     /// The connection of the current segment.
-    pub(crate) fn stream_mut(&mut self, index: u32) -> &mut TcpStream {
+    pub fn stream_mut(&mut self, index: u32) -> &mut TcpStream {
         self.streams
             .get_mut(index)
             .expect("a stream is not evicted during one of its segments")
     }
 
     /// Whether a segment acknowledges more than was captured of its receiver so far, which may be nothing.
-    pub(crate) fn acks_unseen(&self, header: &TcpHeader) -> bool {
+    pub fn acks_unseen(&self, header: &TcpHeader) -> bool {
         let Some(ack) = header.ack else { return false };
         let (key, sender) = StreamKey::of(header);
         match self.indexes.get(&key).and_then(|index| self.get(*index)) {
@@ -276,7 +275,7 @@ impl TcpStreams {
     }
 
     /// Processes the next segment of the capture.
-    pub(crate) fn on_segment(&mut self, header: &TcpHeader, frame: FrameRef, ports: &Ports) -> TrackedSegment {
+    pub fn on_segment(&mut self, header: &TcpHeader, frame: FrameRef, ports: &Ports) -> TrackedSegment {
         let (key, sender) = StreamKey::of(header);
         let index = self.find_or_add(key, header, sender, frame);
         let mut segment = TrackedSegment {
@@ -465,7 +464,7 @@ impl TcpStreams {
     }
 
     /// Records that the payload of a segment's connection is dissected from now on.
-    pub(crate) fn attach(
+    pub fn attach(
         &mut self,
         header: &TcpHeader,
         segment: &mut TrackedSegment,

@@ -6,24 +6,23 @@
 use std::net::{IpAddr, SocketAddr};
 
 use etherparse::{TcpOptionElement, TcpSlice};
+use kraft_protocol::util::{FrameRef, TimeDelta};
 
 use super::framing::{ForeignProtocol, detect_foreign_protocol};
 use super::gaps::StreamGaps;
 use super::proxy;
 use super::recognize::Side;
 use super::sequence::SeqRange;
-use crate::util::pdu::FrameRef;
-use crate::util::time::TimeDelta;
 
 /// The payload size in bytes from which a segment counts as large. Every network should carry packets of 1280 bytes
 /// (RFC 8200), including the IP and TCP headers.
-pub(crate) const LARGE_SEGMENT: u32 = 1200;
+pub const LARGE_SEGMENT: u32 = 1200;
 
 /// A connection counts as idle after this time without a message. Load balancers and firewalls wait longer.
-pub(crate) const IDLE_THRESHOLD: TimeDelta = TimeDelta::from_secs(2);
+pub const IDLE_THRESHOLD: TimeDelta = TimeDelta::from_secs(2);
 
 /// A segment that does not arrive within this time counts as lost.
-pub(crate) const LOSS_TIMEOUT: TimeDelta = TimeDelta::from_secs(1);
+pub const LOSS_TIMEOUT: TimeDelta = TimeDelta::from_secs(1);
 
 /// The bits that record what has been seen on a connection. They have the values of Wireshark's `tcp.completeness`.
 pub mod seen {
@@ -68,21 +67,21 @@ pub struct IpHeader {
 #[derive(Clone, Copy, Debug)]
 pub struct TcpHeader {
     /// The sender's address.
-    pub(crate) source: SocketAddr,
+    pub source: SocketAddr,
     /// The receiver's address.
-    pub(crate) destination: SocketAddr,
+    pub destination: SocketAddr,
     /// The identification of the IPv4 packet; 0 for IPv6.
     pub(crate) ip_id: u16,
     /// The sequence number.
-    pub(crate) seq: u32,
+    pub seq: u32,
     /// The acknowledgment number. `None` if the ACK flag is not set.
-    pub(crate) ack: Option<u32>,
+    pub ack: Option<u32>,
     /// The SYN flag.
-    pub(crate) is_syn: bool,
+    pub is_syn: bool,
     /// The FIN flag.
-    pub(crate) is_fin: bool,
+    pub is_fin: bool,
     /// The RST flag.
-    pub(crate) is_rst: bool,
+    pub is_rst: bool,
     /// The unscaled receive window.
     pub(crate) window: u16,
     /// The window scale option. Only meaningful in a SYN.
@@ -90,7 +89,7 @@ pub struct TcpHeader {
     /// The sender's clock in the timestamps option (`TSval`, RFC 7323), if the segment has that option.
     pub(crate) tsval: Option<u32>,
     /// The length of the payload on the wire, in bytes.
-    pub(crate) length: u32,
+    pub length: u32,
     /// Whether the payload starts like a TLS record.
     pub(crate) is_tls: bool,
     /// The length in bytes of the PROXY protocol header at the start of the payload, or 0.
@@ -132,7 +131,7 @@ impl TcpHeader {
     }
 
     /// The sequence number of the first byte of the payload. A SYN takes up the number before it.
-    pub(crate) const fn payload_seq(&self) -> u32 {
+    pub const fn payload_seq(&self) -> u32 {
         if self.is_syn {
             self.seq.wrapping_add(1)
         } else {
@@ -141,7 +140,7 @@ impl TcpHeader {
     }
 
     /// The sequence numbers of the payload, where a FIN counts as one more byte.
-    pub(crate) const fn payload_range(&self) -> SeqRange {
+    pub const fn payload_range(&self) -> SeqRange {
         let start = self.payload_seq();
         let fin_length = if self.is_fin { 1 } else { 0 };
         SeqRange {

@@ -5,13 +5,13 @@
 
 use std::ops::AddAssign;
 
+use kraft_protocol::util::{FrameRef, TimeDelta, Timestamp};
+
 use super::half_stream::PayloadKind;
 use super::recognize::Side;
 use super::sequence::{SeqRange, seq_distance};
 use super::tcp::{LARGE_SEGMENT, TcpHeader, WindowScale};
 use super::tcp_tracker::SeqAnalysis;
-use crate::util::pdu::FrameRef;
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// A host reacts to an ACK within this time.
 const REACTION_TIME: TimeDelta = TimeDelta::from_millis(2);
@@ -20,15 +20,17 @@ const MAX_STALLS: usize = 64;
 
 /// A segment, with the results of the TCP tracker that matter for timing.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TimedSegment<'a> {
-    pub(crate) header: &'a TcpHeader,
+pub struct TimedSegment<'a> {
+    /// The TCP header of the segment.
+    pub header: &'a TcpHeader,
     /// How the segment relates to earlier segments.
-    pub(crate) analysis: &'a SeqAnalysis,
+    pub analysis: &'a SeqAnalysis,
     /// The frame and its time.
-    pub(crate) at: FrameRef,
-    pub(crate) sender: Side,
+    pub at: FrameRef,
+    /// The side of the connection that has sent the segment.
+    pub sender: Side,
     /// The scale of the window in the header.
-    pub(crate) scale: WindowScale,
+    pub scale: WindowScale,
 }
 
 /// The reason why a direction makes no progress.
@@ -53,7 +55,7 @@ pub(crate) struct TcpStall {
 
 /// The first frames that show stalls: retransmissions, and segments that close a receive window.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct StallFrames(Vec<(StallCause, FrameRef)>);
+pub struct StallFrames(Vec<(StallCause, FrameRef)>);
 
 impl StallFrames {
     /// The maximum number of frames for each cause.
@@ -81,46 +83,46 @@ impl StallFrames {
     }
 
     /// The retransmissions in both directions.
-    pub(crate) fn retransmissions(&self) -> impl Iterator<Item = FrameRef> {
+    pub fn retransmissions(&self) -> impl Iterator<Item = FrameRef> {
         self.of(StallCause::Loss)
     }
 
-    /// The segments in which the client closes its window, among those that were [taken](StallFrames::take_from).
-    pub(crate) fn zero_windows(&self) -> impl Iterator<Item = FrameRef> {
+    /// The segments in which the client closes its window, among those that were taken.
+    pub fn zero_windows(&self) -> impl Iterator<Item = FrameRef> {
         self.of(StallCause::ZeroWindow(Side::A))
     }
 }
 
 /// A receive window as it was advertised.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ReceiveWindow {
+pub struct ReceiveWindow {
     /// The value in the TCP header.
-    pub(crate) unscaled: u16,
+    pub unscaled: u16,
     /// The scale of that value.
-    pub(crate) scale: WindowScale,
+    pub scale: WindowScale,
 }
 
 /// Statistics of the segments that one side has sent.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct SegmentStats {
+pub struct SegmentStats {
     /// The number of segments with new data.
-    pub(crate) segments: u32,
+    pub segments: u32,
     /// The number of retransmissions.
-    pub(crate) retransmits: u32,
+    pub retransmits: u32,
     /// The number of bytes in segments that continue a message.
-    pub(crate) continuation_bytes: u64,
+    pub continuation_bytes: u64,
     /// The sum of the intervals before segments that continue a message.
-    pub(crate) transfer_time: TimeDelta,
+    pub transfer_time: TimeDelta,
     /// The part of `transfer_time` in intervals of at least a quarter round trip, in which the sender waits for ACKs.
-    pub(crate) ack_wait_time: TimeDelta,
+    pub ack_wait_time: TimeDelta,
     /// The number of small segments that follow another small segment.
-    pub(crate) small_segments: u32,
+    pub small_segments: u32,
     /// How many of `small_segments` were sent before the previous small segment was acknowledged.
-    pub(crate) small_before_ack: u32,
+    pub small_before_ack: u32,
     /// How many of `small_segments` were sent right after that ACK, as with Nagle's algorithm.
-    pub(crate) small_right_after_ack: u32,
+    pub small_right_after_ack: u32,
     /// The largest window that the receiver has advertised.
-    pub(crate) max_window: ReceiveWindow,
+    pub max_window: ReceiveWindow,
 }
 
 impl AddAssign for SegmentStats {
@@ -141,7 +143,7 @@ impl AddAssign for SegmentStats {
 
 /// The timing of both directions of a connection.
 #[derive(Debug, Default)]
-pub(crate) struct TcpTiming {
+pub struct TcpTiming {
     /// Indexed by the sending [`Side`].
     halves: [SenderTiming; 2],
     /// The round trip from the capture point to each side. `None` until that side has acknowledged something.
@@ -151,7 +153,7 @@ pub(crate) struct TcpTiming {
     /// The frames that show stalls, until a breakdown takes them.
     pub(crate) stall_frames: StallFrames,
     /// Whether the capture has missed bytes since the last response.
-    pub(crate) has_missing_bytes: bool,
+    pub has_missing_bytes: bool,
 }
 
 impl TcpTiming {
@@ -242,7 +244,7 @@ impl TcpTiming {
     }
 
     /// Records that a message from `sender` is complete, and returns the time of its first byte.
-    pub(crate) fn on_message_complete(&mut self, sender: Side, now: Timestamp, is_plaintext: bool) -> Timestamp {
+    pub fn on_message_complete(&mut self, sender: Side, now: Timestamp, is_plaintext: bool) -> Timestamp {
         let half = &mut self.halves[sender as usize];
         // With TLS, the bytes before the first message belong to the handshake.
         let includes_handshake = !is_plaintext && !half.has_messages;
@@ -254,7 +256,7 @@ impl TcpTiming {
     }
 
     /// Records that bytes from `sender` could not be read, so that its next message has not begun with them.
-    pub(crate) fn on_unread_bytes(&mut self, sender: Side) {
+    pub fn on_unread_bytes(&mut self, sender: Side) {
         self.halves[sender as usize].message_started_at = None;
         self.has_missing_bytes = true;
     }
@@ -281,7 +283,7 @@ impl TcpTiming {
     }
 
     /// The last segment with new data from `sender`, if there is one.
-    pub(crate) fn last_data_of(&self, sender: Side) -> Option<FrameRef> {
+    pub fn last_data_of(&self, sender: Side) -> Option<FrameRef> {
         let half = &self.halves[sender as usize];
         if half.last_data_frame == 0 {
             return None;
@@ -293,7 +295,7 @@ impl TcpTiming {
     }
 
     /// The time since the last data of `sender`. Returns `None` if the receiver's window is closed.
-    pub(crate) fn pause_of(&self, sender: Side, now: Timestamp) -> Option<TimeDelta> {
+    pub fn pause_of(&self, sender: Side, now: Timestamp) -> Option<TimeDelta> {
         let half = &self.halves[sender as usize];
         if half.zero_window_since.is_some() {
             return None;

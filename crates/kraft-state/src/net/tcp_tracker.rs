@@ -1,13 +1,14 @@
 //! Tracks a TCP connection from the headers of its segments. This is the only model of TCP: the diagnosis, the latency
 //! breakdown and the list of capture defects all use its results, in Wireshark and without it.
 
+use kraft_protocol::util::Timestamp;
+
 use super::gaps::StreamGaps;
 use super::half_stream::{AckAnalysis, HalfStream, PayloadAnalysis, PayloadKind, Transmission};
 use super::payload::SentPayload;
 use super::recognize::Side;
 use super::sequence::seq_distance;
 use super::tcp::{TcpEvent, TcpHeader, WindowScale, seen};
-use crate::util::time::Timestamp;
 
 /// The number of unacknowledged segments that are stored for each direction of a connection that is dissected.
 const CAPACITY_IF_DISSECTED: usize = 256;
@@ -16,21 +17,21 @@ const CAPACITY_IF_FOREIGN: usize = 2;
 
 /// How a segment relates to the earlier segments of its connection, like Wireshark's `tcp.analysis` flags.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct SeqAnalysis {
+pub struct SeqAnalysis {
     /// The analysis of the sequence numbers.
-    pub(crate) payload: PayloadAnalysis,
+    pub payload: PayloadAnalysis,
     /// The analysis of the acknowledgment number.
-    pub(crate) ack: AckAnalysis,
+    pub ack: AckAnalysis,
     /// The change in the state of the connection, if there is one.
-    pub(crate) event: Option<TcpEvent>,
+    pub event: Option<TcpEvent>,
     /// Whether the segment has nothing new, and by its sender's clock was sent no later than an earlier segment. It may
     /// be a duplicate that was cut differently, or whose first copy has been forgotten.
-    pub(crate) is_old: bool,
+    pub is_old: bool,
 }
 
 impl SeqAnalysis {
     /// Whether the segment shows that earlier segments are missing from the capture or out of order.
-    pub(crate) const fn follows_gap(&self) -> bool {
+    pub const fn follows_gap(&self) -> bool {
         self.payload.follows_hole || self.payload.is_late || self.ack.acks_unseen
     }
 }
@@ -54,13 +55,13 @@ struct SideState {
 
 /// The state of one TCP connection. Arrays are indexed by the sending [`Side`].
 #[derive(Debug, Default)]
-pub(crate) struct TcpTracker {
+pub struct TcpTracker {
     /// The bits of [`seen`].
-    pub(crate) completeness: u8,
+    pub completeness: u8,
     /// The number of SYNs before any response, up to 255.
-    pub(crate) syns: u8,
+    pub syns: u8,
     /// The side that has opened the connection. `None` if the handshake was not captured.
-    pub(crate) client: Option<Side>,
+    pub client: Option<Side>,
     /// Whether the client's first data was TLS.
     pub(crate) is_tls: bool,
     /// Whether the client's first data was a PROXY protocol header.
@@ -68,7 +69,7 @@ pub(crate) struct TcpTracker {
     /// The sequence numbers of each direction.
     pub(super) halves: [HalfStream; 2],
     /// The amount of payload in each direction.
-    pub(crate) sent: [SentPayload; 2],
+    pub sent: [SentPayload; 2],
     sides: [SideState; 2],
     /// Whether a side is known to receive from its peer: it has acknowledged a SYN or new data.
     peer_responds: bool,
@@ -233,18 +234,18 @@ impl TcpTracker {
     }
 
     /// Whether the SYN or the SYN-ACK was captured.
-    pub(crate) const fn has_handshake(&self) -> bool {
+    pub const fn has_handshake(&self) -> bool {
         self.client.is_some()
     }
 
     /// The sequence number of a side's first byte. Returns `None` if the handshake was not captured.
-    pub(crate) fn first_byte(&self, side: Side) -> Option<u32> {
+    pub fn first_byte(&self, side: Side) -> Option<u32> {
         let initial_seq = self.sides[side as usize].initial_seq?;
         Some(initial_seq.wrapping_add(1))
     }
 
     /// The highest acknowledgment number for the data of `sender`, if any was captured.
-    pub(crate) const fn ack_for(&self, sender: Side) -> Option<u32> {
+    pub const fn ack_for(&self, sender: Side) -> Option<u32> {
         self.halves[sender as usize].highest_ack()
     }
 

@@ -7,13 +7,14 @@
 //! a short response has the same length as an alert. Any other handshake has failed if the server has responded, and the
 //! connection ends before it is complete. Sources: RFC 5246 and RFC 8446.
 
+use kraft_protocol::util::Timestamp;
+
 use super::certificate::{Certificate, parse_host_name};
 use super::decryption::CipherSuite;
 use super::framing::{PduLength, Segment};
 use super::recognize::Side;
 use super::tls_session::TlsSession;
 use crate::thresholds::LATE_RESPONSE;
-use crate::util::time::Timestamp;
 
 /// An observation about a TLS connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +49,7 @@ pub struct TlsFailure {
 
 impl TlsFailure {
     /// Whether the client has left without rejecting anything, as it also does if its program exits.
-    pub(crate) const fn is_abandoned(&self) -> bool {
+    pub const fn is_abandoned(&self) -> bool {
         let is_unexplained = matches!(
             self.cause,
             TlsFailureCause::AfterPeerCertificate | TlsFailureCause::Unknown
@@ -93,11 +94,12 @@ pub mod alert {
 }
 
 /// The content types of records.
-pub(crate) mod content_type {
+pub mod content_type {
     pub(crate) const CHANGE_CIPHER_SPEC: u8 = 20;
     pub(crate) const ALERT: u8 = 21;
     pub(crate) const HANDSHAKE: u8 = 22;
-    pub(crate) const APPLICATION_DATA: u8 = 23;
+    /// Encrypted data. In TLS 1.3, all encrypted records have this type (RFC 8446, section 5.2).
+    pub const APPLICATION_DATA: u8 = 23;
 
     pub(crate) const fn is_valid(content_type: u8) -> bool {
         matches!(content_type, CHANGE_CIPHER_SPEC..=APPLICATION_DATA)
@@ -112,7 +114,7 @@ mod handshake_type {
 }
 
 /// The length in bytes of the content type, the version and the length that start each record.
-pub(crate) const RECORD_HEADER_LENGTH: usize = 5;
+pub const RECORD_HEADER_LENGTH: usize = 5;
 
 /// The possible lengths of a TLS 1.3 Finished message: a header and a SHA-256 or SHA-384 hash.
 const FINISHED_LENGTHS: [usize; 2] = [4 + 32, 4 + 48];
@@ -192,7 +194,7 @@ impl<'a> TlsRecord<'a> {
 }
 
 /// Whether `bytes` start with a valid TLS record header.
-pub(crate) fn starts_with_record(bytes: &[u8]) -> bool {
+pub fn starts_with_record(bytes: &[u8]) -> bool {
     let [content_type, 3, 0..=4, high, low, ..] = *bytes else {
         return false;
     };
@@ -201,7 +203,7 @@ pub(crate) fn starts_with_record(bytes: &[u8]) -> bool {
 }
 
 /// Whether `bytes` start with a ClientHello.
-pub(crate) fn starts_with_client_hello(bytes: &[u8]) -> bool {
+pub fn starts_with_client_hello(bytes: &[u8]) -> bool {
     matches!(
         bytes,
         [content_type::HANDSHAKE, _, _, _, _, handshake_type::CLIENT_HELLO, ..]
@@ -209,12 +211,12 @@ pub(crate) fn starts_with_client_hello(bytes: &[u8]) -> bool {
 }
 
 /// Whether `bytes` start with a record of application data.
-pub(crate) fn starts_with_application_data(bytes: &[u8]) -> bool {
+pub fn starts_with_application_data(bytes: &[u8]) -> bool {
     bytes.starts_with(&[content_type::APPLICATION_DATA, 3, 3]) && starts_with_record(bytes)
 }
 
 /// Whether a segment has application data, not counting encrypted alerts. A segment without a complete record counts.
-pub(crate) fn has_application_data(segment: &Segment) -> bool {
+pub fn has_application_data(segment: &Segment) -> bool {
     let mut records = TlsRecord::iter(segment).peekable();
     if records.peek().is_none() {
         return true;
@@ -224,7 +226,7 @@ pub(crate) fn has_application_data(segment: &Segment) -> bool {
 
 /// The length of the TLS record at the start of a segment, including its header. If the header is invalid, the rest of
 /// the segment counts as one record.
-pub(crate) fn record_length(segment: &Segment) -> PduLength {
+pub fn record_length(segment: &Segment) -> PduLength {
     let [content_type, major_version, _, high, low, ..] = *segment.captured else {
         return segment.missing_header();
     };
@@ -236,7 +238,7 @@ pub(crate) fn record_length(segment: &Segment) -> PduLength {
 }
 
 /// Like [`record_length`], but bytes without a valid header only count up to the next record of application data.
-pub(crate) fn record_or_junk_length(segment: &Segment) -> PduLength {
+pub fn record_or_junk_length(segment: &Segment) -> PduLength {
     let bytes = segment.captured;
     if bytes.len() < RECORD_HEADER_LENGTH || starts_with_record(bytes) {
         return record_length(segment);
@@ -247,23 +249,25 @@ pub(crate) fn record_or_junk_length(segment: &Segment) -> PduLength {
 }
 
 /// The random bytes of a hello, or a session id.
-pub(crate) type Random = [u8; 32];
+pub type Random = [u8; 32];
 
 /// The values of a handshake that decryption needs. Each is `None` unless it was captured.
 #[derive(Debug, Default)]
-pub(crate) struct Hellos {
-    pub(crate) client_random: Option<Random>,
-    pub(crate) server_random: Option<Random>,
+pub struct Hellos {
+    /// The random value in the ClientHello, by which a key log names the session.
+    pub client_random: Option<Random>,
+    /// The random value in the ServerHello.
+    pub server_random: Option<Random>,
     /// The session id in the ServerHello.
-    pub(crate) session_id: Option<Random>,
+    pub session_id: Option<Random>,
     suite: Option<CipherSuite>,
     /// Whether the client offers an application protocol that is not Kafka (ALPN).
-    pub(crate) is_other_protocol: bool,
+    pub is_other_protocol: bool,
 }
 
 impl Hellos {
     /// Reads a record, if it starts with a ClientHello or a ServerHello.
-    pub(crate) fn read(&mut self, record: &[u8]) {
+    pub fn read(&mut self, record: &[u8]) {
         // The length and the version tell a hello from an encrypted Finished message.
         let [content_type::HANDSHAKE, _, _, _, _, message_type, 0, _, _, hello @ ..] = record else {
             return;
@@ -289,12 +293,12 @@ impl Hellos {
     }
 
     /// Whether all values of a ServerHello were captured.
-    pub(crate) const fn has_server_hello(&self) -> bool {
+    pub const fn has_server_hello(&self) -> bool {
         self.suite.is_some()
     }
 
     /// The cipher suite that the server has selected, if the offline reader cannot decrypt it.
-    pub(crate) fn unsupported_suite(&self) -> Option<CipherSuite> {
+    pub fn unsupported_suite(&self) -> Option<CipherSuite> {
         self.suite.filter(|suite| !suite.is_supported())
     }
 }
@@ -336,7 +340,7 @@ impl TlsState {
 
 /// Follows the TLS records of one connection.
 #[derive(Debug, Default)]
-pub(crate) struct TlsReader {
+pub struct TlsReader {
     state: TlsState,
 }
 
@@ -345,7 +349,7 @@ impl TlsReader {
     /// `is_decrypted` is true if Kafka messages were decoded on the connection.
     ///
     /// Returns the side of the client and the event that the segment causes, if it causes one.
-    pub(crate) fn read(
+    pub fn read(
         &mut self,
         segment: &Segment,
         (sender, now): (Side, Timestamp),
@@ -418,18 +422,18 @@ impl TlsReader {
     }
 
     /// Stops following a connection whose plaintext shows another protocol.
-    pub(crate) fn release(&mut self) {
+    pub fn release(&mut self) {
         self.state = TlsState::Done;
     }
 
     /// Whether further records can reveal anything.
-    pub(crate) fn needs_more(&self) -> bool {
+    pub fn needs_more(&self) -> bool {
         !matches!(self.state, TlsState::Done)
     }
 
     /// Processes the end of the connection. If that shows a failed handshake, returns the client's side and the event.
     /// `has_gaps` is true if the capture may lack records.
-    pub(crate) fn on_close(&mut self, closer: Side, now: Timestamp, has_gaps: bool) -> Option<(Side, TlsEvent)> {
+    pub fn on_close(&mut self, closer: Side, now: Timestamp, has_gaps: bool) -> Option<(Side, TlsEvent)> {
         let TlsState::Active {
             session,
             handshake: Some(handshake),

@@ -1,10 +1,11 @@
 //! Follows the start of a TLS connection that no host dissects, and so has to reassemble its records itself.
 
+use kraft_protocol::util::Timestamp;
+
 use super::framing::{MAX_SIZE, PduLength, Segment};
 use super::recognize::Side;
 use super::tcp::TcpHeader;
 use super::tls::{TlsEvent, TlsReader, record_length, starts_with_record};
-use crate::util::time::Timestamp;
 
 /// Reads TLS records from TCP segments that are complete and in order. Arrays are indexed by the sending [`Side`].
 #[derive(Debug, Default)]

@@ -4,12 +4,13 @@
 //! pipelined requests count as one. With acks=0 there are no responses, and a TLS 1.3 session ticket may look like the
 //! first response.
 
+use kraft_protocol::util::{TimeDelta, Timestamp};
+
 use super::recognize::Side;
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// Kafka has requests and responses whose TLS record has at most this many bytes. HTTP messages are longer, unless they
 /// have hardly any headers.
-pub(crate) const MAX_SHORT_RECORD: usize = 90;
+pub const MAX_SHORT_RECORD: usize = 90;
 
 /// A healthy broker responds within this time, even to a Fetch long poll.
 const MAX_STEADY_LATENCY: TimeDelta = TimeDelta::from_secs(1);
@@ -19,22 +20,22 @@ const MAX_STEADY_IDLE: TimeDelta = TimeDelta::from_secs(2);
 
 /// An encrypted request that has no response yet.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PendingTlsRequest {
+pub struct PendingTlsRequest {
     /// The time of the first record of the request.
-    pub(crate) started_at: Timestamp,
+    pub started_at: Timestamp,
     /// How long the connection was idle before the request.
-    pub(crate) idle_before: TimeDelta,
+    pub idle_before: TimeDelta,
 }
 
 /// An encrypted response.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TlsResponse {
+pub struct TlsResponse {
     /// The time of the first record of the response.
-    pub(crate) started_at: Timestamp,
+    pub started_at: Timestamp,
     /// The latency minus the lowest latency so far, which approximates the network round trip.
-    pub(crate) delay: TimeDelta,
+    pub delay: TimeDelta,
     /// The total length of the records in bytes.
-    pub(crate) length: usize,
+    pub length: usize,
 }
 
 /// Consecutive requests without a long idle time before them and without a slow response.
@@ -46,26 +47,26 @@ struct SteadyTraffic {
 
 /// The traffic pattern of one TLS connection.
 #[derive(Debug)]
-pub(crate) struct TlsSession {
+pub struct TlsSession {
     /// The side of the client.
-    pub(crate) client: Side,
+    pub client: Side,
     /// The server name in the ClientHello (SNI).
     pub(crate) host: Option<Box<str>>,
     /// Whether the ClientHello was captured.
-    pub(crate) has_client_hello: bool,
+    pub has_client_hello: bool,
     /// The time from the ClientHello to the server's first record.
-    pub(crate) hello_latency: Option<TimeDelta>,
+    pub hello_latency: Option<TimeDelta>,
     /// The number of responses after the handshake.
-    pub(crate) responses: u32,
+    pub responses: u32,
     /// The ClientHello or request that is waiting for a response.
-    pub(crate) pending_request: Option<PendingTlsRequest>,
+    pub pending_request: Option<PendingTlsRequest>,
     /// The most recent response.
-    pub(crate) last_response: Option<TlsResponse>,
+    pub last_response: Option<TlsResponse>,
     /// The sender and the time of the first alert. This shows who closed the connection more reliably than the first
     /// FIN, which a broker often sends after the client's `close_notify`.
-    pub(crate) alert: Option<(Side, Timestamp)>,
+    pub alert: Option<(Side, Timestamp)>,
     /// Whether a request or a response was too short to be HTTP.
-    pub(crate) has_short_record: bool,
+    pub has_short_record: bool,
     /// Whether a segment was captured only in part, so that records may be missing.
     pub(crate) is_truncated: bool,
     /// Whether the server's first encrypted record may be a session ticket.
@@ -185,7 +186,7 @@ impl TlsSession {
 
     /// Whether the pending request has waited almost as long as clients do (30 s), after many fast responses. A
     /// producer with acks=0 does not qualify, because it gets only a few responses at the start.
-    pub(crate) fn is_overdue(&self, now: Timestamp) -> bool {
+    pub fn is_overdue(&self, now: Timestamp) -> bool {
         const MIN_STEADY_REQUESTS: u32 = 12;
         const MIN_STEADY_DURATION: TimeDelta = TimeDelta::from_secs(4);
         const TIMEOUT: TimeDelta = TimeDelta::from_secs(25);
@@ -207,7 +208,7 @@ impl TlsSession {
     }
 
     /// Whether the only record from the server after the handshake may be a session ticket.
-    pub(crate) const fn may_be_ticket(&self) -> bool {
+    pub const fn may_be_ticket(&self) -> bool {
         self.may_send_tickets && self.server_records == 1
     }
 }
@@ -215,7 +216,7 @@ impl TlsSession {
 /// Detects that Wireshark has stopped decrypting one direction. Each record is encrypted with its sequence number, so
 /// decryption cannot continue after a missing record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum DecryptionStatus {
+pub enum DecryptionStatus {
     /// There was no gap, or something was decrypted after the last one.
     #[default]
     Working,
@@ -227,14 +228,14 @@ pub(crate) enum DecryptionStatus {
 
 impl DecryptionStatus {
     /// Records a gap in the TCP sequence numbers.
-    pub(crate) fn on_gap(&mut self) {
+    pub fn on_gap(&mut self) {
         if *self == DecryptionStatus::Working {
             *self = DecryptionStatus::AfterGap;
         }
     }
 
     /// Records encrypted data. If that data can be decrypted, the caller resets the status right afterwards.
-    pub(crate) fn on_encrypted_data(&mut self) {
+    pub fn on_encrypted_data(&mut self) {
         if *self == DecryptionStatus::AfterGap {
             *self = DecryptionStatus::Stopped;
         }

@@ -5,23 +5,21 @@
 use std::ops::Range;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::bytes::FoundValue;
+use kraft_protocol::decode::records::RecordTally;
+use kraft_protocol::summary::SentRecords;
+use kraft_protocol::util::{PduId, SearchCursor};
 
-use crate::bytes::tape::FoundValue;
-use crate::decode::records::RecordTally;
-use crate::facts::partitions::{PartitionEntry, PartitionKey, partition_key};
-use crate::facts::traffic::TopicTraffic;
-use crate::summary::SentRecords;
-use crate::util::cursor::SearchCursor;
-use crate::util::pdu::PduId;
+use crate::facts::{PartitionEntry, PartitionKey, TopicTraffic, partition_key};
 
 /// The records that one request sends to one partition. The fields use sentinels, because `Option` would add a half.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Append {
+pub struct Append {
     request: PduId,
     /// The result of [`short_key`].
     key: u32,
     /// The byte offset of the `records` field in the request.
-    pub(crate) records_at: u32,
+    pub records_at: u32,
     /// The number of records. It is negated if it does not tell their offsets, as for compressed messages of magic 0 or 1.
     records: i32,
     /// The offset of the first record, or -1 if it is not known.
@@ -32,7 +30,7 @@ const _: () = assert!(size_of::<Append>() <= 24);
 
 impl Append {
     /// The offset that the broker has assigned to the first record. `None` without a successful response.
-    pub(crate) fn base_offset(&self) -> Option<i64> {
+    pub fn base_offset(&self) -> Option<i64> {
         if self.base_offset >= 0 {
             Some(self.base_offset)
         } else {
@@ -42,7 +40,7 @@ impl Append {
 }
 
 /// The appends of one request.
-pub(crate) struct RequestAppends<'a>(pub(crate) &'a [Append]);
+pub struct RequestAppends<'a>(pub &'a [Append]);
 
 impl SentRecords for RequestAppends<'_> {
     fn partition_count(&self) -> usize {
@@ -76,7 +74,7 @@ fn position_of(appends: &[Append], partition: PartitionKey) -> Option<usize> {
 
 /// The appends of all Produce requests that expect a response.
 #[derive(Debug, Default)]
-pub(crate) struct Appends {
+pub struct Appends {
     /// The appends, sorted by request and then by key.
     entries: Vec<Append>,
     /// The position at which the last search in `entries` ended.
@@ -85,7 +83,7 @@ pub(crate) struct Appends {
 
 impl Appends {
     /// Adds the partitions of a Produce request, which must be the newest PDU.
-    pub(crate) fn on_request(&mut self, request: PduId, partitions: &[PartitionEntry]) {
+    pub fn on_request(&mut self, request: PduId, partitions: &[PartitionEntry]) {
         let first = self.entries.len();
         for sent in partitions.iter().filter(|sent| !sent.batches().is_empty()) {
             let records = i32::try_from(sent.record_count()).unwrap_or(i32::MAX);
@@ -104,7 +102,7 @@ impl Appends {
     }
 
     /// Adds the offsets in the response to `request`.
-    pub(crate) fn on_response(&mut self, request: PduId, partitions: &[PartitionEntry]) {
+    pub fn on_response(&mut self, request: PduId, partitions: &[PartitionEntry]) {
         let range = self.range_of(request);
         let appends = &mut self.entries[range];
         for partition in partitions {
@@ -115,7 +113,7 @@ impl Appends {
     }
 
     /// Fills in the number of records that the response to `request` rejects in each of its `topics`.
-    pub(crate) fn count_rejected(&self, request: PduId, topics: &mut [TopicTraffic]) {
+    pub fn count_rejected(&self, request: PduId, topics: &mut [TopicTraffic]) {
         let mut sent = HashMap::<u32, i64>::default();
         for append in self.of_request(request) {
             *sent.entry(append.key).or_default() += i64::from(append.records.abs());
@@ -127,7 +125,7 @@ impl Appends {
     }
 
     /// The appends of a request. Other PDUs than Produce requests have none.
-    pub(crate) fn of_request(&self, request: PduId) -> &[Append] {
+    pub fn of_request(&self, request: PduId) -> &[Append] {
         &self.entries[self.range_of(request)]
     }
 

@@ -1,27 +1,26 @@
 //! The end of each partition as others than its consumers show it: ListOffsets responses to anybody, and Produce responses.
 
-use crate::facts::errors::TopicPartition;
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Endpoint, NameTable};
-use crate::util::pdu::PduRef;
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, NameTable, PduRef};
+
+use crate::facts::TopicPartition;
 
 /// The maximum number of partitions whose end is stored: of those that groups consume, and of the others.
 const MAX_PARTITIONS: usize = 100_000;
 
 /// An offset that the log of a partition had reached.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct EndSample {
+pub struct EndSample {
     /// The offset after the last record.
-    pub(crate) offset: i64,
+    pub offset: i64,
     /// The response that shows it.
-    pub(crate) response: PduRef,
+    pub response: PduRef,
     /// The sender of the response, which was the leader of the partition.
-    pub(crate) leader: Endpoint,
+    pub leader: Endpoint,
 }
 
 /// The latest samples of the end of one partition.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LogEnd {
+pub struct LogEnd {
     /// The high watermark in the last ListOffsets response.
     pub(crate) listed: Option<EndSample>,
     /// The offset after the first record of the last append. The log is at least as long.
@@ -30,7 +29,7 @@ pub(crate) struct LogEnd {
 
 impl LogEnd {
     /// The samples, in no particular order.
-    pub(crate) fn samples(self) -> impl Iterator<Item = EndSample> {
+    pub fn samples(self) -> impl Iterator<Item = EndSample> {
         self.listed.into_iter().chain(self.appended)
     }
 
@@ -44,7 +43,7 @@ impl LogEnd {
 
 /// The ends of the partitions that groups consume, or that a client has asked about.
 #[derive(Debug, Default)]
-pub(crate) struct LogEnds {
+pub struct LogEnds {
     /// The partitions in which a group has an offset.
     watched: BoundedMap<TopicPartition, LogEnd, MAX_PARTITIONS>,
     /// The other partitions in ListOffsets responses. A monitoring tool may list all those of a cluster.
@@ -55,19 +54,19 @@ pub(crate) struct LogEnds {
 
 impl LogEnds {
     /// The samples of a partition.
-    pub(crate) fn get(&self, target: TopicPartition) -> LogEnd {
+    pub fn get(&self, target: TopicPartition) -> LogEnd {
         let end = self.watched.get(&target).or_else(|| self.listed.get(&target));
         end.copied().unwrap_or_default()
     }
 
     /// Like [`get`](Self::get), and from now on, appends to the partition are recorded.
-    pub(in crate::state) fn watch(&mut self, target: TopicPartition) -> LogEnd {
+    pub(crate) fn watch(&mut self, target: TopicPartition) -> LogEnd {
         let take_listed = || self.listed.remove(&target).unwrap_or_default();
         *self.watched.get_or_insert_with(target, take_listed)
     }
 
     /// Like [`watch`](Self::watch), but evicts no other partition. This one may have an offset from long ago.
-    pub(in crate::state) fn watch_if_room(&mut self, target: TopicPartition) -> LogEnd {
+    pub(crate) fn watch_if_room(&mut self, target: TopicPartition) -> LogEnd {
         if self.watched.has_room_for(&target) {
             return self.watch(target);
         }
@@ -81,7 +80,7 @@ impl LogEnds {
     }
 
     /// Moves the samples of topic ids to the names that they have got.
-    pub(in crate::state) fn name_topics(&mut self, names: &NameTable) {
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
         // ListOffsets has no topic ids.
         let merge = |own: &mut LogEnd, by_id: LogEnd| own.appended = own.appended.or(by_id.appended);
         self.watched.merge_keys(|target| target.named(names), merge);
@@ -97,7 +96,7 @@ impl LogEnds {
     }
 
     /// Records the latest offset in a ListOffsets response.
-    pub(in crate::state) fn record_listed(&mut self, target: TopicPartition, sample: EndSample) {
+    pub(crate) fn record_listed(&mut self, target: TopicPartition, sample: EndSample) {
         let end = self
             .watched
             .get_mut(&target)
@@ -112,14 +111,14 @@ impl LogEnds {
     }
 
     /// Drops the high watermark that a server has listed, because that server no longer leads the partition.
-    pub(in crate::state) fn record_former_leader(&mut self, target: TopicPartition, server: Endpoint) {
+    pub(crate) fn record_former_leader(&mut self, target: TopicPartition, server: Endpoint) {
         if let Some(end) = self.peek_mut(target) {
             end.listed.take_if(|listed| listed.leader == server);
         }
     }
 
     /// Records an append, if anybody is interested in its partition.
-    pub(in crate::state) fn record_appended(&mut self, target: TopicPartition, sample: EndSample) {
+    pub(crate) fn record_appended(&mut self, target: TopicPartition, sample: EndSample) {
         if let Some(end) = self.peek_mut(target) {
             end.appended = Some(sample);
         }

@@ -7,71 +7,65 @@ pub(crate) mod producer_account;
 pub(crate) mod reader_account;
 pub(crate) mod replicas;
 pub(crate) mod topic;
-pub(crate) mod update_accounts;
-pub(crate) mod update_progress;
+pub mod update_accounts;
+pub mod update_progress;
 
-use crate::decode::compression::Codec;
-use crate::decode::{records, schema_registry};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::FetchedPartition;
-use crate::facts::partitions::PartitionKey;
-use crate::state::group::{LagSample, LagTrend};
-use crate::state::occurrences::{RepeatedOffset, UsualDelay};
-use crate::state::partition::appends::Appends;
-use crate::state::partition::lags::FetchLags;
-use crate::state::partition::log_end::LogEnds;
-use crate::state::partition::producer_account::ProducerAccounts;
-use crate::state::partition::reader_account::ReaderAccounts;
-use crate::state::partition::replicas::ReplicaSets;
-use crate::state::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
+use kraft_protocol::decode::{Codec, records, schema_registry};
+use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
+
+use crate::facts::{ClientKey, FetchedPartition, PartitionKey, TopicPartition};
+use crate::group::{LagSample, LagTrend};
+use crate::occurrences::{RepeatedOffset, UsualDelay};
+use crate::partition::appends::Appends;
+use crate::partition::lags::FetchLags;
+use crate::partition::log_end::LogEnds;
+use crate::partition::producer_account::ProducerAccounts;
+use crate::partition::reader_account::ReaderAccounts;
+use crate::partition::replicas::ReplicaSets;
+use crate::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
 use crate::thresholds::{LONG, NOTICEABLE_DELAY, REPEATED};
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{ConnectionId, PduId, PduRef};
-use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
 const MAX_PAIRS: usize = 200_000;
 
 /// The state of all topics and partitions, and of their producers and consumers.
 #[derive(Debug, Default)]
-pub(crate) struct PartitionState {
+pub struct PartitionState {
     /// The lag of each partition in each Fetch response.
-    pub(crate) lags: FetchLags,
+    pub lags: FetchLags,
     /// The number of records and their offsets for each partition in each Produce request.
-    pub(crate) appends: Appends,
+    pub appends: Appends,
     /// The partitions that each client consumes.
-    pub(crate) consumed: ConsumedPartitions,
+    pub consumed: ConsumedPartitions,
     /// The partitions that each client produces to.
-    pub(crate) produced: ProducedPartitions,
+    pub produced: ProducedPartitions,
     /// The delivery counts of consumers, followers and share groups. They are only kept for a report.
-    pub(crate) reader_accounts: ReaderAccounts,
+    pub reader_accounts: ReaderAccounts,
     /// The delivery counts of producers. They are only kept for a report.
-    pub(crate) producer_accounts: ProducerAccounts,
+    pub producer_accounts: ProducerAccounts,
     /// The number of producer accounts that were evicted with rejected records, which may have been lost.
     evicted_rejections: u64,
     /// The ends of partitions, according to others than their consumers.
-    pub(crate) log_ends: LogEnds,
+    pub log_ends: LogEnds,
     /// The partitions whose log was truncated.
-    pub(crate) truncations: Truncations,
+    pub truncations: Truncations,
     /// The replicas and the ISR of each partition.
-    pub(crate) replicas: ReplicaSets,
+    pub replicas: ReplicaSets,
     /// The number of partitions of each topic.
-    pub(crate) topic_sizes: TopicSizes,
+    pub topic_sizes: TopicSizes,
     /// The topics that have a persistent error in Metadata responses.
-    pub(crate) failing_topics: FailingTopics,
+    pub failing_topics: FailingTopics,
     /// The topics that any consumer has fetched.
-    pub(crate) consumed_topics: ConsumedTopics,
+    pub consumed_topics: ConsumedTopics,
     /// The commits and fetches from which the names of topic ids may follow.
-    pub(crate) inferred_topics: InferredTopics,
+    pub inferred_topics: InferredTopics,
     /// How often the state of topic ids was merged into that of their names.
-    pub(super) topic_merges: u32,
+    pub(crate) topic_merges: u32,
 }
 
 impl PartitionState {
     /// The number of evicted entries whose loss may hide a problem.
-    pub(super) fn evicted(&self) -> u64 {
+    pub(crate) fn evicted(&self) -> u64 {
         self.failing_topics.evictions()
             + self.consumed.evictions()
             + self.produced.evictions()
@@ -95,19 +89,19 @@ pub(crate) type Truncations = BoundedMap<TopicPartition, Truncation, MAX_PAIRS>;
 
 /// Evidence that a partition ends before offsets that a client had already consumed or produced.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Truncation {
-    pub(crate) client: ClientKey,
+pub struct Truncation {
+    pub client: ClientKey,
     /// The offset that the log had reached at least, before the truncation.
-    pub(crate) from: i64,
+    pub from: i64,
     /// The offset at which the log ended afterwards.
-    pub(crate) to: i64,
+    pub to: i64,
     /// The response that shows the truncation.
-    pub(crate) response: PduRef,
+    pub response: PduRef,
     /// The servers that have reported `from` and `to`. They may be in two clusters that have a topic with the same name.
     /// `None` if it is one server, or if a topic id identifies the partition.
-    pub(crate) servers: Option<[Endpoint; 2]>,
+    pub servers: Option<[Endpoint; 2]>,
     /// Whether the first of the `servers` has gone on with its own offsets, so that nothing was truncated.
-    pub(crate) has_two_logs: bool,
+    pub has_two_logs: bool,
 }
 
 impl Truncation {
@@ -122,40 +116,40 @@ impl Truncation {
 
 /// A successful append to a partition, according to a Produce response.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LastAppend {
+pub struct LastAppend {
     /// The base offset of the appended records.
-    pub(crate) offset: i64,
+    pub offset: i64,
     /// The broker that appended them.
     pub(crate) server: Endpoint,
     /// The time of the response.
-    pub(crate) time: Timestamp,
+    pub time: Timestamp,
 }
 
 /// The start of a producer's transaction in a partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TransactionStart {
-    pub(crate) transactional_id: Name,
+pub struct TransactionStart {
+    pub transactional_id: Name,
     /// The offset of the first record of the transaction.
-    pub(crate) first_offset: i64,
+    pub first_offset: i64,
     /// The Produce response with that offset.
     pub(crate) response: PduId,
 }
 
 /// The progress of one producer in one partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ProducedPartition {
+pub struct ProducedPartition {
     /// The offset of the producer's first record in the capture.
-    pub(crate) first_offset: i64,
+    pub first_offset: i64,
     /// The Produce response with `first_offset`.
-    pub(crate) first_response: PduRef,
+    pub first_response: PduRef,
     /// The timestamp of the first records, if it is so old that retention will delete them soon.
-    pub(crate) expired_timestamp: Option<Timestamp>,
+    pub expired_timestamp: Option<Timestamp>,
     /// The producer's last append.
-    pub(crate) last: LastAppend,
+    pub last: LastAppend,
     /// The log start offset in the last response.
-    pub(crate) log_start_offset: Option<i64>,
+    pub log_start_offset: Option<i64>,
     /// The producer's last transaction in the partition.
-    pub(crate) transaction: Option<TransactionStart>,
+    pub transaction: Option<TransactionStart>,
 }
 
 impl ProducedPartition {
@@ -172,7 +166,7 @@ impl ProducedPartition {
     }
 
     /// Takes the progress under another name of the partition, if that is more recent.
-    pub(super) fn merge(&mut self, other: ProducedPartition) {
+    pub(crate) fn merge(&mut self, other: ProducedPartition) {
         if other.last.time > self.last.time {
             *self = other;
         }
@@ -200,30 +194,31 @@ impl ProducedPartition {
 
 /// A consumer has fetched its group's committed offset for a partition, and has not fetched records since.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PendingResume {
-    pub(crate) group: Name,
+pub struct PendingResume {
+    pub group: Name,
     /// The committed offset; `None` if the group has none.
-    pub(crate) committed: Option<i64>,
+    pub committed: Option<i64>,
     /// Whether the consumer has since asked for the latest offset with ListOffsets.
-    pub(crate) has_sought_end: bool,
+    pub has_sought_end: bool,
     /// The OffsetFetch response.
     response: PduId,
 }
 
 /// The last Fetch response that contained a partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LastFetch {
+pub struct LastFetch {
     /// The connection of the response.
-    pub(crate) connection: ConnectionId,
+    pub connection: ConnectionId,
     /// The key of the partition on that connection.
-    pub(crate) key: PartitionKey,
-    pub(crate) response: PduRef,
+    pub key: PartitionKey,
+    /// The PDU with the response.
+    pub response: PduRef,
     /// The offset that the consumer fetched from.
     fetch_offset: i64,
     /// The offset after the records in the response.
-    pub(crate) next_offset: i64,
+    pub next_offset: i64,
     /// The offset up to which the consumer may read.
-    pub(crate) end_offset: i64,
+    pub end_offset: i64,
 }
 
 impl LastFetch {
@@ -240,7 +235,7 @@ impl LastFetch {
 
 /// A property of a record that may make a consumer fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RecordDefect {
+pub enum RecordDefect {
     /// The value lacks the Schema Registry prefix, although other values have it.
     NoSchema,
     /// The batch uses a compression codec that not every client library supports.
@@ -249,9 +244,9 @@ pub(crate) enum RecordDefect {
 
 /// The backlog that a consumer has found at each fetch, since it last kept up.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BacklogTrend {
+pub struct BacklogTrend {
     /// The development of the backlog.
-    pub(crate) trend: LagTrend,
+    pub trend: LagTrend,
     /// The number of fetches since the consumer last kept up.
     pub(crate) fetches: u32,
     /// The time that the consumer has let pass before its last fetch.
@@ -260,7 +255,7 @@ pub(crate) struct BacklogTrend {
 
 impl BacklogTrend {
     /// Whether the backlog keeps growing, and waits for long: in the log, or for the consumer's next fetch.
-    pub(crate) fn is_falling_behind(&self) -> bool {
+    pub fn is_falling_behind(&self) -> bool {
         let waits_for_fetch = self.trend.grows_with_wait(self.pause);
         self.fetches >= REPEATED && (waits_for_fetch || self.trend.is_falling_behind())
     }
@@ -268,32 +263,32 @@ impl BacklogTrend {
 
 /// The progress of one consumer in one partition.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ConsumedPartition {
+pub struct ConsumedPartition {
     /// The group whose committed offset the consumer last fetched.
     pub(crate) group: Option<Name>,
     /// Set if the consumer is about to start.
-    pub(crate) resuming: Option<PendingResume>,
+    pub resuming: Option<PendingResume>,
     /// The log start offset and the first response, if the consumer started there because its group had no committed
     /// offset (`auto.offset.reset=earliest`).
-    pub(crate) reset_to_earliest: Option<(i64, PduRef)>,
+    pub reset_to_earliest: Option<(i64, PduRef)>,
     /// The last response.
-    pub(crate) last: Option<LastFetch>,
+    pub last: Option<LastFetch>,
     /// The time of the last response with new records.
-    pub(crate) advanced_at: Option<Timestamp>,
+    pub advanced_at: Option<Timestamp>,
     /// The fetch offset of the first response.
     first_fetch_offset: i64,
     /// The offset up to which the consumer could read at its first response.
-    pub(crate) first_end_offset: i64,
+    pub first_end_offset: i64,
     /// The backlog at each fetch; `None` if there has never been one.
-    pub(crate) backlog_trend: Option<Box<BacklogTrend>>,
+    pub backlog_trend: Option<Box<BacklogTrend>>,
     /// The offset after the last record that was delivered for the application.
     data_end: i64,
     /// The offset that the consumer last moved back to, and the responses that delivered that record again.
-    pub(crate) rewinds: Option<Box<RepeatedOffset>>,
+    pub rewinds: Option<Box<RepeatedOffset>>,
     /// The first offset of an open transaction (the last stable offset), and the responses that report it.
-    pub(crate) open_transaction: Option<Box<RepeatedOffset>>,
+    pub open_transaction: Option<Box<RepeatedOffset>>,
     /// The time for which earlier transactions were open.
-    pub(crate) usual_transaction: UsualDelay,
+    pub usual_transaction: UsualDelay,
     /// The offset and defect of a batch that was delivered when the consumer last started or moved back.
     defective_batch: Option<(i64, RecordDefect)>,
     /// Whether any value has had the Schema Registry prefix.
@@ -304,7 +299,7 @@ pub(crate) struct ConsumedPartition {
 
 impl ConsumedPartition {
     /// Adds the progress under another name of the partition. A consumer may ask for its offset by name, and fetch by id.
-    pub(super) fn merge(&mut self, mut other: ConsumedPartition) {
+    pub(crate) fn merge(&mut self, mut other: ConsumedPartition) {
         let last_fetch = |consumed: &ConsumedPartition| consumed.last.map(|last| last.response.pdu);
         if last_fetch(&other) > last_fetch(self) {
             std::mem::swap(self, &mut other);
@@ -462,7 +457,7 @@ impl ConsumedPartition {
     }
 
     /// The offset of a record on which the consumer may fail, and its most serious defect; `None` if there is none.
-    pub(crate) fn defect(&self) -> Option<(i64, RecordDefect)> {
+    pub fn defect(&self) -> Option<(i64, RecordDefect)> {
         match self.first_without_schema {
             Some(offset) if self.has_schemas => Some((offset, RecordDefect::NoSchema)),
             _ => self.defective_batch,

@@ -6,17 +6,14 @@
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
+use kraft_protocol::decode::records::BatchHeader;
+use kraft_protocol::util::{BoundedMap, ConnectionId, PduId, PduRef};
+
 use super::reader_account::sum;
-use crate::decode::records::BatchHeader;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::message::Facts;
-use crate::facts::partitions::PartitionEntry;
+use crate::connection::Connections;
 use crate::facts::produce::expects_response;
-use crate::state::connection::Connections;
+use crate::facts::{ClientKey, Facts, PartitionEntry, TopicPartition};
 use crate::thresholds::{LATE_RESPONSE, SAME_EVENT, WINDOW};
-use crate::util::bounded::BoundedMap;
-use crate::util::pdu::{ConnectionId, PduId, PduRef};
 
 /// The maximum number of pairs of a producer and a partition that have an account.
 const MAX_ACCOUNTS: usize = 128_000;
@@ -25,15 +22,15 @@ const MAX_OPEN_BATCHES: usize = 256;
 
 /// The records of one request for one partition, until they are acknowledged or sent again.
 #[derive(Clone, Debug)]
-pub(crate) struct OpenBatch {
+pub struct OpenBatch {
     request: PduRef,
     connection: ConnectionId,
     /// The number of records that were not sent again.
-    pub(crate) records: u32,
+    pub records: u32,
     /// The timestamps of the records in milliseconds. `None` in message formats 0 and 1.
-    pub(crate) timestamps: Option<RangeInclusive<i64>>,
+    pub timestamps: Option<RangeInclusive<i64>>,
     /// The error code and the response, if the broker has rejected the records.
-    pub(crate) rejection: Option<(i64, PduRef)>,
+    pub rejection: Option<(i64, PduRef)>,
     /// Whether the broker has acknowledged the records, but so late that the producer may have given up.
     is_acknowledged: bool,
     /// Whether the broker had already closed the connection, so that it has not read the records.
@@ -42,22 +39,22 @@ pub(crate) struct OpenBatch {
 
 /// The numbers of records that a producer has sent to one partition.
 #[derive(Clone, Debug)]
-pub(crate) struct ProducerAccount {
+pub struct ProducerAccount {
     /// The records in all requests. Each attempt counts.
-    pub(crate) sent: u64,
+    pub sent: u64,
     /// The records in successful responses that came before the producer closed its connection. `None` if responses
     /// could not be matched with their records.
-    pub(crate) acknowledged: Option<u64>,
+    pub acknowledged: Option<u64>,
     /// The records in responses with an error. `None` like `acknowledged`.
-    pub(crate) failed: Option<u64>,
+    pub failed: Option<u64>,
     /// The records that had been sent before. `None` if earlier attempts had to be forgotten.
-    pub(crate) sent_again: Option<u64>,
+    pub sent_again: Option<u64>,
     /// The request of the last acknowledged records.
-    pub(crate) last_acknowledged: Option<PduId>,
+    pub last_acknowledged: Option<PduId>,
     /// The records that may be in the log twice.
     duplicated: u64,
     /// The batches that may be sent again, oldest first.
-    pub(crate) open: VecDeque<OpenBatch>,
+    pub open: VecDeque<OpenBatch>,
 }
 
 /// The accounts of all producers. After an eviction, an account may lack its beginning.
@@ -65,18 +62,18 @@ pub(crate) type ProducerAccounts = BoundedMap<(ClientKey, TopicPartition), Produ
 
 /// A request has repeated records that the broker may already have appended.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Duplicates {
+pub struct Duplicates {
     /// The partition.
-    pub(crate) target: TopicPartition,
+    pub target: TopicPartition,
     /// The number of all such records of the producer in the partition.
-    pub(crate) records: u64,
+    pub records: u64,
     /// The earlier request with the records.
-    pub(crate) since: PduRef,
+    pub since: PduRef,
 }
 
 impl ProducerAccount {
     /// Creates an account without records.
-    pub(in crate::state) fn new() -> ProducerAccount {
+    pub(crate) fn new() -> ProducerAccount {
         ProducerAccount {
             sent: 0,
             acknowledged: Some(0),
@@ -89,7 +86,7 @@ impl ProducerAccount {
     }
 
     /// Adds the account under another name of the partition.
-    pub(in crate::state) fn merge(&mut self, other: ProducerAccount) {
+    pub(crate) fn merge(&mut self, other: ProducerAccount) {
         self.sent += other.sent;
         self.acknowledged = sum(self.acknowledged, other.acknowledged);
         self.failed = sum(self.failed, other.failed);
@@ -101,7 +98,7 @@ impl ProducerAccount {
     }
 
     /// Adds the records of a request. Returns the duplicates if they may now be in the log twice.
-    pub(in crate::state) fn add_batch(
+    pub(crate) fn add_batch(
         &mut self,
         target: TopicPartition,
         sent: &PartitionEntry,
@@ -187,7 +184,7 @@ impl ProducerAccount {
     }
 
     /// Counts the result for a request. A response that comes too late still proves that the records were appended.
-    pub(in crate::state) fn add_result(&mut self, request: PduId, error: i64, response: &Facts) {
+    pub(crate) fn add_result(&mut self, request: PduId, error: i64, response: &Facts) {
         let Some(index) = self.open.iter().position(|batch| batch.request.pdu == request) else {
             self.acknowledged = None;
             self.failed = None;

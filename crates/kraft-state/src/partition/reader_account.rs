@@ -1,19 +1,13 @@
 //! Counts the records that each consumer, follower and share group gets from each partition, for reports.
 
+use kraft_protocol::decode::records::batch_headers;
+use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, OffsetRanges, PduRef};
 use smallvec::SmallVec;
 
 use super::ConsumedPartition;
-use crate::decode::records::batch_headers;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::{AcquiredRecords, FetchedPartition};
-use crate::facts::partitions::PartitionKey;
-use crate::state::occurrences::Occurrences;
+use crate::facts::{AcquiredRecords, ClientKey, FetchedPartition, PartitionKey, TopicPartition};
+use crate::occurrences::Occurrences;
 use crate::thresholds::MANY_DELIVERIES;
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::{ConnectionId, PduRef};
-use crate::util::ranges::OffsetRanges;
 
 /// The maximum number of pairs of a reader and a partition that have an account.
 const MAX_ACCOUNTS: usize = 200_000;
@@ -22,27 +16,34 @@ const MAX_TRANSACTIONS: usize = 16;
 
 /// The party that reads a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum ReaderId {
+pub enum ReaderId {
+    /// A client that reads with Fetch.
     Consumer(ClientKey),
     /// A follower, or a node that reads the metadata log, by its `node.id`.
     Replica(i32),
+    /// A share group (KIP-932), by its group id.
     ShareGroup(Name),
 }
 
 /// A reader, and the partition that it reads.
-pub(crate) type ReaderKey = (ReaderId, TopicPartition);
+pub type ReaderKey = (ReaderId, TopicPartition);
 /// The accounts of all readers. After an eviction, an account may lack its beginning.
 pub(crate) type ReaderAccounts = BoundedMap<ReaderKey, ReaderAccount, MAX_ACCOUNTS>;
 
 /// Something that a response has changed in an account. The counts are totals since the account began.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum ReaderChange {
+pub enum ReaderChange {
     /// A share consumer has acquired records.
     Acquired,
     /// The reader has moved on, or is at the end.
     Advanced,
     /// The reader stays at `offset`, although it may read up to `end`.
-    Stalled { offset: Option<i64>, end: i64 },
+    Stalled {
+        /// The fetch offset, if it is known.
+        offset: Option<i64>,
+        /// The offset up to which the reader may read.
+        end: i64,
+    },
     /// The consumer has gone back to records that it has had.
     Rewound(Rewind),
     /// The consumer has jumped over offsets.
@@ -51,66 +52,70 @@ pub(crate) enum ReaderChange {
     Aborted(u64),
     /// `offset` was delivered [`MANY_DELIVERIES`] times. A share consumer gets it again without `rewinds`.
     Redelivered {
+        /// The offset of the record.
         offset: i64,
+        /// The number of deliveries.
         count: u64,
+        /// The times that the consumer has gone back.
         rewinds: Option<Occurrences<PduRef>>,
     },
 }
 
 /// A return of a consumer to records that it has had, with the totals of its account.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Rewind {
+pub struct Rewind {
     /// Whether the return may belong to the retries of one record. An error handler that gives up returns once more, to the
     /// next record.
-    pub(crate) may_be_retry: bool,
+    pub may_be_retry: bool,
     /// The records in all responses.
-    pub(crate) delivered: u64,
+    pub delivered: u64,
     /// The records that had been delivered before.
-    pub(crate) delivered_again: u64,
+    pub delivered_again: u64,
 }
 
 /// The last response for a partition. Unlike [`ConsumedPartition::last`], it may have an error or no known fetch offset.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Cursor {
-    pub(crate) connection: ConnectionId,
-    pub(crate) server: Endpoint,
+pub struct Cursor {
+    pub connection: ConnectionId,
+    pub server: Endpoint,
     /// The key of the partition on that connection.
-    pub(crate) key: PartitionKey,
+    pub key: PartitionKey,
     /// The fetch offset, or `None` if it was sent before the capture began.
-    pub(crate) position: Option<i64>,
+    pub position: Option<i64>,
     /// The offset after the delivered records, or `None` if it is unknown.
-    pub(crate) next_offset: Option<i64>,
+    pub next_offset: Option<i64>,
     /// The high watermark. `None` if the partition had an error or was redirected, after which the reader may go on
     /// at a broker outside the capture.
-    pub(crate) end_offset: Option<i64>,
+    pub end_offset: Option<i64>,
 }
 
 impl Cursor {
     /// Whether the partition had an error or was redirected.
-    pub(crate) const fn is_turned_away(&self) -> bool {
+    pub const fn is_turned_away(&self) -> bool {
         self.end_offset.is_none()
     }
 }
 
 /// The numbers of records that a reader has fetched from one partition.
 #[derive(Clone, Debug)]
-pub(crate) struct ReaderAccount {
+pub struct ReaderAccount {
     /// The records in all responses. Each delivery counts. `None` if the capture lacks a part of the responses.
-    pub(crate) delivered: Option<u64>,
+    pub delivered: Option<u64>,
     /// The records that had been delivered before. `None` if earlier deliveries had to be forgotten.
-    pub(crate) delivered_again: Option<u64>,
+    pub delivered_again: Option<u64>,
     /// The offsets that the reader has jumped over.
-    pub(crate) skipped: u64,
+    pub skipped: u64,
     /// The delivered records whose transaction was then aborted. `None` if too many transactions were open.
-    pub(crate) aborted: Option<u64>,
-    pub(crate) last_response: PduRef,
+    pub aborted: Option<u64>,
+    /// The last response that was counted.
+    pub last_response: PduRef,
     /// The number of offsets that were delivered [`MANY_DELIVERIES`] times, and the last one of them.
     redelivered: Option<(u64, i64)>,
     offsets: OffsetRanges,
     /// The producer id of each open transaction, and the number of its records that were delivered.
     transactions: SmallVec<[(i64, u64); 1]>,
     /// The last response, unless the capture lacks a part of it.
-    pub(crate) cursor: Option<Cursor>,
+    pub cursor: Option<Cursor>,
 }
 
 /// The sum of two counts, which is unknown if either is.
@@ -120,7 +125,7 @@ pub(super) fn sum(one: Option<u64>, other: Option<u64>) -> Option<u64> {
 
 impl ReaderAccount {
     /// Creates an account without records.
-    pub(in crate::state) fn new(first_response: PduRef) -> ReaderAccount {
+    pub(crate) fn new(first_response: PduRef) -> ReaderAccount {
         ReaderAccount {
             delivered: Some(0),
             delivered_again: Some(0),
@@ -135,7 +140,7 @@ impl ReaderAccount {
     }
 
     /// Adds the account under another name of the partition. The more recent one has the position.
-    pub(in crate::state) fn merge(&mut self, mut other: ReaderAccount) {
+    pub(crate) fn merge(&mut self, mut other: ReaderAccount) {
         if other.last_response.pdu > self.last_response.pdu {
             std::mem::swap(self, &mut other);
         }
@@ -143,7 +148,7 @@ impl ReaderAccount {
     }
 
     /// Adds the numbers of another account.
-    pub(in crate::state) fn add(&mut self, other: &ReaderAccount) {
+    pub(crate) fn add(&mut self, other: &ReaderAccount) {
         self.delivered = sum(self.delivered, other.delivered);
         self.delivered_again = sum(self.delivered_again, other.delivered_again);
         self.aborted = sum(self.aborted, other.aborted);
@@ -151,7 +156,7 @@ impl ReaderAccount {
     }
 
     /// Counts records that a share group has acquired. Their first delivery may lie outside the capture.
-    pub(in crate::state) fn count_acquired(&mut self, acquired: &AcquiredRecords) -> Option<ReaderChange> {
+    pub(crate) fn count_acquired(&mut self, acquired: &AcquiredRecords) -> Option<ReaderChange> {
         self.delivered = sum(self.delivered, Some(acquired.count));
         if acquired.delivery_count > 1 {
             self.delivered_again = sum(self.delivered_again, Some(acquired.count));
@@ -163,14 +168,14 @@ impl ReaderAccount {
     }
 
     /// Records that the capture lacks a part of the responses, so that the totals are unknown.
-    pub(in crate::state) fn record_gap(&mut self) {
+    pub(crate) fn record_gap(&mut self) {
         self.delivered = None;
         self.delivered_again = None;
         self.aborted = None;
     }
 
     /// Counts the offsets between the previous response and this one, unless another member may have read them.
-    pub(in crate::state) fn count_skipped(
+    pub(crate) fn count_skipped(
         &mut self,
         fetched: &FetchedPartition,
         consumed: &ConsumedPartition,
@@ -185,7 +190,7 @@ impl ReaderAccount {
     }
 
     /// Counts the batches of a response. Returns a change if one of them aborts a transaction whose records were delivered.
-    pub(in crate::state) fn count_delivered(&mut self, fetched: &FetchedPartition) -> Option<ReaderChange> {
+    pub(crate) fn count_delivered(&mut self, fetched: &FetchedPartition) -> Option<ReaderChange> {
         let aborted_before = self.aborted;
         for batch in batch_headers(fetched.batches).filter(|batch| batch.next_offset > fetched.fetch_offset) {
             let wanted = fetched.fetch_offset..i64::MAX;
@@ -239,7 +244,7 @@ impl ReaderAccount {
     }
 
     /// Returns a change if a response, which is counted already, has records of the previous one.
-    pub(in crate::state) fn count_rewind(
+    pub(crate) fn count_rewind(
         &self,
         fetched: &FetchedPartition,
         consumed: &ConsumedPartition,
@@ -259,7 +264,7 @@ impl ReaderAccount {
 
     /// Returns a change if a consumer has now gone back to the same offset so often that it has had it
     /// [`MANY_DELIVERIES`] times.
-    pub(in crate::state) fn count_retries(&mut self, consumed: &ConsumedPartition) -> Option<ReaderChange> {
+    pub(crate) fn count_retries(&mut self, consumed: &ConsumedPartition) -> Option<ReaderChange> {
         let rewinds = consumed.rewinds.as_deref()?;
         let is_counted = self.redelivered.is_some_and(|(_, offset)| offset == rewinds.offset);
         if is_counted || rewinds.occurrences.count.saturating_add(1) < MANY_DELIVERIES {

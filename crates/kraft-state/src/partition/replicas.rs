@@ -2,15 +2,11 @@
 
 use std::ops::Range;
 
-use crate::facts::errors::TopicPartition;
-use crate::facts::message::Facts;
-use crate::facts::replicas::{BrokerIds, IsrUpdate, NO_LEADER};
-use crate::state::endpoint::hosts::HostFacts;
-use crate::state::occurrences::Occurrences;
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Endpoint, Name, NameTable};
-use crate::util::pdu::PduRef;
-use crate::util::time::TimeDelta;
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameTable, PduRef, TimeDelta};
+
+use crate::endpoint::hosts::HostFacts;
+use crate::facts::{BrokerIds, Facts, IsrUpdate, NO_LEADER, TopicPartition};
+use crate::occurrences::Occurrences;
 
 /// The maximum number of replicated partitions that are stored, and of deleted topics.
 const MAX_PARTITIONS: usize = 200_000;
@@ -23,7 +19,7 @@ const MAX_OUT_OF_SYNC: usize = 4;
 
 /// The kind of message that reports an ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IsrSource {
+pub enum IsrSource {
     /// A Metadata response to a client, which may not ask again for minutes.
     Metadata,
     /// The metadata log, which has every change.
@@ -37,15 +33,15 @@ pub(crate) enum IsrSource {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct IsrReport {
     source: IsrSource,
-    pub(in crate::state) at: PduRef,
+    pub(crate) at: PduRef,
     server: Endpoint,
     /// Whether its cluster has a source other than the metadata log, whose changes do not say which replicas there should be.
-    pub(in crate::state) knows_replicas: bool,
+    pub(crate) knows_replicas: bool,
 }
 
 impl IsrReport {
     /// Describes a response. `hosts` are the facts about its server.
-    pub(in crate::state) fn new(source: IsrSource, response: &Facts, hosts: HostFacts) -> IsrReport {
+    pub(crate) fn new(source: IsrSource, response: &Facts, hosts: HostFacts) -> IsrReport {
         IsrReport {
             source,
             at: response.pdu_ref(),
@@ -57,16 +53,16 @@ impl IsrReport {
 
 /// A replica that is not in the ISR.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OutOfSyncReplica {
+pub struct OutOfSyncReplica {
     /// The id of the broker that hosts the replica.
-    pub(crate) broker: i32,
+    pub broker: i32,
     /// The messages that report the replica as out of sync.
-    pub(crate) occurrences: Occurrences<PduRef>,
+    pub occurrences: Occurrences<PduRef>,
     /// The kind of those messages. `AlterPartition` means that the leader has removed the replica.
-    pub(crate) source: IsrSource,
+    pub source: IsrSource,
     /// Whether the replica was in sync before, or its broker is down. Otherwise, it may be a new replica that is still
     /// catching up.
-    pub(crate) is_lost: bool,
+    pub is_lost: bool,
 }
 
 impl OutOfSyncReplica {
@@ -103,11 +99,11 @@ impl OutOfSyncReplica {
 
 /// The replicas of one partition.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PartitionReplicas {
+pub struct PartitionReplicas {
     /// The name of the topic, if a Metadata response has listed the partition.
-    pub(crate) topic: Option<Name>,
+    pub topic: Option<Name>,
     /// The server that has last reported the ISR, which tells the cluster.
-    pub(crate) server: Option<Endpoint>,
+    pub server: Option<Endpoint>,
     replicas: BrokerIds,
     isr: BrokerIds,
     /// Whether the capture has the ISR changes themselves. A Metadata response may then be older than this state.
@@ -115,23 +111,23 @@ pub(crate) struct PartitionReplicas {
     /// Whether a change during the capture has listed the ISR. An earlier ISR may be out of date.
     has_isr_changed: bool,
     /// The replicas that are not in the ISR.
-    pub(crate) out_of_sync: Vec<OutOfSyncReplica>,
+    pub out_of_sync: Vec<OutOfSyncReplica>,
 }
 
 /// An ISR that has shrunk during the capture. A change lists neither the replicas nor the previous ISR, so the capture
 /// may not show which brokers are missing.
 #[derive(Clone, Debug)]
-pub(crate) struct ShrunkIsr {
+pub struct ShrunkIsr {
     /// The partition.
-    pub(crate) target: TopicPartition,
+    pub target: TopicPartition,
     /// The server that has reported the change, which tells the cluster.
-    pub(crate) server: Endpoint,
+    pub server: Endpoint,
     /// The number of replicas that remain.
-    pub(crate) size: usize,
+    pub size: usize,
     /// The first message with the change.
-    pub(crate) at: PduRef,
+    pub at: PduRef,
     /// Whether the leader has requested it, so that the missing replicas had been lagging for long.
-    pub(crate) is_requested: bool,
+    pub is_requested: bool,
 }
 
 impl PartitionReplicas {
@@ -164,43 +160,43 @@ impl PartitionReplicas {
 
 /// The election of a leader from outside the ISR.
 #[derive(Clone, Debug)]
-pub(crate) struct UncleanElection {
+pub struct UncleanElection {
     /// The id of the elected broker.
-    pub(crate) leader: i32,
+    pub leader: i32,
     /// The ISR before the election. Empty if the capture does not show it.
-    pub(crate) previous_isr: BrokerIds,
+    pub previous_isr: BrokerIds,
     /// The frames from the election until another broker became the leader.
     frames: Range<u32>,
 }
 
 /// A change of a partition during the capture.
 #[derive(Debug)]
-pub(crate) struct PartitionChange {
+pub struct PartitionChange {
     /// The partition.
-    pub(crate) target: TopicPartition,
+    pub target: TopicPartition,
     /// The new leader and ISR.
-    pub(crate) update: IsrUpdate,
+    pub update: IsrUpdate,
     /// Whether a broker is in controlled shutdown, or has not returned from it.
-    pub(crate) is_during_shutdown: bool,
+    pub is_during_shutdown: bool,
     /// The brokers by which the ISR has grown.
-    pub(crate) returned: BrokerIds,
+    pub returned: BrokerIds,
     /// The replicas that were known to be out of sync until this change.
-    pub(crate) caught_up: Vec<OutOfSyncReplica>,
+    pub caught_up: Vec<OutOfSyncReplica>,
     /// The short ISR that this change has expanded, if its missing replicas were unknown.
-    pub(crate) expanded: Option<ShrunkIsr>,
+    pub expanded: Option<ShrunkIsr>,
 }
 
 /// The replicas of all partitions that have more than one.
 #[derive(Debug, Default)]
-pub(crate) struct ReplicaSets {
+pub struct ReplicaSets {
     /// The partitions, by topic id and partition index.
     all: BoundedMap<([u8; 16], i32), PartitionReplicas, MAX_PARTITIONS>,
     /// The last unclean election of each partition.
-    pub(crate) elections: BoundedMap<TopicPartition, UncleanElection, MAX_ELECTIONS>,
+    pub elections: BoundedMap<TopicPartition, UncleanElection, MAX_ELECTIONS>,
     /// The ISRs whose last change has shrunk them, by topic id and partition index.
     shrunk: Cache<([u8; 16], i32), ShrunkIsr, MAX_SHRUNK>,
     /// The ids of the topics that were deleted.
-    pub(crate) deleted: BoundedMap<[u8; 16], (), MAX_PARTITIONS>,
+    pub deleted: BoundedMap<[u8; 16], (), MAX_PARTITIONS>,
 }
 
 impl ReplicaSets {
@@ -233,12 +229,7 @@ impl ReplicaSets {
     }
 
     /// Applies an update that the controller has made during the capture, and returns what it changes.
-    pub(in crate::state) fn apply_change(
-        &mut self,
-        update: IsrUpdate,
-        report: IsrReport,
-        names: &NameTable,
-    ) -> PartitionChange {
+    pub(crate) fn apply_change(&mut self, update: IsrUpdate, report: IsrReport, names: &NameTable) -> PartitionChange {
         let partition = self.all.entry((update.topic, update.partition));
         let target = TopicPartition {
             topic: partition.topic.unwrap_or_else(|| names.topic_name_or_id(update.topic)),
@@ -327,7 +318,7 @@ impl ReplicaSets {
     }
 
     /// The shrunk ISRs of topics that still exist, unless their missing replicas are [known](Self::under_replicated).
-    pub(crate) fn shrunk_isrs(&self) -> impl Iterator<Item = &ShrunkIsr> {
+    pub fn shrunk_isrs(&self) -> impl Iterator<Item = &ShrunkIsr> {
         let is_unexplained = |key: &([u8; 16], i32)| {
             let is_known = self.all.get(key).is_some_and(|it| !it.out_of_sync.is_empty());
             !is_known && self.deleted.get(&key.0).is_none()
@@ -337,7 +328,7 @@ impl ReplicaSets {
     }
 
     /// Moves the partitions of topic ids to the names that they have got.
-    pub(in crate::state) fn name_topics(&mut self, names: &NameTable) {
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
         self.elections.merge_keys(|target| target.named(names), |_, _| {});
         for shrunk in self.shrunk.peek_all_mut() {
             shrunk.target = shrunk.target.named(names);
@@ -345,13 +336,13 @@ impl ReplicaSets {
     }
 
     /// The unclean election whose winner was the leader of a partition in this frame.
-    pub(crate) fn unclean_election_before(&self, target: TopicPartition, frame: u32) -> Option<&UncleanElection> {
+    pub fn unclean_election_before(&self, target: TopicPartition, frame: u32) -> Option<&UncleanElection> {
         let election = self.elections.get(&target);
         election.filter(|election| election.frames.contains(&frame))
     }
 
     /// The under-replicated partitions of topics that still exist, each with its topic id and partition index.
-    pub(crate) fn under_replicated(&self) -> impl Iterator<Item = (([u8; 16], i32), &PartitionReplicas)> {
+    pub fn under_replicated(&self) -> impl Iterator<Item = (([u8; 16], i32), &PartitionReplicas)> {
         self.all
             .iter()
             .filter(|((topic, _), partition)| !partition.out_of_sync.is_empty() && self.deleted.get(topic).is_none())

@@ -1,27 +1,23 @@
 //! The sizes of topics, the topics that consumers have fetched, those that clients cannot use, and the names that are inferred.
 
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::util::{BoundedMap, Name, NameTable, PduId, PduRef, Timestamp};
 use smallvec::SmallVec;
 
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::schema::error_codes::code;
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Name, NameTable};
-use crate::util::pdu::{PduId, PduRef};
-use crate::util::time::Timestamp;
+use crate::facts::{ClientKey, TopicPartition};
 
 /// The maximum number of topics that are stored.
 const MAX_TOPICS: usize = 100_000;
 
 /// The error for a topic that does not exist.
-pub(crate) const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
+pub const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
 /// The error for a partition that has no leader.
-pub(crate) const LEADER_NOT_AVAILABLE: i64 = code("LEADER_NOT_AVAILABLE");
+pub const LEADER_NOT_AVAILABLE: i64 = code("LEADER_NOT_AVAILABLE");
 /// The errors that a client gets when its topic is deleted.
 pub(crate) const DELETED_TOPIC_ERRORS: &[i64] =
     &[UNKNOWN_TOPIC, code("UNKNOWN_TOPIC_ID"), code("INCONSISTENT_TOPIC_ID")];
 /// The errors in Metadata responses that describe a lasting state of a topic.
-pub(crate) const PERSISTENT_ERRORS: &[i64] = &[UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE];
+pub const PERSISTENT_ERRORS: &[i64] = &[UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE];
 
 /// The topics that any consumer has fetched.
 pub(crate) type ConsumedTopics = BoundedMap<Name, (), MAX_TOPICS>;
@@ -34,18 +30,18 @@ pub(crate) type TopicSizes = BoundedMap<Name, TopicSize, MAX_TOPICS>;
 
 /// The size of a topic, according to Metadata responses.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TopicSize {
+pub struct TopicSize {
     /// The number of partitions.
-    pub(crate) partitions: i32,
+    pub partitions: i32,
     /// The first response with that number.
-    pub(crate) since: PduRef,
+    pub since: PduRef,
     /// The number before that response.
-    pub(crate) before: Option<i32>,
+    pub before: Option<i32>,
 }
 
 impl TopicSize {
     /// The partitions from an index on, each with the response since which it is known.
-    pub(crate) fn partitions_from(self, first: i32, topic: Name) -> impl Iterator<Item = (TopicPartition, PduRef)> {
+    pub fn partitions_from(self, first: i32, topic: Name) -> impl Iterator<Item = (TopicPartition, PduRef)> {
         (first..self.partitions).map(move |index| {
             let partition = Some(index);
             (TopicPartition { topic, partition }, self.since)
@@ -78,7 +74,7 @@ struct UnnamedFetches {
 /// Infers the names that no message gives to topic ids. Consumers fetch by id and commit by name, so in a capture without a
 /// Metadata response, only the offsets show which belong together.
 #[derive(Debug, Default)]
-pub(crate) struct InferredTopics {
+pub struct InferredTopics {
     clients: BoundedMap<ClientKey, UnnamedFetches, MAX_TOPICS>,
 }
 
@@ -89,12 +85,12 @@ impl InferredTopics {
     }
 
     /// Forgets the clients for which `stays` is false.
-    pub(in crate::state) fn retain_clients(&mut self, stays: impl Fn(ClientKey) -> bool) {
+    pub(crate) fn retain_clients(&mut self, stays: impl Fn(ClientKey) -> bool) {
         self.clients.retain(|client, _| stays(client));
     }
 
     /// Stops looking for the names of the ids that have got one.
-    pub(in crate::state) fn forget_named(&mut self, names: &NameTable) {
+    pub(crate) fn forget_named(&mut self, names: &NameTable) {
         for fetches in self.clients.peek_all_mut() {
             for id in fetches.ids.clone() {
                 let name = names.resolve_placeholder(id);
@@ -106,7 +102,7 @@ impl InferredTopics {
     }
 
     /// The topic ids that a client has fetched, and that have no name.
-    pub(crate) fn unnamed_ids_of(&self, client: ClientKey) -> &[Name] {
+    pub fn unnamed_ids_of(&self, client: ClientKey) -> &[Name] {
         self.clients.get(&client).map_or(&[], |fetches| &fetches.ids)
     }
 
@@ -193,8 +189,9 @@ impl UnnamedFetches {
 
 #[cfg(test)]
 mod tests {
+    use kraft_protocol::util::NameKind;
+
     use super::*;
-    use crate::util::name::NameKind;
 
     /// The names that are inferred for two topic ids, if a client has fetched `fetched(id, round)` records of each and
     /// commits them under the names `a` and `b`.

@@ -1,16 +1,16 @@
 //! Updates the accounts of producers and readers, one partition at a time. Only a report needs them.
 
+use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
+use kraft_protocol::util::PduId;
+
 use super::producer_account::{Duplicates, ProducerAccount};
 use super::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
-use crate::facts::message::Facts;
-use crate::facts::partitions::PartitionEntry;
-use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
-use crate::state::{State, Transition};
+use crate::facts::{Facts, PartitionEntry};
 use crate::thresholds::LATE_RESPONSE;
-use crate::util::pdu::PduId;
+use crate::{State, Transition};
 
 /// Counts the partitions of a message, before the other updates.
-pub(crate) fn apply(facts: &Facts, state: &mut State) {
+pub fn apply(facts: &Facts, state: &mut State) {
     if facts.request_info.is_controller_request() {
         return;
     }

@@ -1,33 +1,27 @@
 //! Updates the state from the offsets that consumers fetch and commit, and that producers are assigned.
 
 use foldhash::HashSet;
+use kraft_protocol::util::{Endpoint, Name, NameKind, PduRef, TimeDelta};
 use smallvec::SmallVec;
 
 use super::log_end::EndSample;
 use super::{LastAppend, LastFetch, PendingResume, ProducedPartition, TransactionStart, Truncation};
-use crate::facts::admin::{ChangeSubject, ChangeValue};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::{ResponseError, TopicPartition};
-use crate::facts::fetch::FetchedPartition;
-use crate::facts::message::{Facts, PendingCommit, RequestInfo};
-use crate::facts::offsets;
-use crate::facts::partitions::PartitionEntry;
-use crate::facts::produce::ProduceInfo;
-use crate::state::client::FetchHistory;
-use crate::state::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, record_lag};
-use crate::state::latency::patterns::CommitProgress;
-use crate::state::latency::tracker::FetchStats;
-use crate::state::occurrences::{RepeatedOffset, UsualDelay};
-use crate::state::timeline::cluster_changes::Author;
-use crate::state::{State, Transition};
-use crate::util::name::{Endpoint, Name, NameKind};
-use crate::util::pdu::PduRef;
-use crate::util::time::TimeDelta;
+use crate::client::FetchHistory;
+use crate::facts::{
+    ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
+    RequestInfo, ResponseError, TopicPartition, offsets,
+};
+use crate::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, record_lag};
+use crate::latency::patterns::CommitProgress;
+use crate::latency::tracker::FetchStats;
+use crate::occurrences::{RepeatedOffset, UsualDelay};
+use crate::timeline::cluster_changes::Author;
+use crate::{State, Transition};
 
 impl State {
     /// Whether a consumer has gone back to an offset, and has not requested another one since. Its position is then
     /// unknown, because it may drop these records again.
-    pub(crate) fn is_refetching(&self, client: ClientKey, target: TopicPartition) -> bool {
+    pub fn is_refetching(&self, client: ClientKey, target: TopicPartition) -> bool {
         let Some(consumed) = self.partitions.consumed.get(&(client, target)) else {
             return false;
         };
@@ -56,7 +50,7 @@ fn fetch_history(previous: Option<FetchHistory>, facts: &Facts, has_redirect: bo
 }
 
 /// Applies a Fetch response to a consumer.
-pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
+pub(crate) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
     let tracker = &mut state.connection_mut(facts.connection).latency;
     tracker.outcome.fetch = if facts.is_complete {
         Some(FetchStats::of(partitions))
@@ -248,7 +242,7 @@ fn record_start(
 }
 
 /// Applies an OffsetFetch response, which tells a consumer where to start, or a monitoring tool where its groups are.
-pub(in crate::state) fn on_offset_fetch_response(facts: &Facts, state: &mut State) {
+pub(crate) fn on_offset_fetch_response(facts: &Facts, state: &mut State) {
     let requested = match *facts.request_info {
         RequestInfo::Lookup(group) => Some(group),
         _ => None,
@@ -301,7 +295,7 @@ fn record_fetched_offset(name: Name, target: TopicPartition, offset: i64, respon
 
 /// Applies a ListOffsets request, and returns the data to keep for its response. If a consumer moves back after it, it
 /// does so on purpose.
-pub(in crate::state) fn on_list_offsets_request(facts: &Facts, state: &mut State) -> RequestInfo {
+pub(crate) fn on_list_offsets_request(facts: &Facts, state: &mut State) -> RequestInfo {
     let mut latest = Vec::new();
     for (target, timestamp) in offsets::list_offsets_partitions(&facts.message, &state.names) {
         let is_latest = timestamp == offsets::LATEST_TIMESTAMP;
@@ -324,7 +318,7 @@ pub(in crate::state) fn on_list_offsets_request(facts: &Facts, state: &mut State
 }
 
 /// Applies the high watermarks in a ListOffsets response.
-pub(in crate::state) fn on_list_offsets_response(facts: &Facts, state: &mut State) {
+pub(crate) fn on_list_offsets_response(facts: &Facts, state: &mut State) {
     let RequestInfo::HighWatermarks(requested) = facts.request_info else {
         return;
     };
@@ -341,7 +335,7 @@ pub(in crate::state) fn on_list_offsets_response(facts: &Facts, state: &mut Stat
 }
 
 /// Applies an OffsetCommit or TxnOffsetCommit response.
-pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: &mut State) {
+pub(crate) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: &mut State) {
     if facts.is_too_late && is_overtaken(pending, state) {
         return;
     }
@@ -541,7 +535,7 @@ fn infer_topic_names(client: ClientKey, advanced: &[(TopicPartition, i64)], stat
 /// Applies the offsets in a Produce response.
 ///
 /// This is the most common message, so it is applied directly from its fields, without building [`Facts`].
-pub(crate) fn on_produce_response(
+pub fn on_produce_response(
     partitions: &[PartitionEntry],
     response: PduRef,
     is_too_late: bool,

@@ -1,141 +1,141 @@
 //! The durations and counts by which health is judged and causes are recognized, each with its reason. The table in `docs/health.md` is generated
 //! from this file.
 
-use crate::util::time::TimeDelta;
+use kraft_protocol::util::TimeDelta;
 
 /// A response is late if it takes this much longer than the wait that its request allows. A broker on a busy machine
 /// needs up to a second.
-pub(crate) const LATE_RESPONSE: TimeDelta = TimeDelta::from_secs(2);
+pub const LATE_RESPONSE: TimeDelta = TimeDelta::from_secs(2);
 
 /// A shorter episode is a blip. Elections, leader changes and rebalances take less.
-pub(crate) const BRIEF: TimeDelta = TimeDelta::from_secs(5);
+pub const BRIEF: TimeDelta = TimeDelta::from_secs(5);
 /// A message crosses even a slow link within this time, and TCP has retransmitted a lost segment several times by then.
 pub(crate) const TRANSIT: TimeDelta = TimeDelta::from_secs(5);
 
 /// One observation speaks for this long. Clients and nodes retry more often.
-pub(crate) const STALE: TimeDelta = TimeDelta::from_secs(10);
+pub const STALE: TimeDelta = TimeDelta::from_secs(10);
 
 /// A component that has not worked for this long is failing. If it then recovers, the episode is still worth a warning.
-pub(crate) const LONG: TimeDelta = TimeDelta::from_secs(20);
+pub const LONG: TimeDelta = TimeDelta::from_secs(20);
 
 /// The patience with an application that has records waiting, and with steps that depend on the size of a cluster.
-pub(crate) const PATIENCE: TimeDelta = TimeDelta::from_secs(30);
+pub const PATIENCE: TimeDelta = TimeDelta::from_secs(30);
 
 /// A server responds within `request.timeout.ms` (30 s), if only with an error. Until then, a request is just pending.
-pub(crate) const RESPONSE_TIMEOUT: TimeDelta = TimeDelta::from_secs(35);
+pub const RESPONSE_TIMEOUT: TimeDelta = TimeDelta::from_secs(35);
 
 /// A broker registers within this time. It gives up after a minute (`initial.broker.registration.timeout.ms`).
-pub(crate) const REGISTRATION: TimeDelta = TimeDelta::from_secs(45);
+pub const REGISTRATION: TimeDelta = TimeDelta::from_secs(45);
 
 /// After this time without a failure, the next one starts a new episode. TCP's backoff for a SYN reaches half of it.
-pub(crate) const EPISODE_GAP: TimeDelta = TimeDelta::from_secs(64);
+pub const EPISODE_GAP: TimeDelta = TimeDelta::from_secs(64);
 
 /// Short episodes of slowness or retriable errors are no longer a warning if they have stopped this long before the end.
-pub(crate) const LONG_AGO: TimeDelta = TimeDelta::from_secs(60);
+pub const LONG_AGO: TimeDelta = TimeDelta::from_secs(60);
 
 /// Episodes only add up within this sliding window, so hours of healthy traffic give no warning.
-pub(crate) const WINDOW: TimeDelta = TimeDelta::from_secs(300);
+pub const WINDOW: TimeDelta = TimeDelta::from_secs(300);
 /// The longest time until a leader drops a silent follower from the ISR: 1.5 times the default `replica.lag.time.max.ms`.
-pub(crate) const MAX_ISR_SHRINK_DELAY: TimeDelta = TimeDelta::from_secs(45);
+pub const MAX_ISR_SHRINK_DELAY: TimeDelta = TimeDelta::from_secs(45);
 
 /// Episodes that begin within this time are one event, which has hit several connections or partitions.
-pub(crate) const SAME_EVENT: TimeDelta = TimeDelta::from_secs(1);
+pub const SAME_EVENT: TimeDelta = TimeDelta::from_secs(1);
 
 /// A client that exits after it has retried for this long has given up.
-pub(crate) const GIVING_UP: TimeDelta = TimeDelta::from_secs(4);
+pub const GIVING_UP: TimeDelta = TimeDelta::from_secs(4);
 
 /// A Metadata response is out of date after this time.
-pub(crate) const METADATA_AGE: TimeDelta = TimeDelta::from_secs(15);
+pub const METADATA_AGE: TimeDelta = TimeDelta::from_secs(15);
 
 /// This many attempts, setbacks or episodes are no accident.
-pub(crate) const REPEATED: u32 = 3;
+pub const REPEATED: u32 = 3;
 
 /// This many blips in the window are more than a restart or a rebalance brings.
-pub(crate) const MANY_BLIPS: u32 = 10;
+pub const MANY_BLIPS: u32 = 10;
 
 /// This many repeats of a normal step, such as an election or a rebalance, are a loop. A rolling restart of three
 /// controllers brings three elections.
-pub(crate) const MANY_REPEATS: u32 = 5;
+pub const MANY_REPEATS: u32 = 5;
 
 /// Repeats with progress are only a loop if they come at least this often, which is twice as often as a cron job can run.
-pub(crate) const LOOP_INTERVAL: TimeDelta = TimeDelta::from_secs(30);
+pub const LOOP_INTERVAL: TimeDelta = TimeDelta::from_secs(30);
 
 /// A consumer that neither fetches nor commits for this long, while its log grows, is stuck. Before, it may be busy.
-pub(crate) const LONG_STANDSTILL: TimeDelta = TimeDelta::from_secs(60);
+pub const LONG_STANDSTILL: TimeDelta = TimeDelta::from_secs(60);
 
 /// The offsets and members that a monitoring tool has asked for speak for this long. Most tools ask at least once a minute.
-pub(crate) const MONITORING_INTERVAL: TimeDelta = TimeDelta::from_secs(65);
+pub const MONITORING_INTERVAL: TimeDelta = TimeDelta::from_secs(65);
 
 /// A consumer that gets this many empty Fetch responses per second does not use long polls. With the shortest default of
 /// `fetch.max.wait.ms`, 100 ms, it gets ten.
-pub(crate) const BUSY_POLLING_RATE: u32 = 25;
+pub const BUSY_POLLING_RATE: u32 = 25;
 
 /// A record that is delivered this often is not being processed. It is the default delivery limit of share groups.
-pub(crate) const MANY_DELIVERIES: u32 = 5;
+pub const MANY_DELIVERIES: u32 = 5;
 
 /// A group has stopped committing after this many of its own commit intervals.
-pub(crate) const MISSED_COMMITS: u32 = 3;
+pub const MISSED_COMMITS: u32 = 3;
 
 /// Clients give up after `request.timeout.ms` (30 s). A broker responds much sooner, unless the request asks it to wait.
-pub(crate) const HANG: TimeDelta = TimeDelta::from_secs(10);
+pub const HANG: TimeDelta = TimeDelta::from_secs(10);
 
 /// A restart takes up to ten seconds on a busy machine. After this time, a server is considered down.
-pub(crate) const RESTART: TimeDelta = TimeDelta::from_secs(11);
+pub const RESTART: TimeDelta = TimeDelta::from_secs(11);
 
 /// A broker that requests a shutdown within this time after it was first unfenced has not completed its start. It only opens
 /// its listeners then.
-pub(crate) const FAILED_START: TimeDelta = TimeDelta::from_secs(1);
+pub const FAILED_START: TimeDelta = TimeDelta::from_secs(1);
 
 /// Two gaps between heartbeats that differ by less than this come from the same timer.
 pub(crate) const HEARTBEAT_JITTER: TimeDelta = TimeDelta::from_millis(500);
 
 /// If all controllers are known, the address of a further one that fails for this long is considered wrong.
-pub(crate) const WRONG_ADDRESS: TimeDelta = TimeDelta::from_secs(8);
+pub const WRONG_ADDRESS: TimeDelta = TimeDelta::from_secs(8);
 
 /// Kafka's nodes retry a connection every half second. Attempts at a slower pace come from another program.
-pub(crate) const NODE_RETRY_INTERVAL: TimeDelta = TimeDelta::from_millis(700);
+pub const NODE_RETRY_INTERVAL: TimeDelta = TimeDelta::from_millis(700);
 
 /// A client that waits for a broker requests metadata more often than this. A health check is slower.
-pub(crate) const BOOTSTRAP_INTERVAL: TimeDelta = TimeDelta::from_millis(2500);
+pub const BOOTSTRAP_INTERVAL: TimeDelta = TimeDelta::from_millis(2500);
 
 /// A voter without a leader stops fetching within this time, in order to request votes.
-pub(crate) const VOTER_SILENCE: TimeDelta = TimeDelta::from_secs(3);
+pub const VOTER_SILENCE: TimeDelta = TimeDelta::from_secs(3);
 
 /// Java clients give up a new connection after this time or later (`socket.connection.setup.timeout.ms`, with jitter).
-pub(crate) const CONNECT_TIMEOUT: TimeDelta = TimeDelta::from_millis(7500);
+pub const CONNECT_TIMEOUT: TimeDelta = TimeDelta::from_millis(7500);
 
 /// No client gives up a new connection sooner than this. KafkaJS has the shortest timeout, 1 s.
-pub(crate) const SHORTEST_CONNECT_TIMEOUT: TimeDelta = TimeDelta::from_millis(900);
+pub const SHORTEST_CONNECT_TIMEOUT: TimeDelta = TimeDelta::from_millis(900);
 
 /// A client that has timed out reconnects within this time. A program that was stopped takes longer to come back.
-pub(crate) const RECONNECT: TimeDelta = TimeDelta::from_millis(1200);
+pub const RECONNECT: TimeDelta = TimeDelta::from_millis(1200);
 
 /// A broker delays the response to a failed authentication by 100 ms (`connection.failed.authentication.delay.ms`).
-pub(crate) const FAILED_AUTHENTICATION_DELAY: TimeDelta = TimeDelta::from_millis(90);
+pub const FAILED_AUTHENTICATION_DELAY: TimeDelta = TimeDelta::from_millis(90);
 
 /// A broker closes the connection within this time after it has rejected an authentication.
-pub(crate) const CLOSE_AFTER_REJECTION: TimeDelta = TimeDelta::from_millis(100);
+pub const CLOSE_AFTER_REJECTION: TimeDelta = TimeDelta::from_millis(100);
 
 /// A shorter latency breakdown only shows the start of a client.
-pub(crate) const SHORTEST_BREAKDOWN: TimeDelta = TimeDelta::from_secs(2);
+pub const SHORTEST_BREAKDOWN: TimeDelta = TimeDelta::from_secs(2);
 
 /// With a shorter round trip, neither a small socket buffer nor Nagle's algorithm costs much.
-pub(crate) const FAR: TimeDelta = TimeDelta::from_millis(5);
+pub const FAR: TimeDelta = TimeDelta::from_millis(5);
 
 /// A client that does something this often does it as a rule.
-pub(crate) const OFTEN: u32 = 20;
+pub const OFTEN: u32 = 20;
 
 /// A record that takes less time than this is hardly held up.
-pub(crate) const SLOW_RECORD: TimeDelta = TimeDelta::from_millis(10);
+pub const SLOW_RECORD: TimeDelta = TimeDelta::from_millis(10);
 
 /// Retransmissions hold a client up if they cost this much time in all.
-pub(crate) const COSTLY_LOSS: TimeDelta = TimeDelta::from_millis(500);
+pub const COSTLY_LOSS: TimeDelta = TimeDelta::from_millis(500);
 
 /// People notice if a producer holds records back for this long. The default `linger.ms` is 5.
-pub(crate) const LONG_LINGER: TimeDelta = TimeDelta::from_millis(500);
+pub const LONG_LINGER: TimeDelta = TimeDelta::from_millis(500);
 
 /// A client that requests metadata at shorter intervals than this does not cache it.
-pub(crate) const METADATA_STORM_INTERVAL: TimeDelta = TimeDelta::from_millis(200);
+pub const METADATA_STORM_INTERVAL: TimeDelta = TimeDelta::from_millis(200);
 
 /// Within this time after the session timeout, the controller has fenced the broker and replicas have fetched the
 /// record.
@@ -146,7 +146,7 @@ pub(crate) const MAX_LOG_AGE: TimeDelta = TimeDelta::from_secs(3);
 
 /// An abnormally long pause between two fetches. A node fetches the log at least twice per second, because the leader
 /// responds after 500 ms at the latest.
-pub(crate) const LONG_FETCH_PAUSE: TimeDelta = TimeDelta::from_secs(8);
+pub const LONG_FETCH_PAUSE: TimeDelta = TimeDelta::from_secs(8);
 
 /// An administrator who removes a controller from the voters usually stops it within this time.
 pub(crate) const STOP_AFTER_REMOVAL: TimeDelta = TimeDelta::from_secs(5);
@@ -163,7 +163,7 @@ pub(crate) const MAX_ELECTION_TIME_WITHOUT_MAJORITY: TimeDelta = TimeDelta::from
 pub(crate) const MAX_FETCH_INTERVAL: TimeDelta = TimeDelta::from_secs(1);
 
 /// A snapshot transfer that takes this long is reported.
-pub(crate) const SLOW_SNAPSHOT: TimeDelta = TimeDelta::from_secs(30);
+pub const SLOW_SNAPSHOT: TimeDelta = TimeDelta::from_secs(30);
 
 /// A controller that has not responded for this long is not the active one. Brokers send a heartbeat every two seconds.
 pub(crate) const MAX_ACTIVE_CONTROLLER_SILENCE: TimeDelta = TimeDelta::from_secs(20);
@@ -172,7 +172,7 @@ pub(crate) const MAX_ACTIVE_CONTROLLER_SILENCE: TimeDelta = TimeDelta::from_secs
 pub(crate) const MAX_LOOKUP_DELAY: TimeDelta = TimeDelta::from_secs(1);
 
 /// A resolver tries its next search domain within this time.
-pub(crate) const MAX_SEARCH_DOMAIN_DELAY: TimeDelta = TimeDelta::from_millis(500);
+pub const MAX_SEARCH_DOMAIN_DELAY: TimeDelta = TimeDelta::from_millis(500);
 
 /// A broker without a heartbeat response for this long has missed one. It sends a heartbeat every two seconds
 /// (`broker.heartbeat.interval.ms`).
@@ -182,7 +182,7 @@ pub(crate) const MISSED_RESPONSE: TimeDelta = TimeDelta::from_secs(3);
 pub(crate) const MAX_DISCOVERY_TIME: TimeDelta = TimeDelta::from_secs(1);
 
 /// A queue or service time that people notice. A broker without load takes a few milliseconds.
-pub(crate) const NOTICEABLE_DELAY: TimeDelta = TimeDelta::from_millis(100);
+pub const NOTICEABLE_DELAY: TimeDelta = TimeDelta::from_millis(100);
 
 /// A lag has only grown if it has done so by this many records. Fewer come and go with each batch or transaction marker.
 pub(crate) const ADDED_LAG: u32 = 10;
@@ -204,4 +204,4 @@ pub(crate) const MIN_LINGER: TimeDelta = TimeDelta::from_millis(50);
 pub(crate) const BUSY_PAUSE: TimeDelta = TimeDelta::from_millis(1500);
 
 /// Kafka 4 rejects records whose timestamp is further ahead than this, unless `message.timestamp.after.max.ms` is raised.
-pub(crate) const MAX_TIMESTAMP_LEAD: TimeDelta = TimeDelta::from_secs(3600);
+pub const MAX_TIMESTAMP_LEAD: TimeDelta = TimeDelta::from_secs(3600);

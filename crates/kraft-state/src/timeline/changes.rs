@@ -5,15 +5,10 @@
 //! a filter can count it.
 
 use foldhash::HashSet;
+use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, SearchCursor, TimeDelta};
 
-use crate::facts::client::ClientKey;
-use crate::facts::quorum::{Vote, VoterChange};
-use crate::state::cluster::process::ProcessId;
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::cursor::SearchCursor;
-use crate::util::name::Name;
-use crate::util::pdu::PduId;
-use crate::util::time::TimeDelta;
+use crate::cluster::process::ProcessId;
+use crate::facts::{ClientKey, Vote, VoterChange};
 
 /// The maximum number of distinct changes that are stored.
 const MAX_CHANGES: usize = 100_000;
@@ -22,10 +17,11 @@ const MAX_CHANGES: usize = 100_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ElectionRound {
     /// The `node.id` of the node that wants to lead.
-    pub(crate) candidate: i32,
-    pub(crate) epoch: i32,
+    pub candidate: i32,
+    /// The epoch in the Vote requests.
+    pub epoch: i32,
     /// Whether these are pre-votes, which do not change the epoch.
-    pub(crate) pre_vote: bool,
+    pub pre_vote: bool,
 }
 
 impl From<Vote> for ElectionRound {
@@ -190,7 +186,7 @@ pub enum Change {
 
 impl Change {
     /// The id of the broker that has changed, or `None` if the change does not come from a metadata record.
-    pub(crate) const fn broker_record(self) -> Option<i32> {
+    pub const fn broker_record(self) -> Option<i32> {
         use BrokerChange::{FencingInLog, RegisteredInLog, ShutdownInLog, UnchangedInLog, UnregisteredInLog};
         match self {
             Change::Broker(
@@ -213,7 +209,7 @@ impl Change {
 
 /// Identifies a change. Repetitions of a change have the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct ChangeId(u32);
+pub struct ChangeId(u32);
 
 /// All changes of a capture.
 #[derive(Debug, Default)]
@@ -250,7 +246,7 @@ impl Changes {
     }
 
     /// The changes that `pdu` shows, except for evicted ones.
-    pub(crate) fn caused_by(&self, pdu: PduId) -> impl Iterator<Item = (ChangeId, Change)> {
+    pub fn caused_by(&self, pdu: PduId) -> impl Iterator<Item = (ChangeId, Change)> {
         let start = self.cursor.partition_point(&self.entries, |(cause, _)| *cause < pdu);
         self.entries[start..]
             .iter()
@@ -264,7 +260,7 @@ impl Changes {
     }
 
     /// Drops the changes of these groups.
-    pub(in crate::state) fn forget_groups(&mut self, groups: &HashSet<Name>) {
+    pub(crate) fn forget_groups(&mut self, groups: &HashSet<Name>) {
         let stays = |change: Change| !matches!(change, Change::Group(group, _) if groups.contains(&group));
         self.by_id.retain(|_, change| stays(*change));
         self.ids.retain(|change, _| stays(change));

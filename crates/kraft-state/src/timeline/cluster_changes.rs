@@ -7,38 +7,34 @@ use std::hash::BuildHasher;
 use std::mem::{Discriminant, discriminant};
 
 use foldhash::quality::FixedState;
+use kraft_protocol::util::{BoundedMap, Cache, Name, NameTable, PduRef, Timestamp};
 
-use crate::facts::admin::{ChangeSubject, ChangeValue, ClusterChange};
-use crate::facts::message::Facts;
-use crate::facts::replicas::NO_LEADER;
-use crate::state::partition::replicas::PartitionChange;
-use crate::state::timeline::changes::{Change, ClusterChangeId};
-use crate::state::{State, Transition};
+use crate::facts::{ChangeSubject, ChangeValue, ClusterChange, Facts, NO_LEADER};
+use crate::partition::replicas::PartitionChange;
 use crate::thresholds::{SAME_EVENT, TRANSIT};
-use crate::util::bounded::{BoundedMap, Cache};
-use crate::util::name::{Name, NameTable};
-use crate::util::pdu::PduRef;
-use crate::util::time::Timestamp;
+use crate::timeline::changes::{Change, ClusterChangeId};
+use crate::{State, Transition};
 
 /// The maximum number of changes that are stored.
-pub(crate) const MAX_CLUSTER_CHANGES: usize = 2_000;
+pub const MAX_CLUSTER_CHANGES: usize = 2_000;
 /// The maximum number of subjects whose latest value is stored.
 const MAX_SUBJECTS: usize = 5_000;
 /// The maximum number of bursts that are followed at one time.
 const MAX_BURSTS: usize = 100;
 /// The number of changes of one kind at one time that are listed. Further ones are only counted.
-pub(crate) const MAX_LISTED: u32 = 20;
+pub const MAX_LISTED: u32 = 20;
 /// Like [`MAX_LISTED`], for changes of partitions. The restart of a broker changes thousands.
 const MAX_LISTED_PARTITIONS: u32 = 3;
 
 /// The client that has requested a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Author {
-    pub(crate) client_id: Option<Name>,
+pub struct Author {
+    /// The client id of the request, if it has one.
+    pub client_id: Option<Name>,
     /// The host of the client; `None` if only the request that a broker has forwarded was captured.
-    pub(crate) host: Option<Name>,
+    pub host: Option<Name>,
     /// The authenticated user.
-    pub(crate) user: Option<Name>,
+    pub user: Option<Name>,
 }
 
 impl Author {
@@ -67,12 +63,13 @@ impl Author {
 
 /// A change for the timeline.
 #[derive(Clone, Debug)]
-pub(crate) struct RecordedChange {
-    pub(crate) change: ClusterChange,
+pub struct RecordedChange {
+    /// The part of the cluster that has changed, and its new state.
+    pub change: ClusterChange,
     /// The client that has requested it; `None` if only the metadata log shows it.
-    pub(crate) author: Option<Author>,
+    pub author: Option<Author>,
     /// The number of further changes of its kind at that time, which are not listed.
-    pub(crate) similar: u32,
+    pub similar: u32,
 }
 
 /// The latest change of a subject.
@@ -115,7 +112,7 @@ struct Burst {
 
 /// All changes of the cluster.
 #[derive(Debug, Default)]
-pub(crate) struct ClusterChanges {
+pub struct ClusterChanges {
     /// The timeline has the same limit, and reports the changes that it omits.
     all: BoundedMap<ClusterChangeId, RecordedChange, MAX_CLUSTER_CHANGES>,
     latest: Cache<ChangeSubject, LatestValue, MAX_SUBJECTS>,
@@ -125,7 +122,7 @@ pub(crate) struct ClusterChanges {
 
 impl ClusterChanges {
     /// Moves the latest values of topic ids to the names that they have got.
-    pub(in crate::state) fn name_topics(&mut self, names: &NameTable) {
+    pub(crate) fn name_topics(&mut self, names: &NameTable) {
         let keep_later = |own: &mut LatestValue, other: LatestValue| {
             if other.time > own.time {
                 *own = other;
@@ -135,7 +132,7 @@ impl ClusterChanges {
     }
 
     /// The change with this id, or `None` if it was evicted.
-    pub(crate) fn get(&self, id: ClusterChangeId) -> Option<&RecordedChange> {
+    pub fn get(&self, id: ClusterChangeId) -> Option<&RecordedChange> {
         self.all.get(&id)
     }
 
@@ -185,7 +182,7 @@ impl ClusterChanges {
     }
 
     /// Removes the latest change of a subject, because it has turned out to be none.
-    pub(in crate::state) fn withdraw(&mut self, subject: ChangeSubject) {
+    pub(crate) fn withdraw(&mut self, subject: ChangeSubject) {
         if let Some(id) = self.latest.remove(&subject).and_then(|latest| latest.id) {
             self.all.remove(&id);
         }
@@ -202,12 +199,7 @@ fn fingerprint(value: &ChangeValue) -> u64 {
 
 impl State {
     /// Records a change that the newest PDU shows. `author` is `None` for a change in the metadata log.
-    pub(in crate::state) fn record_cluster_change(
-        &mut self,
-        change: ClusterChange,
-        author: Option<Author>,
-        at: PduRef,
-    ) {
+    pub(crate) fn record_cluster_change(&mut self, change: ClusterChange, author: Option<Author>, at: PduRef) {
         let subject = change.subject.named(&self.names);
         let value = fingerprint(&change.value);
         let latest = self.timeline.cluster_changes.latest.get(&subject).copied();
@@ -239,7 +231,7 @@ impl State {
     }
 
     /// Records the new replicas, leader and ISR of a partition, and hands the change to the checks.
-    pub(in crate::state) fn record_partition_change(&mut self, change: PartitionChange, at: PduRef) {
+    pub(crate) fn record_partition_change(&mut self, change: PartitionChange, at: PduRef) {
         let target = change.target;
         let update = &change.update;
         let leader = update.leader.map(|leader| match leader {

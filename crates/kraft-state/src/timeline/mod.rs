@@ -1,10 +1,10 @@
 //! The history from which the report makes its timeline.
 
-pub mod changes;
+pub(crate) mod changes;
 pub(crate) mod cluster_changes;
 
-use crate::state::timeline::changes::Changes;
-use crate::state::timeline::cluster_changes::ClusterChanges;
+use crate::timeline::changes::Changes;
+use crate::timeline::cluster_changes::ClusterChanges;
 
 /// The changes that messages have shown, in capture order.
 #[derive(Debug, Default)]
@@ -12,5 +12,5 @@ pub struct TimelineState {
     /// Each change of a broker, a quorum, a group or the cluster, with the PDU that shows it.
     pub changes: Changes,
     /// The details of each change of a topic, a partition, a config, an ACL or the voters.
-    pub(crate) cluster_changes: ClusterChanges,
+    pub cluster_changes: ClusterChanges,
 }

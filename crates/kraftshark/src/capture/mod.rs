@@ -13,7 +13,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 
-use kraft::{NotRead, NotReadReason, Report};
+use kraft_report::{NotRead, NotReadReason, Report};
 use nix::sys::signal::Signal;
 
 use self::dumpcap::Dumpcap;

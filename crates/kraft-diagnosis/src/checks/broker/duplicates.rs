@@ -1,8 +1,7 @@
 //! Finds values that are listed twice.
 
+use kraft_protocol::bytes::ByteRange;
 use smallvec::SmallVec;
-
-use crate::bytes::tape::ByteRange;
 
 /// The maximum number of values that are compared with each other.
 pub(crate) const COMPARED: usize = 256;

@@ -1,19 +1,15 @@
 //! Checks for the features in BrokerRegistration requests.
 
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::METADATA_VERSION;
+use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use kraft_protocol::util::{Name, NameKind, PduId};
+use kraft_state::facts::{MessageContent, Registration, SupportedFeature};
 use smallvec::SmallVec;
 
 use super::duplicates::for_duplicates;
-use crate::bytes::tape::ByteRange;
 use crate::checks::context::Context;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::facts::message::MessageContent;
-use crate::facts::registration::{Registration, SupportedFeature};
-use crate::schema::feature::METADATA_VERSION;
-use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-use crate::util::name::{Name, NameKind};
-use crate::util::pdu::PduId;
+use crate::{Argument, Recorder, Sentence, rules, say};
 
 rules! {
     note FEATURE_RANGE_INVERTED = "feature_range_inverted", Error, Request,

@@ -2,27 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::schema::messages::FETCH_REQUEST;
+use kraft_protocol::util::{PduId, PduRef};
+use kraft_state::facts::{HeartbeatRequest, MessageContent};
+use kraft_state::thresholds::{PATIENCE, REPEATED};
+use kraft_state::{BrokerStatus, LastHeartbeat, LifeCycle, NodeId, ProcessStatus, SessionEnd, State, Unfencing};
+
 use super::heartbeat::{answer, beat, broker_id};
 use super::response::timeout;
-use crate::bytes::expert::Severity;
 use crate::checks::context::{Context, broker_of};
 use crate::checks::quorum::fetch::CONTROLLERS_LOST_LOG;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::recorder::{OpenEpisode, Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, say};
-use crate::facts::message::MessageContent;
-use crate::facts::registration::HeartbeatRequest;
-use crate::schema::messages::FETCH_REQUEST;
-use crate::state::State;
-use crate::state::cluster::broker::{BrokerStatus, LastHeartbeat};
-use crate::state::cluster::heartbeat::SessionEnd;
-use crate::state::cluster::key::NodeId;
-use crate::state::cluster::life_cycle::{LifeCycle, Unfencing};
-use crate::state::cluster::status::ProcessStatus;
-use crate::thresholds::{PATIENCE, REPEATED};
-use crate::util::pdu::{PduId, PduRef};
+use crate::{
+    Argument, Component, Detail, Episode, Extent, Failure, OpenEpisode, Persistence, Recorder, any_of, rules, say,
+};
 
 rules! {
     symptom HEARTBEATS_STOPPED = "heartbeats_stopped", "Broker has stopped sending heartbeats", state, outage;

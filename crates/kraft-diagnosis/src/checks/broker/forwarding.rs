@@ -1,14 +1,12 @@
 //! Checks for requests that a broker forwards to the controller in an Envelope. Brokers do that for administrators: they create topics
 //! and change configurations that way.
 
+use kraft_protocol::schema;
+use kraft_state::State;
+use kraft_state::thresholds::STALE;
+
 use crate::checks::context::{Context, broker_of};
-use crate::diagnosis::episode::Episode;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::say;
-use crate::schema;
-use crate::state::State;
-use crate::thresholds::STALE;
+use crate::{Episode, Recorder, rules, say};
 
 rules! {
     symptom FORWARDING_STUCK = "forwarding_stuck", Warn, Sequence,

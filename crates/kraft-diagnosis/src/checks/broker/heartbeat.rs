@@ -1,16 +1,13 @@
 //! A heartbeat has an old epoch, or names a log directory that has failed.
 
-use crate::bytes::tape::ByteRange;
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::error_codes;
+use kraft_protocol::schema::messages::BROKER_HEARTBEAT_REQUEST as REQUEST;
+use kraft_state::facts::{HeartbeatRequest, HeartbeatResponse, MessageContent, RequestInfo, offline_directories};
+
 use crate::checks::context::Context;
 use crate::checks::controller;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::message::{MessageContent, RequestInfo};
-use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, offline_directories};
-use crate::schema::error_codes;
-use crate::schema::messages::BROKER_HEARTBEAT_REQUEST as REQUEST;
+use crate::{Argument, Finding, Recorder, rules, say};
 
 rules! {
     note STALE_EPOCH = "stale_epoch", Warn, Sequence, "Heartbeat with an outdated broker epoch", can_end;

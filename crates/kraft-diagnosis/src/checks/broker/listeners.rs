@@ -1,14 +1,13 @@
 //! Checks for the listeners in BrokerRegistration requests.
 
+use kraft_protocol::bytes::FoundValue;
+use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use kraft_protocol::util::{NameKind, is_loopback};
+use kraft_state::facts::unknown_security_protocols;
+
 use super::duplicates::{COMPARED, for_duplicates};
-use crate::bytes::tape::FoundValue;
 use crate::checks::context::Context;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Sentence, say};
-use crate::facts::registration::unknown_security_protocols;
-use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-use crate::util::name::{NameKind, is_loopback};
+use crate::{Recorder, Sentence, rules, say};
 
 rules! {
     note UNKNOWN_SECURITY_PROTOCOL = "unknown_security_protocol", Error, Request,

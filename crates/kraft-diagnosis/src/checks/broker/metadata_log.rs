@@ -1,12 +1,10 @@
 //! Checks for what the metadata log says of brokers and feature levels.
 
+use kraft_state::facts::{LogEntry, LogRecord};
+use kraft_state::thresholds::LATE_RESPONSE;
+
 use crate::checks::context::Context;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::say;
-use crate::facts::log::{LogEntry, LogRecord};
-use crate::thresholds::LATE_RESPONSE;
+use crate::{Component, Recorder, rules, say};
 
 rules! {
     event BROKER_FENCED = "broker_fenced", Note, Sequence, "Controller fenced a broker", of_log;

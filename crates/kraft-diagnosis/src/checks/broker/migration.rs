@@ -1,11 +1,10 @@
 //! Checks for the migration from ZooKeeper (KIP-866).
 
+use kraft_state::State;
+use kraft_state::thresholds::PATIENCE;
+
 use crate::checks::context::Context;
-use crate::diagnosis::episode::Episode;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::state::State;
-use crate::thresholds::PATIENCE;
+use crate::{Episode, Recorder, rules};
 
 rules! {
     symptom MIGRATION_PENDING = "migration_pending", Warn, Sequence, "Migration from ZooKeeper does not start", can_end;

@@ -17,16 +17,14 @@ mod restarts;
 mod reverts;
 mod shutdown;
 
-use crate::checks::context::Context;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Detail;
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::Rule;
-use crate::schema::messages::{
+use kraft_protocol::schema::messages::{
     BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST, BROKER_REGISTRATION_RESPONSE,
     FETCH_RESPONSE,
 };
-use crate::state::{State, Transition};
+use kraft_state::{State, Transition};
+
+use crate::checks::context::Context;
+use crate::{Component, Detail, Recorder, Rule, any_of};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[

@@ -1,15 +1,14 @@
 //! Checks for a registration with the broker id of another process: after a restart, or of a second broker.
 
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use kraft_protocol::util::TimeDelta;
+use kraft_state::{AcceptedRegistration, Broker};
+
 use super::request::{BROKER_ID, INCARNATION_ID, id, origin, place};
-use crate::bytes::tape::ByteRange;
 use crate::checks::context::Context;
 use crate::checks::twins::{self, same_id};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::{Evidence, rules};
-use crate::diagnosis::sentence::say;
-use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-use crate::state::cluster::broker::{AcceptedRegistration, Broker};
-use crate::util::time::TimeDelta;
+use crate::{Evidence, Recorder, rules, say};
 
 rules! {
     event RESTART = "restart", Note, Sequence, "Broker has restarted", evidence(Evidence::PreviousRegistration);

@@ -2,20 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use kraft_state::facts::{NO_LEADER, TopicPartition};
+use kraft_state::thresholds::{BRIEF, METADATA_AGE, PATIENCE, WINDOW};
+use kraft_state::{
+    ClusterKey, IsrSource, MAX_LIFE_CYCLES, NodeId, OutOfSyncReplica, PartitionChange, ShrunkIsr, State,
+};
+
 use crate::checks::context::Context;
 use crate::checks::words::counted;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, say};
-use crate::facts::errors::TopicPartition;
-use crate::facts::replicas::NO_LEADER;
-use crate::state::State;
-use crate::state::cluster::key::{ClusterKey, NodeId};
-use crate::state::cluster::life_cycle::MAX_LIFE_CYCLES;
-use crate::state::partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
-use crate::thresholds::{BRIEF, METADATA_AGE, PATIENCE, WINDOW};
+use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;

@@ -3,22 +3,17 @@
 //! The controller's own checks are in Kafka's `ClusterControlManager.registerBroker`. The rules here say which of
 //! them will fail.
 
+use kraft_protocol::bytes::{ByteRange, FoundValue};
+use kraft_protocol::schema::METADATA_VERSION;
+use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use kraft_protocol::util::{Direction, Endpoint, PduId};
+use kraft_state::facts::{Facts, MessageContent, RegistrationOrigin};
+use kraft_state::{Cluster, RegistrationAttempt};
+
 use super::duplicates::{COMPARED, for_duplicates};
 use super::features::{finalized_levels, registration, unsupported_levels};
-use crate::bytes::tape::{ByteRange, FoundValue};
 use crate::checks::context::Context;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::{Evidence, rules};
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::facts::message::{Facts, MessageContent};
-use crate::facts::registration::RegistrationOrigin;
-use crate::schema::Direction;
-use crate::schema::feature::METADATA_VERSION;
-use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-use crate::state::cluster::Cluster;
-use crate::state::cluster::broker::RegistrationAttempt;
-use crate::util::name::Endpoint;
-use crate::util::pdu::PduId;
+use crate::{Argument, Evidence, Recorder, Sentence, rules, say};
 
 rules! {
     note NO_LOG_DIRS = "no_log_dirs", Warn, Request, "No log directories in the registration", can_end;

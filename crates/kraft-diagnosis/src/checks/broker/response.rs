@@ -4,35 +4,26 @@
 //! `ClusterControlManager`. Which one applies follows from the request, from earlier responses of the controller, and from
 //! other brokers.
 
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::error_codes;
+use kraft_protocol::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_RESPONSE as RESPONSE};
+use kraft_protocol::util::{Name, PduId, TimeDelta};
+use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
+use kraft_state::facts::{Registration, RegistrationOrigin, RequestInfo};
+use kraft_state::thresholds::{LONG, RESPONSE_TIMEOUT};
+use kraft_state::{Broker, DEFAULT_SESSION_TIMEOUT, MAX_LIFE_CYCLES, Senders, State};
+
 use super::duplicates::for_duplicates;
 use super::features::{inverted_ranges, lacks_metadata_version, unsupported_levels};
 use super::heartbeat::EPOCH_UNKNOWN;
 use super::listeners::unknown_protocol;
 use super::request::{COPIED, duplicate_directory, foreign_directory, reserved_directory};
-use crate::bytes::tape::ByteRange;
 use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::checks::twins::{self, same_id};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, Sentence, say, seconds};
-use crate::facts::message::RequestInfo;
-use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
-use crate::facts::registration::{Registration, RegistrationOrigin};
-use crate::schema::error_codes;
-use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_RESPONSE as RESPONSE};
-use crate::state::State;
-use crate::state::capture::gaps::Senders;
-use crate::state::cluster::DEFAULT_SESSION_TIMEOUT;
-use crate::state::cluster::broker::Broker;
-use crate::state::cluster::life_cycle::MAX_LIFE_CYCLES;
-use crate::thresholds::{LONG, RESPONSE_TIMEOUT};
-use crate::util::name::Name;
-use crate::util::pdu::PduId;
-use crate::util::time::TimeDelta;
+use crate::{
+    Argument, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Sentence, rules, say, seconds,
+};
 
 rules! {
     symptom CANNOT_REGISTER = "cannot_register", "Broker tries to register but is not accepted", state;

@@ -1,18 +1,13 @@
 //! A broker starts again and again, or stops right after its start.
 
+use kraft_protocol::bytes::Severity;
+use kraft_state::thresholds::{FAILED_START, REPEATED};
+use kraft_state::{LifeCycleSteps, NodeId, StartSeries, StartStage, State};
+
 use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
-use crate::bytes::expert::Severity;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::Citation;
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
-use crate::state::State;
-use crate::state::cluster::key::NodeId;
-use crate::state::cluster::life_cycle::LifeCycleSteps;
-use crate::state::cluster::starts::{StartSeries, StartStage};
-use crate::thresholds::{FAILED_START, REPEATED};
+use crate::{
+    Argument, Citation, Component, Detail, Extent, Failure, Persistence, Recorder, Sentence, any_of, rules, say,
+};
 
 rules! {
     symptom BROKER_RESTARTS = "broker_restarts", "Broker keeps restarting";

@@ -1,14 +1,10 @@
 //! A change of the cluster keeps being undone, as when two tools manage the same config.
 
+use kraft_state::facts::ChangeSubject;
+
 use crate::checks::context::Context;
 use crate::checks::words::change_subject;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Failure;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::repeat::Repeat;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, say};
-use crate::facts::admin::ChangeSubject;
+use crate::{Component, Extent, Failure, Recorder, Repeat, rules, say};
 
 rules! {
     warning CHANGE_REVERTED = "change_reverted", "Cluster change keeps being reverted";

@@ -1,21 +1,14 @@
 //! A controlled shutdown takes long, or has been completed.
 
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::util::FindingId;
+use kraft_state::thresholds::PATIENCE;
+use kraft_state::{BrokerStatus, Occurrences, ProcessId, ProcessStatus, State};
+
 use super::fencing::HEARTBEATS_STOPPED;
 use super::heartbeat::{answer, broker_id};
-use crate::bytes::expert::Severity;
 use crate::checks::context::{Context, broker_of};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Episode, Failure};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, say};
-use crate::state::State;
-use crate::state::cluster::broker::BrokerStatus;
-use crate::state::cluster::process::ProcessId;
-use crate::state::cluster::status::ProcessStatus;
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::PATIENCE;
-use crate::util::pdu::FindingId;
+use crate::{Component, Episode, Extent, Failure, Recorder, rules, say};
 
 rules! {
     symptom SHUTDOWN_PENDING = "shutdown_pending", "Broker waits for permission to shut down", state;

@@ -8,11 +8,11 @@ pub(crate) mod stuck;
 mod transactions;
 mod truncation;
 
+use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_RESPONSE};
+use kraft_state::{State, Transition};
+
 use crate::checks::context::Context;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::Rule;
-use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_RESPONSE};
-use crate::state::{State, Transition};
+use crate::{Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[

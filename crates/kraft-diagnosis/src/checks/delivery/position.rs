@@ -1,22 +1,14 @@
 //! A group starts at the wrong place in a partition, or is far behind.
 
+use kraft_protocol::util::{FindingId, Name};
+use kraft_state::facts::{FetchedPartition, MessageContent, TopicPartition};
+use kraft_state::thresholds::STALE;
+use kraft_state::{GroupProgress, LagSample, LagTrend, State};
+
 use super::reader::{damage, offset_in};
 use crate::checks::context::Context;
 use crate::checks::words::counted;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::FetchedPartition;
-use crate::facts::message::MessageContent;
-use crate::state::State;
-use crate::state::group::LagTrend;
-use crate::state::group::{GroupProgress, LagSample};
-use crate::thresholds::STALE;
-use crate::util::name::Name;
-use crate::util::pdu::FindingId;
+use crate::{Argument, Component, Finding, Recorder, rules, say};
 
 rules! {
     symptom READ_AGAIN = "read_again", "Group without committed offsets has consumed records again";

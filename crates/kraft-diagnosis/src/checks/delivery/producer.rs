@@ -1,28 +1,18 @@
 //! Records are written twice, dropped after an error, or deleted before anybody could read them.
 
 use foldhash::HashMap;
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::schema::error_codes::{ClientReaction, code};
+use kraft_protocol::schema::errors::client_reaction;
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
+use kraft_protocol::util::{PduRef, Timestamp};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::{Duplicates, Occurrences, ProducedPartition, ProducerAccount, State};
 
 use super::reader::damage;
-use crate::bytes::expert::Severity;
 use crate::checks::context::Context;
 use crate::checks::words::{counted, the_client};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::LoggedFinding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::schema::error_codes::{ClientReaction, code};
-use crate::schema::errors::client_reaction;
-use crate::schema::messages::PRODUCE_REQUEST;
-use crate::state::State;
-use crate::state::occurrences::Occurrences;
-use crate::state::partition::ProducedPartition;
-use crate::state::partition::producer_account::{Duplicates, ProducerAccount};
-use crate::util::pdu::PduRef;
-use crate::util::time::Timestamp;
+use crate::{Argument, Component, Detail, Failure, LoggedFinding, Persistence, Recorder, rules, say};
 
 rules! {
     symptom RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";

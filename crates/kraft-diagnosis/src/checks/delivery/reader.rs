@@ -3,18 +3,16 @@
 //! Within a fetch session, both sides only repeat what has changed (KIP-227). In a capture that begins in the middle, a
 //! quiet partition is therefore invisible, and one that is stuck only shows a growing end.
 
+use kraft_protocol::util::PduRef;
+use kraft_state::facts::TopicPartition;
+use kraft_state::thresholds::{MANY_DELIVERIES, PATIENCE, STALE};
+use kraft_state::{ReaderChange, ReaderId, ReaderKey, Rewind};
+
 use crate::checks::context::Context;
 use crate::checks::words::{consumer, counted};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::repeat::Repeat;
-use crate::diagnosis::rule::{Rule, rules};
-use crate::diagnosis::sentence::{Extent, Sentence, measured, say};
-use crate::facts::errors::TopicPartition;
-use crate::state::partition::reader_account::{ReaderChange, ReaderId, ReaderKey, Rewind};
-use crate::thresholds::{MANY_DELIVERIES, PATIENCE, STALE};
-use crate::util::pdu::PduRef;
+use crate::{
+    Component, Detail, Extent, Failure, Persistence, Recorder, Repeat, Rule, Sentence, any_of, measured, rules, say,
+};
 
 rules! {
     symptom FETCH_STALLED = "fetch_stalled", "Fetch offset does not advance although the log has more records", state;

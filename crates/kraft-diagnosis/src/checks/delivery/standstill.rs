@@ -5,21 +5,17 @@
 
 use std::cell::OnceCell;
 
+use kraft_protocol::schema::messages::FETCH_REQUEST;
+use kraft_protocol::util::{Endpoint, Name, TimeDelta};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::thresholds::{LONG_STANDSTILL, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, STALE};
+use kraft_state::{
+    CommittedOffset, Connection, ConsumedPartition, ConsumerGroup, GroupProgress, GroupState, ReaderId, Standstill,
+    State,
+};
+
 use super::reader::offset_in;
-use crate::diagnosis::component::ReaderId;
-use crate::diagnosis::episode::{Failure, Persistence};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, Sentence, measured, say};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::schema::messages::FETCH_REQUEST;
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::state::group::{CommittedOffset, ConsumerGroup, GroupProgress, GroupState, Standstill};
-use crate::state::partition::ConsumedPartition;
-use crate::thresholds::{LONG_STANDSTILL, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, STALE};
-use crate::util::name::{Endpoint, Name};
-use crate::util::time::TimeDelta;
+use crate::{Extent, Failure, Persistence, Sentence, measured, rules, say};
 
 rules! {
     symptom OFFSET_STANDSTILL = "offset_standstill", "Group's committed offset does not advance while the log grows", state,

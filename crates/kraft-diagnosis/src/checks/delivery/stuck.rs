@@ -3,6 +3,14 @@
 use std::cell::OnceCell;
 
 use foldhash::HashMap;
+use kraft_protocol::decode::schema_registry::is_internal_topic;
+use kraft_protocol::util::{Name, PduRef};
+use kraft_state::facts::{ClientKey, Library, TopicPartition};
+use kraft_state::thresholds::{PATIENCE, REPEATED, STALE};
+use kraft_state::{
+    BackwardCommits, ClientOccurrences, ConsumedPartition, ConsumerGroup, GroupMember, GroupProgress, LastFetch,
+    Occurrences, ReaderId, RecordDefect, RepeatedOffset, Restarts, State,
+};
 
 use super::position::one_short;
 use super::reader::REDELIVERED;
@@ -10,24 +18,9 @@ use super::reader::offset_in;
 use super::standstill::{MAX_SEARCHED, STUCK_REMEDY, StandstillFinder};
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
-use crate::decode::schema_registry::is_internal_topic;
-use crate::diagnosis::component::{Component, ReaderId};
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::repeat::Repeat;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, Sentence, measured, say};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::library::Library;
-use crate::state::State;
-use crate::state::group::{BackwardCommits, ClientOccurrences, ConsumerGroup, GroupMember, GroupProgress, Restarts};
-use crate::state::occurrences::{Occurrences, RepeatedOffset};
-use crate::state::partition::{ConsumedPartition, LastFetch, RecordDefect};
-use crate::thresholds::{PATIENCE, REPEATED, STALE};
-use crate::util::name::Name;
-use crate::util::pdu::PduRef;
+use crate::{
+    Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Repeat, Sentence, any_of, measured, rules, say,
+};
 
 rules! {
     symptom GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state,

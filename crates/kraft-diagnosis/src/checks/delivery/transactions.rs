@@ -3,22 +3,13 @@
 use std::cell::LazyCell;
 
 use foldhash::HashMap;
+use kraft_protocol::util::{Name, PduRef, TimeDelta};
+use kraft_state::facts::{MessageContent, TopicPartition};
+use kraft_state::thresholds::{PATIENCE, STALE};
+use kraft_state::{ConsumedPartition, ReaderId, RepeatedOffset, State};
 
 use crate::checks::context::Context;
-use crate::diagnosis::component::{Component, ReaderId};
-use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{measured, say};
-use crate::facts::errors::TopicPartition;
-use crate::facts::message::MessageContent;
-use crate::state::State;
-use crate::state::occurrences::RepeatedOffset;
-use crate::state::partition::ConsumedPartition;
-use crate::thresholds::{PATIENCE, STALE};
-use crate::util::name::Name;
-use crate::util::pdu::PduRef;
-use crate::util::time::TimeDelta;
+use crate::{Component, Detail, Episode, Failure, Persistence, Recorder, any_of, measured, rules, say};
 
 rules! {
     symptom TRANSACTION_OPEN = "transaction_open", "Open transaction blocks read_committed consumers", state;

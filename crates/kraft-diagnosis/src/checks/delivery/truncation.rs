@@ -1,18 +1,12 @@
 //! A partition has lost the records at its end.
 
 use foldhash::HashSet;
+use kraft_protocol::util::{Endpoint, Name, PduRef};
+use kraft_state::State;
+use kraft_state::facts::TopicPartition;
 
 use crate::checks::context::Context;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{measured, say};
-use crate::facts::errors::TopicPartition;
-use crate::state::State;
-use crate::util::name::{Endpoint, Name};
-use crate::util::pdu::PduRef;
+use crate::{Component, Failure, Finding, Persistence, Recorder, measured, rules, say};
 
 rules! {
     symptom LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";

@@ -3,6 +3,14 @@
 use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::schema::messages::METADATA_RESPONSE as METADATA;
+use kraft_protocol::util::{Endpoint, FindingId, Name, NameKind, is_loopback};
+use kraft_state::facts::{BrokerAddress, BrokerList, ClientKey, metadata};
+use kraft_state::net::DnsKind;
+use kraft_state::thresholds::{
+    BOOTSTRAP_INTERVAL, BRIEF, GIVING_UP, LATE_RESPONSE, MAX_SEARCH_DOMAIN_DELAY, REPEATED, RESTART,
+};
+use kraft_state::{Client, Connection, HostSet, LookupSeries, State, is_ipv6};
 
 use super::encrypted;
 use super::step::{CANNOT_CONNECT, FailedStep, UNKNOWN_HOST};
@@ -10,27 +18,7 @@ use super::unidentified::is_serious;
 use crate::checks::context::{Context, EventContext, is_node};
 use crate::checks::giving_up::{Achievements, mark_given_up};
 use crate::checks::words::{describe_shared_address, the_client};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::say;
-use crate::facts::client::ClientKey;
-use crate::facts::metadata::{self, BrokerAddress, BrokerList};
-use crate::net::dns::DnsKind;
-use crate::schema::messages::METADATA_RESPONSE as METADATA;
-use crate::state::State;
-use crate::state::client::Client;
-use crate::state::connection::Connection;
-use crate::state::endpoint::hosts::HostSet;
-use crate::state::endpoint::lookups::LookupSeries;
-use crate::state::endpoint::server::is_ipv6;
-use crate::thresholds::{
-    BOOTSTRAP_INTERVAL, BRIEF, GIVING_UP, LATE_RESPONSE, MAX_SEARCH_DOMAIN_DELAY, REPEATED, RESTART,
-};
-use crate::util::name::{Endpoint, Name, NameKind, is_loopback};
-use crate::util::pdu::FindingId;
+use crate::{Component, Detail, Episode, Failure, Finding, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
@@ -60,7 +48,7 @@ pub(super) fn name_behind_tls(context: &EventContext) -> Option<Finding> {
 }
 
 /// Records that DNS has resolved the name of the recorder's endpoint after all.
-pub(crate) fn on_name_resolved(out: &mut Recorder) {
+pub fn on_name_resolved(out: &mut Recorder) {
     out.recovery(out.occasion().component, Detail::Whole, any_of(&[&UNKNOWN_HOST]));
 }
 

@@ -1,24 +1,16 @@
 //! Connections work, but do not last. One of them means nothing, so their episodes only get words when they add up.
 
+use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
+use kraft_protocol::util::{FindingId, Timestamp};
+use kraft_state::facts::group::is_member_api;
+use kraft_state::net::{IDLE_THRESHOLD, LOSS_TIMEOUT, SIZE_PREFIX_LENGTH, seen};
+use kraft_state::thresholds::{BRIEF, MANY_BLIPS, NOTICEABLE_DELAY, REPEATED};
+use kraft_state::{Connection, State};
+
 use super::waiting::{is_closed_after_records, is_response_under_way};
 use crate::checks::context::{EventContext, is_node};
 use crate::checks::words::the_client;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Episode, Failure};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::repeat::Repeat;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
-use crate::facts::group::is_member_api;
-use crate::net::framing::SIZE_PREFIX_LENGTH;
-use crate::net::tcp::{IDLE_THRESHOLD, LOSS_TIMEOUT, seen};
-use crate::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::thresholds::{BRIEF, MANY_BLIPS, NOTICEABLE_DELAY, REPEATED};
-use crate::util::pdu::FindingId;
-use crate::util::time::Timestamp;
+use crate::{Argument, Component, Detail, Episode, Extent, Failure, Finding, Recorder, Repeat, api_name, rules, say};
 
 rules! {
     symptom RECONNECT_LOOP = "reconnect_loop", "Connections of a producer or consumer keep being closed", consequence;

@@ -1,5 +1,13 @@
 //! A server closes the connection instead of responding. What was said on it before shows the cause.
 
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
+use kraft_protocol::schema::removed_in_kafka_4;
+use kraft_protocol::util::{FindingId, TimeDelta};
+use kraft_state::net::ports::{ZOOKEEPER, is_common_broker_port, resembles_default_port};
+use kraft_state::net::seen;
+use kraft_state::thresholds::{EPISODE_GAP, FAILED_AUTHENTICATION_DELAY, REPEATED, SAME_EVENT};
+use kraft_state::{Connection, Occurrences, SaslTurn, State, is_workload_api};
+
 use super::churn;
 use super::encrypted::{self, server_name};
 use super::step::{Ending, FailedStep, REJECTED_OUTCOME, Step};
@@ -7,25 +15,9 @@ use super::waiting::{is_closed_after_records, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
-use crate::net::ports::{ZOOKEEPER, is_common_broker_port, resembles_default_port};
-use crate::net::tcp::seen;
-use crate::schema::messages::PRODUCE_REQUEST;
-use crate::schema::removed_in_kafka_4;
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::state::connection::session::SaslTurn;
-use crate::state::connection::usage::is_workload_api;
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{EPISODE_GAP, FAILED_AUTHENTICATION_DELAY, REPEATED, SAME_EVENT};
-use crate::util::pdu::FindingId;
-use crate::util::time::TimeDelta;
+use crate::{
+    Argument, Component, Detail, Engine, Episode, Extent, Failure, Finding, Persistence, Recorder, api_name, rules, say,
+};
 
 rules! {
     symptom DISCONNECTED = "disconnected", "Server closes the connection instead of responding";

@@ -1,23 +1,16 @@
 //! The causes for a server that refuses connections, or does not respond to the SYN.
 
-use super::step::CANNOT_CONNECT;
-use crate::checks::context::EventContext;
-use crate::diagnosis::episode::{Episode, Failure};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Sentence, say};
-use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, may_be_typo_of, resembles_default_port};
-use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
-use crate::state::client::encrypted::BootstrapContact;
-use crate::state::endpoint::advertised::AdvertisedBroker;
-use crate::state::endpoint::server::{ServerKind, is_ipv6};
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{
+use kraft_protocol::util::{Endpoint, Timestamp, is_loopback};
+use kraft_state::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, may_be_typo_of, resembles_default_port};
+use kraft_state::net::{LOSS_TIMEOUT, TcpEvent};
+use kraft_state::thresholds::{
     BRIEF, LATE_RESPONSE, NODE_RETRY_INTERVAL, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS,
 };
-use crate::util::name::{Endpoint, is_loopback};
-use crate::util::time::Timestamp;
+use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, is_ipv6};
+
+use super::step::CANNOT_CONNECT;
+use crate::checks::context::EventContext;
+use crate::{Episode, Failure, Finding, Recorder, Sentence, rules, say};
 
 rules! {
     cause NO_BROKER_FOUND = "no_broker_found", Note, Sequence,

@@ -4,17 +4,15 @@
 //! A port alone does not make TLS Kafka's. A client that offers an application protocol (ALPN), as those of HTTPS do, never
 //! gets here. Of the others, only those count that have a message too short for HTTP.
 
-use crate::checks::context::{EventContext, NetworkEvent};
-use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
-use crate::net::tls::TlsEvent;
-use crate::net::tls_session::{MAX_SHORT_RECORD, TlsSession};
-use crate::state::client::encrypted::is_like_broker;
-use crate::state::connection::Connection;
-use crate::thresholds::{
+use kraft_protocol::util::{Endpoint, Name, TimeDelta, Timestamp};
+use kraft_state::net::tls::TlsEvent;
+use kraft_state::net::{LOSS_TIMEOUT, MAX_SHORT_RECORD, TcpEvent, TlsSession};
+use kraft_state::thresholds::{
     CLOSE_AFTER_REJECTION, FAILED_AUTHENTICATION_DELAY, HANG, LATE_RESPONSE, RECONNECT, SHORTEST_CONNECT_TIMEOUT,
 };
-use crate::util::name::{Endpoint, Name};
-use crate::util::time::{TimeDelta, Timestamp};
+use kraft_state::{Connection, is_like_broker};
+
+use crate::checks::context::{EventContext, NetworkEvent};
 
 /// The most requests up to the end of an authentication: ApiVersions in two versions, SaslHandshake, and two steps of SCRAM.
 pub(crate) const LOGIN_REQUESTS: u32 = 5;

@@ -1,10 +1,9 @@
 //! A server does not respond in Kafka's protocol.
 
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::say;
-use crate::net::framing::ForeignProtocol;
-use crate::util::name::Endpoint;
+use kraft_protocol::util::Endpoint;
+use kraft_state::net::ForeignProtocol;
+
+use crate::{Finding, rules, say};
 
 rules! {
     cause PLAINTEXT_TO_TLS_LISTENER = "plaintext_to_tls_listener", Error, Protocol,

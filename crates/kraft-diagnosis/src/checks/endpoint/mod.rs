@@ -1,8 +1,8 @@
 //! An endpoint works if connections are accepted, their handshakes succeed, and their requests get a response in time. A
 //! client that sends nothing is a probe.
 //!
-//! [`setup`] gives the one account of how far a new connection has got, in the words of [`step`]. The causes are in
-//! [`addresses`], [`connect`], [`tls`], [`foreign`], [`closed`] and [`unanswered`].
+//! `setup` gives the one account of how far a new connection has got, in the words of `step`. The causes are in
+//! `addresses`, `connect`, `tls`, `foreign`, `closed` and `unanswered`.
 
 pub(crate) mod addresses;
 mod churn;
@@ -20,17 +20,15 @@ pub(crate) mod unanswered;
 pub(crate) mod unidentified;
 mod waiting;
 
+use kraft_protocol::schema::messages::{FIND_COORDINATOR_RESPONSE, METADATA_RESPONSE};
+use kraft_protocol::util::FindingId;
+use kraft_state::State;
+use kraft_state::net::{TcpEvent, TlsSession};
+use kraft_state::thresholds::REPEATED;
+
 use crate::checks::context::{Context, EventContext};
 use crate::checks::giving_up::Achievements;
-use crate::diagnosis::episode::Detail;
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::Rule;
-use crate::net::tcp::TcpEvent;
-use crate::net::tls_session::TlsSession;
-use crate::schema::messages::{FIND_COORDINATOR_RESPONSE, METADATA_RESPONSE};
-use crate::state::State;
-use crate::thresholds::REPEATED;
-use crate::util::pdu::FindingId;
+use crate::{Detail, Recorder, Rule, any_of};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -77,7 +75,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 }
 
 /// Checks an encrypted response of the recorder's endpoint. After a few of them, the client must be past its login.
-pub(crate) fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
+pub fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
     let endpoint = out.occasion().component;
     path::on_response(endpoint, 0, out);
     out.recovery(

@@ -1,22 +1,15 @@
 //! Something between a client and a server loses large packets, or forgets idle connections.
 
+use kraft_protocol::util::FindingId;
+use kraft_state::net::{Exchange, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, PduProgress, TcpEvent, seen};
+use kraft_state::thresholds::{BRIEF, HANG, SAME_EVENT};
+use kraft_state::{Connection, PendingRequest, State};
+
 use super::encrypted;
 use super::waiting::{given_up, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::diagnosis::component::{Component, Involved};
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, say};
-use crate::net::correlation::Exchange;
-use crate::net::framing::PduProgress;
-use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, seen};
-use crate::state::State;
-use crate::state::connection::{Connection, PendingRequest};
-use crate::thresholds::{BRIEF, HANG, SAME_EVENT};
-use crate::util::pdu::FindingId;
+use crate::{Component, Detail, Extent, Failure, Finding, Involved, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom IDLE_CONNECTION_LOST = "idle_connection_lost", "Request is lost on a connection that was idle";

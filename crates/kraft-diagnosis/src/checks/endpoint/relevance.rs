@@ -3,6 +3,10 @@
 use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{Endpoint, FrameRef, Name, TimeDelta, is_loopback};
+use kraft_state::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
+use kraft_state::thresholds::{BRIEF, REPEATED};
+use kraft_state::{Occurrences, State};
 
 use super::connect::is_like_node;
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
@@ -14,17 +18,7 @@ use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
 use crate::checks::giving_up::{Achievements, mark_given_up};
 use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Episode, Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::Rule;
-use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
-use crate::state::State;
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{BRIEF, REPEATED};
-use crate::util::name::{Endpoint, Name, is_loopback};
-use crate::util::pdu::FrameRef;
-use crate::util::time::TimeDelta;
+use crate::{Component, Episode, Failure, Persistence, Recorder, Rule};
 
 /// The symptoms that are recorded for any server that may be Kafka's.
 static OF_ANY_SERVER: [&Rule; 9] = [

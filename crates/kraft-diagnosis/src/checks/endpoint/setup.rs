@@ -1,26 +1,19 @@
 //! Finds the [step] at which a new connection fails, and records it with its cause.
 
+use kraft_protocol::util::{Endpoint, FindingId};
+use kraft_state::facts::ClientKey;
+use kraft_state::net::tls::TlsEvent;
+use kraft_state::net::{DnsKind, TcpEvent, seen};
+use kraft_state::thresholds::HANG;
+use kraft_state::{SaslTurn, State, is_workload_api};
+
 use super::step::{
     CANNOT_CONNECT, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, HANDSHAKE_INCOMPLETE, NO_FIRST_RESPONSE,
     REJECTED_OUTCOME, Step, is_at_client_hello,
 };
 use super::{addresses, closed, connect, encrypted, foreign, step, tls, unanswered};
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::facts::client::ClientKey;
-use crate::net::dns::DnsKind;
-use crate::net::tcp::{TcpEvent, seen};
-use crate::net::tls::TlsEvent;
-use crate::state::State;
-use crate::state::connection::session::SaslTurn;
-use crate::state::connection::usage::is_workload_api;
-use crate::thresholds::HANG;
-use crate::util::name::Endpoint;
-use crate::util::pdu::FindingId;
+use crate::{Component, Detail, Engine, Episode, Failure, Finding, Persistence, Recorder, any_of};
 
 /// The step that fails in an event. Returns `None` if nothing fails, or if the connection is beyond its setup.
 pub(super) fn failed_step(context: &EventContext, engine: &Engine) -> Option<FailedStep> {

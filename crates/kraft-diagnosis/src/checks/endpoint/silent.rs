@@ -1,17 +1,13 @@
 //! A client connects, gets its ApiVersions response and perhaps authenticates, but never sends the request that is then due.
 
+use kraft_protocol::util::FrameRef;
+use kraft_state::facts::ClientKey;
+use kraft_state::thresholds::PATIENCE;
+use kraft_state::{Connection, State};
+
 use crate::checks::context::{EventContext, is_node};
 use crate::checks::words::the_client;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, say};
-use crate::facts::client::ClientKey;
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::thresholds::PATIENCE;
-use crate::util::pdu::FrameRef;
+use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, rules, say};
 
 rules! {
     warning CLIENT_SILENT = "client_silent", "Client sends no request after ApiVersions or its authentication", state;

@@ -1,16 +1,11 @@
 //! The steps from a server's address to the first request that it serves, and the words for one that fails.
 
+use kraft_protocol::util::{Endpoint, FrameRef, Name, NameTable};
+use kraft_state::net::DnsKind;
+use kraft_state::{LookupSeries, Occurrences};
+
 use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Failure;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::{Rule, rules};
-use crate::diagnosis::sentence::{Argument, Extent, Sentence, api_name, say};
-use crate::net::dns::DnsKind;
-use crate::state::endpoint::lookups::LookupSeries;
-use crate::state::occurrences::Occurrences;
-use crate::util::name::{Endpoint, Name, NameTable};
-use crate::util::pdu::FrameRef;
+use crate::{Argument, Component, Extent, Failure, Recorder, Rule, Sentence, api_name, rules, say};
 
 rules! {
     symptom UNKNOWN_HOST = "unknown_host", "Broker's host name does not resolve";

@@ -1,17 +1,13 @@
 //! TLS handshakes that fail, and connections that nobody can read.
 
+use kraft_protocol::util::{Endpoint, NameKind, Timestamp};
+use kraft_state::Connection;
+use kraft_state::net::Certificate;
+use kraft_state::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
+
 use super::step::{Ending, FailedStep, Step};
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::net::certificate::Certificate;
-use crate::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
-use crate::state::connection::Connection;
-use crate::util::name::{Endpoint, NameKind};
-use crate::util::time::Timestamp;
+use crate::{Argument, Component, Finding, Recorder, Sentence, rules, say};
 
 rules! {
     cause TLS_HANDSHAKE_FAILED = "tls_handshake_failed", Warn, Sequence, "TLS handshake failed", of_connection;

@@ -1,6 +1,12 @@
 //! A server responds late or not at all, or its client does not wait for the response.
 
 use foldhash::HashMap;
+use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST};
+use kraft_protocol::util::{Endpoint, FindingId, FrameRef, PduRef, TimeDelta};
+use kraft_state::facts::{ClientKey, RequestInfo};
+use kraft_state::net::{Exchange, Framer, LOSS_TIMEOUT};
+use kraft_state::thresholds::{BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, REPEATED, RESPONSE_TIMEOUT, STALE};
+use kraft_state::{Connection, Occurrences, PendingRequest, SaslTurn, State, is_workload_api};
 
 use super::connect::CONTROLLER_UNREACHABLE;
 use super::encrypted;
@@ -8,29 +14,10 @@ use super::path::{MTU_BLACK_HOLE, REQUEST_LOST};
 use super::step::{Ending, FailedStep, Step};
 use super::waiting::{given_up, is_response_under_way, request_of_client, why_late};
 use crate::checks::context::{Context, EventContext};
-use crate::checks::words::{NO_RESPONSE_OUTCOME, the_client};
-use crate::checks::words::{SEE_BREAKDOWN, sender};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::{Rule, rules};
-use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
-use crate::facts::client::ClientKey;
-use crate::facts::message::RequestInfo;
-use crate::net::correlation::Exchange;
-use crate::net::framing::Framer;
-use crate::net::tcp::LOSS_TIMEOUT;
-use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST};
-use crate::state::State;
-use crate::state::connection::session::SaslTurn;
-use crate::state::connection::usage::is_workload_api;
-use crate::state::connection::{Connection, PendingRequest};
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, REPEATED, RESPONSE_TIMEOUT, STALE};
-use crate::util::name::Endpoint;
-use crate::util::pdu::{FindingId, FrameRef, PduRef};
-use crate::util::time::TimeDelta;
+use crate::checks::words::{NO_RESPONSE_OUTCOME, SEE_BREAKDOWN, sender, the_client};
+use crate::{
+    Argument, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Rule, any_of, api_name, rules, say,
+};
 
 rules! {
     symptom SLOW_RESPONSES = "slow_responses", "Responses are late", consequence;
@@ -414,7 +401,7 @@ fn late_response(
 
 /// The request on a connection that is a problem if it waits long enough. Returns `None` if there is none, or if its
 /// response may be missing from the capture.
-pub(crate) fn outstanding_request(connection: &Connection) -> Option<&Exchange<PendingRequest>> {
+pub fn outstanding_request(connection: &Connection) -> Option<&Exchange<PendingRequest>> {
     let is_captured_completely = connection.transport.has_server_data
         && !connection.transport.gaps.may_hide_response()
         && connection.transport.flows.iter().all(Framer::is_between_messages);

@@ -6,32 +6,21 @@ use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{Endpoint, Name, NameKind};
+use kraft_state::facts::ClientKey;
+use kraft_state::net::ports::PROMETHEUS;
+use kraft_state::net::tls::TlsEvent;
+use kraft_state::net::{DnsKind, Side};
+use kraft_state::thresholds::{BRIEF, REPEATED, SHORTEST_CONNECT_TIMEOUT};
+use kraft_state::{
+    ClientAndServer, FailedHandshakes, Frontend, LookupSeries, Occurrences, State, TlsHint, UnidentifiedTls,
+    has_assumed_port, is_like_broker, may_be_sought, may_be_sought_name, tls_servers,
+};
 
 use super::step::{Ending, FailedStep, Step, UNKNOWN_HOST};
 use super::tls::cause_of;
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Sentence, say};
-use crate::facts::client::ClientKey;
-use crate::net::dns::DnsKind;
-use crate::net::ports::PROMETHEUS;
-use crate::net::recognize::Side;
-use crate::net::tls::TlsEvent;
-use crate::state::State;
-use crate::state::capture::coverage::Frontend;
-use crate::state::client::encrypted::is_like_broker;
-use crate::state::endpoint::lookups::LookupSeries;
-use crate::state::endpoint::survey::{ClientAndServer, FailedHandshakes};
-use crate::state::endpoint::unidentified::{
-    TlsHint, UnidentifiedTls, has_assumed_port, may_be_sought, may_be_sought_name, tls_servers,
-};
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{BRIEF, REPEATED, SHORTEST_CONNECT_TIMEOUT};
-use crate::util::name::{Endpoint, Name, NameKind};
+use crate::{Component, Detail, Episode, Failure, Finding, Persistence, Recorder, Sentence, rules, say};
 
 rules! {
     note NAME_UNRESOLVED = "name_unresolved", "Without readable Kafka: a host name does not resolve", state;

@@ -1,12 +1,11 @@
 //! The request of a client that waits when its connection ends.
 
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
+use kraft_state::net::{Exchange, LOSS_TIMEOUT};
+use kraft_state::thresholds::HANG;
+use kraft_state::{PendingRequest, is_fetch_api};
+
 use crate::checks::context::EventContext;
-use crate::net::correlation::Exchange;
-use crate::net::tcp::LOSS_TIMEOUT;
-use crate::schema::messages::PRODUCE_REQUEST;
-use crate::state::connection::PendingRequest;
-use crate::state::connection::fetch::is_fetch_api;
-use crate::thresholds::HANG;
 
 /// The request that waits, if it is that of a broker's client that is not logging in.
 pub(crate) fn request_of_client<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {

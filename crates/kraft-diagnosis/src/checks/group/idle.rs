@@ -1,23 +1,18 @@
 //! A member has nothing to do, or does nothing.
 
+use kraft_protocol::schema::messages::{
+    FETCH_REQUEST, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST, SHARE_GROUP_HEARTBEAT_RESPONSE,
+};
+use kraft_protocol::util::{Name, NameKind, PduRef};
+use kraft_state::facts::{GroupResponse, PendingGroupRequest};
+use kraft_state::net::Exchange;
+use kraft_state::thresholds::{BRIEF, PATIENCE, STALE};
+use kraft_state::{Client, Connection, GroupMember, State};
+
 use super::leaving::is_settled;
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, say};
-use crate::facts::group::{GroupResponse, PendingGroupRequest};
-use crate::net::correlation::Exchange;
-use crate::schema::messages::{FETCH_REQUEST, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST, SHARE_GROUP_HEARTBEAT_RESPONSE};
-use crate::state::State;
-use crate::state::client::Client;
-use crate::state::connection::Connection;
-use crate::state::group::GroupMember;
-use crate::thresholds::{BRIEF, PATIENCE, STALE};
-use crate::util::name::{Name, NameKind};
-use crate::util::pdu::PduRef;
+use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;

@@ -1,29 +1,21 @@
 //! A member has left its group, was removed from it, or joins it again without being asked to.
 
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::messages::JOIN_GROUP_REQUEST;
+use kraft_protocol::util::{Direction, FindingId, Name, NameKind, TimeDelta};
+use kraft_state::facts::group::UNKNOWN_MEMBER_ERRORS;
+use kraft_state::facts::{
+    ClientKey, GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest, RequestInfo,
+};
+use kraft_state::thresholds::STALE;
+use kraft_state::{GroupMember, Membership, State};
+
 use super::rebalances;
-use crate::bytes::tape::ByteRange;
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::finding::{Finding, Location};
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, Sentence, say};
-use crate::facts::client::ClientKey;
-use crate::facts::group::{
-    GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest, UNKNOWN_MEMBER_ERRORS,
+use crate::{
+    Component, Detail, Episode, Extent, Failure, Finding, Location, Persistence, Recorder, Sentence, any_of, rules, say,
 };
-use crate::facts::message::RequestInfo;
-use crate::schema::Direction;
-use crate::schema::messages::JOIN_GROUP_REQUEST;
-use crate::state::State;
-use crate::state::client::Membership;
-use crate::state::group::GroupMember;
-use crate::thresholds::STALE;
-use crate::util::name::{Name, NameKind};
-use crate::util::pdu::FindingId;
-use crate::util::time::TimeDelta;
 
 rules! {
     symptom MEMBER_TIMED_OUT = "member_timed_out", "Consumer drops out of its group";

@@ -6,16 +6,13 @@ mod rebalances;
 mod silent;
 mod unassigned;
 
+use kraft_protocol::schema::messages::JOIN_GROUP_RESPONSE;
+use kraft_protocol::util::{FindingId, NameKind};
+use kraft_state::State;
+use kraft_state::facts::{GroupRequest, MemberAction, MemberId, MessageContent, PendingGroupRequest};
+
 use crate::checks::context::Context;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::Rule;
-use crate::facts::group::{GroupRequest, MemberAction, MemberId, PendingGroupRequest};
-use crate::facts::message::MessageContent;
-use crate::schema::messages::JOIN_GROUP_RESPONSE;
-use crate::state::State;
-use crate::util::name::NameKind;
-use crate::util::pdu::FindingId;
+use crate::{Component, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[

@@ -1,19 +1,14 @@
 //! A rebalance takes long, does not end, or keeps coming back.
 
+use kraft_protocol::schema::messages::JOIN_GROUP_REQUEST;
+use kraft_protocol::util::Name;
+use kraft_state::net::Exchange;
+use kraft_state::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_REPEATS, PATIENCE, REPEATED, STALE};
+use kraft_state::{ClientOccurrences, ConsumerGroup, GroupMember, State};
+
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::repeat::Repeat;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, say};
-use crate::net::correlation::Exchange;
-use crate::schema::messages::JOIN_GROUP_REQUEST;
-use crate::state::State;
-use crate::state::group::{ClientOccurrences, ConsumerGroup, GroupMember};
-use crate::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_REPEATS, PATIENCE, REPEATED, STALE};
-use crate::util::name::Name;
+use crate::{Argument, Component, Detail, Extent, Failure, Persistence, Recorder, Repeat, any_of, rules, say};
 
 rules! {
     symptom REBALANCE_STUCK = "rebalance_stuck", "Group does not finish its rebalance", state;

@@ -1,17 +1,14 @@
 //! A member owes its coordinator a heartbeat or a JoinGroup request, and keeps its connection open without sending it.
 
+use kraft_protocol::schema::messages::FETCH_REQUEST;
+use kraft_protocol::util::Name;
+use kraft_state::facts::MemberId;
+use kraft_state::facts::group::REBALANCE_IN_PROGRESS;
+use kraft_state::thresholds::{LONG, PATIENCE};
+use kraft_state::{ConsumerGroup, GroupMember, State};
+
 use crate::checks::words::consumer;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, say};
-use crate::facts::group::{MemberId, REBALANCE_IN_PROGRESS};
-use crate::schema::messages::FETCH_REQUEST;
-use crate::state::State;
-use crate::state::group::{ConsumerGroup, GroupMember};
-use crate::thresholds::{LONG, PATIENCE};
-use crate::util::name::Name;
+use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom MEMBER_SILENT = "member_silent", "Consumer stays connected, but neither sends heartbeats nor rejoins", state;

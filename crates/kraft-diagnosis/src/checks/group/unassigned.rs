@@ -3,22 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{Direction, Name, PduRef, TimeDelta, Timestamp};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::thresholds::{EPISODE_GAP, PATIENCE, STALE, WINDOW};
+use kraft_state::{Assignment, ConsumerGroup, GroupMember, ProducedPartition, State};
 
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Extent, say};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::schema::Direction;
-use crate::state::State;
-use crate::state::group::{Assignment, ConsumerGroup, GroupMember};
-use crate::state::partition::ProducedPartition;
-use crate::thresholds::{EPISODE_GAP, PATIENCE, STALE, WINDOW};
-use crate::util::name::Name;
-use crate::util::pdu::PduRef;
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom PARTITION_UNASSIGNED = "partition_unassigned", "Partition is assigned to no member of a group", state;

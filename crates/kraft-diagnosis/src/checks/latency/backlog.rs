@@ -3,31 +3,21 @@
 use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{Name, PduRef};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::thresholds::{BRIEF, EPISODE_GAP, REPEATED};
+use kraft_state::{
+    CommitTrend, ConnectionRole, ConsumedPartition, CurrentOffsets, GroupMember, GroupProgress, LagSample, LagTrend,
+    Occurrences, Phase, ReaderId, State,
+};
 
 use super::breakdowns::{AssessedBreakdown, of_clients, unhindered};
 use super::patterns::commits_each;
 use super::requests::where_time_goes;
-use crate::checks::words::consumer;
-use crate::checks::words::{SEE_BREAKDOWN, SEE_BROKER};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::{Citation, Finding};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, measured, say};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::state::State;
-use crate::state::group::GroupMember;
-use crate::state::group::offsets::CurrentOffsets;
-use crate::state::group::{CommitTrend, GroupProgress, LagSample, LagTrend};
-use crate::state::latency::breakdown::{ConnectionRole, Phase};
-use crate::state::occurrences::Occurrences;
-use crate::state::partition::ConsumedPartition;
-use crate::state::partition::reader_account::ReaderId;
-use crate::thresholds::{BRIEF, EPISODE_GAP, REPEATED};
-use crate::util::name::Name;
-use crate::util::pdu::PduRef;
+use crate::checks::words::{SEE_BREAKDOWN, SEE_BROKER, consumer};
+use crate::{
+    Argument, Citation, Component, Detail, Failure, Finding, Persistence, Recorder, Sentence, measured, rules, say,
+};
 
 rules! {
     symptom BACKLOG_GROWING = "backlog_growing", "Consumer processes records more slowly than they are produced", state,

@@ -1,24 +1,17 @@
 //! A client spends much of its time waiting for one thing. This file has what the bottlenecks in the other files share.
 
-use crate::checks::words::SEE_BROKER;
-use crate::checks::words::the_client;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::{Finding, Location};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, measured, say};
-use crate::facts::client::ClientKey;
-use crate::state::State;
-use crate::state::latency::breakdown::{
-    BreakdownKey, ConnectionRole, LatencyBreakdown, PacketLoss, Phase, PhaseTimes, SlowRequests,
+use kraft_protocol::util::{Endpoint, FindingId, TimeDelta};
+use kraft_state::facts::ClientKey;
+use kraft_state::thresholds::{BRIEF, FAR, OFTEN, SHORTEST_BREAKDOWN};
+use kraft_state::{
+    BreakdownKey, ConnectionRole, LatencyBreakdown, Occurrences, PacketLoss, Phase, PhaseTimes, SlowRequests, State,
 };
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{BRIEF, FAR, OFTEN, SHORTEST_BREAKDOWN};
-use crate::util::name::Endpoint;
-use crate::util::pdu::FindingId;
-use crate::util::time::TimeDelta;
+
+use crate::checks::words::{SEE_BROKER, the_client};
+use crate::{
+    Argument, Component, Detail, Engine, Extent, Failure, Finding, Location, Persistence, Recorder, measured, rules,
+    say,
+};
 
 rules! {
     symptom HELD_UP = "held_up", "Client spends much of its time on one bottleneck", state, consequence, pattern;

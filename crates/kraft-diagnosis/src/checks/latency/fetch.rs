@@ -1,15 +1,12 @@
 //! A consumer gets its records late, or too few at a time.
 
+use kraft_state::facts::FetchLimits;
+use kraft_state::thresholds::{BRIEF, BUSY_POLLING_RATE, REPEATED};
+use kraft_state::{ConnectionRole, Phase, State, TimedResponses};
+
 use super::breakdowns::{AssessedBreakdown, ROUND_TRIPS, of_clients, rate};
 use crate::checks::words::consumer;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, measured, say};
-use crate::facts::fetch::FetchLimits;
-use crate::state::State;
-use crate::state::latency::breakdown::{ConnectionRole, Phase, TimedResponses};
-use crate::thresholds::{BRIEF, BUSY_POLLING_RATE, REPEATED};
+use crate::{Argument, Finding, Recorder, measured, rules, say};
 
 rules! {
     note BEHIND_LONG_POLL = "behind_long_poll", "Requests wait behind a long poll";

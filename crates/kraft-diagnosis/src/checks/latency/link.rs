@@ -1,20 +1,14 @@
 //! Something slows a connection down, whatever it carries.
 
+use kraft_protocol::util::Endpoint;
+use kraft_state::facts::{ClientKey, Library};
+use kraft_state::net::{SegmentStats, StallFrames, WindowScale};
+use kraft_state::thresholds::{COSTLY_LOSS, FAR, LATE_RESPONSE, SHORTEST_BREAKDOWN};
+use kraft_state::{ConnectionRole, EncryptedBreakdown, PacketLoss, Phase, State};
+
 use super::breakdowns::{AssessedBreakdown, Bottleneck, of_clients};
 use crate::checks::words::the_client;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::finding::{Citation, Finding};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::facts::client::ClientKey;
-use crate::facts::library::Library;
-use crate::net::tcp::WindowScale;
-use crate::net::tcp_timing::{SegmentStats, StallFrames};
-use crate::state::State;
-use crate::state::latency::breakdown::{ConnectionRole, EncryptedBreakdown, PacketLoss, Phase};
-use crate::thresholds::{COSTLY_LOSS, FAR, LATE_RESPONSE, SHORTEST_BREAKDOWN};
-use crate::util::name::Endpoint;
+use crate::{Argument, Citation, Component, Finding, Recorder, Sentence, rules, say};
 
 rules! {
     note PACKET_LOSS = "packet_loss", "Network loses packets";

@@ -1,7 +1,7 @@
 //! Slow is a way of not working. A client is slow if its lag grows, if its requests take seconds, or if it spends much of
 //! its time waiting for one thing while it has more to do.
 //!
-//! These checks read the [latency breakdown](crate::state::latency).
+//! These checks read the [latency breakdown](kraft_state::LatencyBreakdown).
 //!
 //! A share alone is no symptom: a healthy producer far away spends most of its time on the network. Unless a client is
 //! held up, the findings are notes.
@@ -14,10 +14,10 @@ mod patterns;
 mod produce;
 mod requests;
 
+use kraft_state::{State, Transition};
+
 use crate::checks::context::Context;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::Rule;
-use crate::state::{State, Transition};
+use crate::{Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[

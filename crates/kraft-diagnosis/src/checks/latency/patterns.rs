@@ -1,23 +1,15 @@
 //! A client does something once for each record, although once for many would do.
 
-use super::breakdowns::{Bottleneck, ROUND_TRIPS, rate};
-use crate::checks::words::{consumer, the_client};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Failure;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::client::ClientKey;
-use crate::state::State;
-use crate::state::latency::breakdown::TimedResponses;
-use crate::state::latency::patterns::{ClientPatterns, CommitPattern, ProducePattern};
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{
+use kraft_protocol::util::{PduRef, TimeDelta};
+use kraft_state::facts::ClientKey;
+use kraft_state::thresholds::{
     BRIEF, LONG_LINGER, METADATA_STORM_INTERVAL, OFTEN, SAME_EVENT, SHORTEST_BREAKDOWN, SLOW_RECORD,
 };
-use crate::util::pdu::PduRef;
-use crate::util::time::TimeDelta;
+use kraft_state::{ClientPatterns, CommitPattern, Occurrences, ProducePattern, State, TimedResponses};
+
+use super::breakdowns::{Bottleneck, ROUND_TRIPS, rate};
+use crate::checks::words::{consumer, the_client};
+use crate::{Argument, Component, Failure, Finding, Recorder, rules, say};
 
 rules! {
     note SYNCHRONOUS_SEND = "synchronous_send", "Producer sends synchronously, one record at a time";

@@ -1,23 +1,16 @@
 //! Produce requests take long at the broker.
 
 use foldhash::HashMap;
+use kraft_protocol::schema::messages::{METADATA_REQUEST, PRODUCE_REQUEST};
+use kraft_protocol::util::{FindingId, TimeDelta};
+use kraft_state::facts::ClientKey;
+use kraft_state::thresholds::{BRIEF, NOTICEABLE_DELAY};
+use kraft_state::{BreakdownKey, ConnectionRole, Phase, SlowRequests, State};
 
 use super::breakdowns::{AssessedBreakdown, Bottleneck, rate, unhindered, where_to_look};
 use crate::checks::endpoint::unanswered::SLOW_RESPONSES;
 use crate::checks::words::SEE_BROKER;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Detail;
-use crate::diagnosis::finding::{Citation, Finding};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::client::ClientKey;
-use crate::schema::messages::{METADATA_REQUEST, PRODUCE_REQUEST};
-use crate::state::State;
-use crate::state::latency::breakdown::{BreakdownKey, ConnectionRole, Phase, SlowRequests};
-use crate::thresholds::{BRIEF, NOTICEABLE_DELAY};
-use crate::util::pdu::FindingId;
-use crate::util::time::TimeDelta;
+use crate::{Argument, Citation, Component, Detail, Finding, Recorder, rules, say};
 
 rules! {
     note FOLLOWER_SLOW = "follower_slow", "Produce requests wait for one slow follower";

@@ -1,19 +1,14 @@
 //! Many requests to a server take seconds.
 
 use foldhash::HashMap;
+use kraft_protocol::util::{Endpoint, FindingId};
+use kraft_state::thresholds::WINDOW;
+use kraft_state::{BreakdownKey, Phase, PhaseTimes, SlowRequests, State};
 
 use super::breakdowns::{AssessedBreakdown, of_clients, where_to_look};
 use super::link::{FULL_WINDOW, RETRANSMISSIONS, TRANSFER};
 use crate::checks::words::SEE_BREAKDOWN;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, api_name, measured, say};
-use crate::state::State;
-use crate::state::latency::breakdown::{BreakdownKey, Phase, PhaseTimes, SlowRequests};
-use crate::thresholds::WINDOW;
-use crate::util::name::Endpoint;
-use crate::util::pdu::FindingId;
+use crate::{Argument, Detail, Failure, Persistence, Recorder, Sentence, api_name, measured, rules, say};
 
 rules! {
     symptom HIGH_LATENCY = "high_latency", "Request latency is several seconds", state, consequence;

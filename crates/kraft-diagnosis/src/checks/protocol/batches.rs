@@ -3,18 +3,16 @@
 //! The decoder knows the faults of a batch, but only finds them if somebody looks at the records. So the batches are
 //! decoded once more, here, and the result does not depend on what a host displays.
 
+use kraft_protocol::bytes::{BatchDefect, Fault, Tape};
+use kraft_protocol::decode::check_batches;
+use kraft_protocol::decode::records::{BatchHeader, BatchOrigin, RecordSample, batch_headers};
+use kraft_protocol::schema::error_codes::code;
+use kraft_state::facts::PartitionEntry;
+
 use super::context::CheckedPdu;
 use super::values::{INVALID_RECORD, SERVER_ERROR};
-use crate::bytes::fault::{BatchDefect, Fault};
-use crate::bytes::tape::Tape;
-use crate::decode::message::check_batches;
-use crate::decode::records::{BatchHeader, BatchOrigin, RecordSample, batch_headers};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::PeerReaction::{RespondsWith, Stalls};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::facts::partitions::PartitionEntry;
-use crate::schema::error_codes::code;
+use crate::PeerReaction::{RespondsWith, Stalls};
+use crate::{Argument, Finding, Sentence, rules, say};
 
 rules! {
     symptom PRODUCED = "invalid_batch_produced", "Producer sends an invalid record batch",
@@ -27,34 +25,34 @@ const UNSUPPORTED_CODEC: i64 = code("UNSUPPORTED_COMPRESSION_TYPE");
 
 /// The settings and the scratch space for checking batches.
 #[derive(Debug, Default)]
-pub(crate) struct BatchChecker {
+pub struct BatchChecker {
     /// Whether the records of all batches are checked, and not only a sample.
-    pub(crate) checks_all_records: bool,
+    pub checks_all_records: bool,
     tape: Tape,
 }
 
 /// The result of checking the batches of one partition.
 #[derive(Debug, Default)]
-pub(crate) struct BatchVerdict {
+pub struct BatchVerdict {
     /// The first violation.
-    pub(crate) violation: Option<Finding>,
+    pub violation: Option<Finding>,
     /// Whether Kafka drops produced records without a response that says so.
-    pub(crate) is_dropped_silently: bool,
+    pub is_dropped_silently: bool,
 }
 
 impl BatchChecker {
     /// Starts a message of `length` bytes, whose partitions share one budget.
-    pub(crate) fn begin_message(&mut self, length: usize) {
+    pub fn begin_message(&mut self, length: usize) {
         self.tape.begin_message(length);
     }
 
     /// Whether all records of the current message should have been checked, but some exceed its budget.
-    pub(crate) fn has_skipped_records(&self) -> bool {
+    pub fn has_skipped_records(&self) -> bool {
         self.checks_all_records && self.tape.is_limited()
     }
 
     /// Checks the batches of a partition. Their records are only checked if they are in the `sample`, or if all are.
-    pub(crate) fn check(
+    pub fn check(
         &mut self,
         pdu: &CheckedPdu,
         origin: BatchOrigin,

@@ -1,20 +1,17 @@
 //! The protocol checks at the end of a connection: size prefixes that are wrong (Kafka's `NetworkReceive`), and
 //! connections that end because of an earlier violation.
 
+use kraft_protocol::util::{Direction, FindingId};
+use kraft_state::net::{
+    HEADER_TO_CLIENT_ID, LARGE_SEGMENT, LOSS_TIMEOUT, MAX_SIZE, PduProgress, SIZE_PREFIX_LENGTH, Side, TcpEvent,
+    TcpFrame, seen,
+};
+use kraft_state::{Connection, LastViolation};
+
+use crate::PeerReaction::Disconnects;
 use crate::checks::context::EventContext;
 use crate::checks::words::{a_client, the_client};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::PeerReaction::Disconnects;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::net::framing::{MAX_SIZE, PduProgress, SIZE_PREFIX_LENGTH};
-use crate::net::recognize::{HEADER_TO_CLIENT_ID, Side};
-use crate::net::tcp::{LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
-use crate::state::connection::Connection;
-use crate::state::connection::validation::LastViolation;
-use crate::util::pdu::{Direction, FindingId};
+use crate::{Argument, Component, Finding, Recorder, Sentence, rules, say};
 
 rules! {
     symptom REQUEST_SIZE = "wrong_request_size", Error, Protocol,

@@ -1,29 +1,28 @@
 //! The input of the protocol checks, and the words that they share.
 
+use kraft_protocol::schema;
+use kraft_protocol::util::{Direction, Endpoint};
+use kraft_state::facts::ClientKey;
+use kraft_state::{Connection, State};
+
 use crate::checks::words::{a_client, the_client};
-use crate::diagnosis::sentence::{Sentence, say};
-use crate::facts::client::ClientKey;
-use crate::schema;
-use crate::state::State;
-use crate::state::connection::Connection;
-use crate::util::name::Endpoint;
-use crate::util::pdu::Direction;
+use crate::{Sentence, say};
 
 /// The parties and the header of a PDU that is checked.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CheckedPdu<'a> {
+pub struct CheckedPdu<'a> {
     /// Whether the PDU is a request or a response.
-    pub(crate) direction: Direction,
+    pub direction: Direction,
     /// The API key and version. `None` if the PDU ends before them, or if it is a response without a request.
-    pub(crate) api: Option<(i16, i16)>,
+    pub api: Option<(i16, i16)>,
     /// The sender of the request.
-    pub(crate) client: ClientKey,
+    pub client: ClientKey,
     /// The sender of the response.
-    pub(crate) server: Endpoint,
+    pub server: Endpoint,
     /// The connection. For a response, the request is no longer in flight.
-    pub(crate) connection: &'a Connection,
+    pub connection: &'a Connection,
     /// The state before the PDU.
-    pub(crate) state: &'a State,
+    pub state: &'a State,
 }
 
 impl CheckedPdu<'_> {

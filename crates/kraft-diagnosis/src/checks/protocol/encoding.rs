@@ -1,16 +1,15 @@
 //! Checks that a message can be parsed: Kafka's `RequestHeader`, `RequestContext`, `SaslServerAuthenticator` and the
 //! generated `read` of each message.
 
+use kraft_protocol::bytes::LocatedFault;
+use kraft_protocol::schema::{self, FieldSpec, header};
+use kraft_protocol::util::Direction;
+use kraft_state::net::{RequestLikelihood, request_likelihood};
+
 use super::context::CheckedPdu;
-use crate::bytes::tape::LocatedFault;
+use crate::PeerReaction::Disconnects;
 use crate::checks::words::{a_client, the_client};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::PeerReaction::Disconnects;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::net::recognize::{RequestLikelihood, request_likelihood};
-use crate::schema::{self, FieldSpec, header};
-use crate::util::pdu::Direction;
+use crate::{Argument, Finding, rules, say};
 
 rules! {
     symptom MALFORMED_REQUEST = "malformed_request", "Request cannot be parsed", violation(Disconnects);
@@ -24,7 +23,7 @@ rules! {
 }
 
 /// Checks whether the first bytes of a direction, which start no message, are a message without its size prefix.
-pub(crate) fn check_missing_size(pdu: &CheckedPdu, bytes: &[u8]) -> Option<Finding> {
+pub fn check_missing_size(pdu: &CheckedPdu, bytes: &[u8]) -> Option<Finding> {
     const REMEDY: &str = "Each message starts with its size, as a big-endian int32. Without it, the peer reads the next 4 bytes as the size";
     /// Enough for a header with a long client id.
     const MAX_HEADER: usize = 300;
@@ -63,7 +62,7 @@ pub(crate) fn check_missing_size(pdu: &CheckedPdu, bytes: &[u8]) -> Option<Findi
 }
 
 /// Describes a message whose first fatal fault is `first`.
-pub(crate) fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Finding {
+pub fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Finding {
     let title = schema::field(first.field).map_or("", FieldSpec::title);
     let field = match first.field {
         header::TAG_DATA => say!("an unknown tagged field"),
@@ -109,7 +108,7 @@ pub(crate) fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Finding {
 }
 
 /// Describes a token that follows SaslHandshake v1 without a request header (KIP-152).
-pub(crate) fn bare_token(pdu: &CheckedPdu) -> Finding {
+pub fn bare_token(pdu: &CheckedPdu) -> Finding {
     let cause = say!(
         "{who} sent a bare SASL token, but after SaslHandshake v1 it must be inside SaslAuthenticate",
         who = the_client(pdu.client)
@@ -119,7 +118,7 @@ pub(crate) fn bare_token(pdu: &CheckedPdu) -> Finding {
 }
 
 /// Checks that a SaslAuthenticate request follows SaslHandshake v1.
-pub(crate) fn check_sasl_authenticate(request: &CheckedPdu) -> Option<Finding> {
+pub fn check_sasl_authenticate(request: &CheckedPdu) -> Option<Finding> {
     let connection = request.connection;
     let mistake = if connection.session.has_had_sasl_tokens {
         "after SaslHandshake v0, where the token must be bare"

@@ -1,20 +1,16 @@
 //! Checks that a Metadata response is consistent. Clients report no error for one that is not: they just never use
 //! the partition.
 
+use kraft_protocol::bytes::StructView;
+use kraft_protocol::schema::messages::METADATA_RESPONSE as RESPONSE;
+use kraft_protocol::util::NameKind;
+use kraft_state::State;
+use kraft_state::facts::TopicPartition;
 use smallvec::SmallVec;
 
 use super::context::CheckedPdu;
-use crate::bytes::tape::StructView;
-use crate::diagnosis::episode::Episode;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::PeerReaction::Stalls;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::errors::TopicPartition;
-use crate::schema::messages::METADATA_RESPONSE as RESPONSE;
-use crate::state::State;
-use crate::util::name::NameKind;
+use crate::PeerReaction::Stalls;
+use crate::{Argument, Episode, Finding, Recorder, rules, say};
 
 rules! {
     symptom INCONSISTENT = "inconsistent_metadata", Error, Protocol,
@@ -36,7 +32,7 @@ pub(super) fn at_end(out: &mut Recorder) {
 }
 
 /// Returns the first contradiction in a response.
-pub(crate) fn check(response: &CheckedPdu, view: &StructView) -> Option<Finding> {
+pub fn check(response: &CheckedPdu, view: &StructView) -> Option<Finding> {
     let mut brokers: SmallVec<[i64; 16]> = view.structs(BROKERS).filter_map(|broker| broker.int(NODE_ID)).collect();
     brokers.sort_unstable();
     for topic in view.structs(TOPICS) {

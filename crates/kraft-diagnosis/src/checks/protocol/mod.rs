@@ -6,31 +6,25 @@
 pub(crate) mod batches;
 pub(crate) mod closing;
 pub(crate) mod context;
-pub(crate) mod encoding;
-pub(crate) mod metadata;
-pub(crate) mod order;
-pub(crate) mod partitions;
-pub(crate) mod values;
-pub(crate) mod versions;
+pub mod encoding;
+pub mod metadata;
+pub mod order;
+pub mod partitions;
+pub mod values;
+pub mod versions;
 
 use std::rc::Rc;
 
 use foldhash::HashMap;
+use kraft_protocol::util::{Direction, FindingId, PduRef};
+use kraft_state::facts::TopicPartition;
+use kraft_state::thresholds::RESPONSE_TIMEOUT;
 
 use crate::checks::context::Context;
 use crate::checks::delivery::reader::{FETCH_STALLED, REDELIVERED};
 use crate::checks::delivery::stuck::{COMMITS_STOPPED, CONSUMER_RESTART_LOOP, GROUP_STUCK, REFETCH_LOOP};
 use crate::checks::protocol::context::CheckedPdu;
-use crate::diagnosis::component::{Component, Involved};
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::episode::{Detail, Episode};
-use crate::diagnosis::finding::{Finding, Occasion};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::{PeerReaction, Rule};
-use crate::facts::errors::TopicPartition;
-use crate::schema::Direction;
-use crate::thresholds::RESPONSE_TIMEOUT;
-use crate::util::pdu::{FindingId, PduRef};
+use crate::{Component, Detail, Engine, Episode, Finding, Involved, Occasion, PeerReaction, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -46,7 +40,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
 
 /// Records a violation in a PDU, as a symptom of its sender.
 #[cold]
-pub(crate) fn report(violation: Finding, pdu: &CheckedPdu, at: PduRef, engine: &mut Engine) -> FindingId {
+pub fn report(violation: Finding, pdu: &CheckedPdu, at: PduRef, engine: &mut Engine) -> FindingId {
     let component = match pdu.direction {
         Direction::Request => Component::Client(pdu.client, pdu.api.map(|(key, _)| key)),
         Direction::Response => Component::Endpoint {

@@ -1,14 +1,13 @@
 //! Checks that each response belongs to the oldest request in flight: the Java client's `NetworkClient` and
 //! `InFlightRequests`. This is only known if the capture has the whole connection.
 
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::util::PduId;
+
 use super::context::CheckedPdu;
-use crate::bytes::tape::ByteRange;
+use crate::PeerReaction::Disconnects;
 use crate::checks::words::a_client;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::PeerReaction::Disconnects;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::util::pdu::PduId;
+use crate::{Argument, Finding, rules, say};
 
 rules! {
     symptom UNEXPECTED = "unexpected_response", Error, Protocol,
@@ -19,7 +18,7 @@ rules! {
 const CORRELATION_ID_RANGE: ByteRange = ByteRange { at: 4, len: 4 };
 
 /// Checks a response with this correlation id. `request` is the request that has the same id, if one was in flight.
-pub(crate) fn check(response: &CheckedPdu, correlation_id: i32, request: Option<PduId>) -> Option<Finding> {
+pub fn check(response: &CheckedPdu, correlation_id: i32, request: Option<PduId>) -> Option<Finding> {
     let connection = response.connection;
     let exchanges = &connection.exchanges;
     // A request that was not decoded to its end may have acks=0.

@@ -2,21 +2,16 @@
 //! client's `Sender`, `FetchSessionHandler` and `CompletedFetch` for responses.
 
 use foldhash::HashSet;
+use kraft_protocol::bytes::{FieldValue, StructView};
+use kraft_protocol::decode::records::batch_headers;
+use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE};
+use kraft_state::RequestedPartitions;
+use kraft_state::facts::{Library, PartitionEntry, PartitionKey, TopicPartition, produce};
 
 use super::context::CheckedPdu;
 use super::values;
-use crate::bytes::tape::{FieldValue, StructView};
-use crate::decode::records::batch_headers;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::PeerReaction::{Disconnects, RespondsWith, Stalls};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::errors::TopicPartition;
-use crate::facts::library::Library;
-use crate::facts::partitions::{PartitionEntry, PartitionKey};
-use crate::facts::produce;
-use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE};
-use crate::state::connection::RequestedPartitions;
+use crate::PeerReaction::{Disconnects, RespondsWith, Stalls};
+use crate::{Argument, Finding, rules, say};
 
 rules! {
     symptom NULL_PRODUCED = "null_records_produced", Error, Protocol,
@@ -33,7 +28,7 @@ rules! {
 }
 
 /// Checks the partitions of a Produce request, and adds them to `requested`.
-pub(crate) fn check_produce_request(
+pub fn check_produce_request(
     request: &CheckedPdu,
     view: &StructView,
     partitions: &[PartitionEntry],
@@ -89,7 +84,7 @@ fn check_produced_partition(request: &CheckedPdu, view: &StructView, partition: 
 }
 
 /// Checks the topics of a Fetch request. If it is a consumer's full fetch (KIP-227), adds its partitions to `requested`.
-pub(crate) fn check_fetch_request(
+pub fn check_fetch_request(
     request: &CheckedPdu,
     view: &StructView,
     partitions: &[PartitionEntry],
@@ -109,7 +104,7 @@ pub(crate) fn check_fetch_request(
 }
 
 /// Checks that a Produce or Fetch response has exactly the `requested` partitions. `message` is the id of its type.
-pub(crate) fn check_same_partitions(
+pub fn check_same_partitions(
     response: &CheckedPdu,
     message: u16,
     view: &StructView,
@@ -159,7 +154,7 @@ pub(crate) fn check_same_partitions(
 }
 
 /// Checks the records of each partition without an error in a Fetch response.
-pub(crate) fn check_fetched_records(response: &CheckedPdu, partitions: &[PartitionEntry]) -> Option<Finding> {
+pub fn check_fetched_records(response: &CheckedPdu, partitions: &[PartitionEntry]) -> Option<Finding> {
     partitions.iter().find_map(|partition| {
         if partition.batches().is_empty() {
             check_null_records(response, partition)

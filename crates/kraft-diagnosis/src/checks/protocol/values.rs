@@ -1,17 +1,16 @@
 //! Checks the values of requests that can be parsed: Kafka's `KafkaApis`, `IsolationLevel` and `ApiVersionsRequest`.
 
-use super::context::CheckedPdu;
-use crate::bytes::tape::{FoundValue, StructView};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::PeerReaction::RespondsWith;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::facts::errors::NO_TOPIC_ID;
-use crate::schema::error_codes::code;
-use crate::schema::messages::{
+use kraft_protocol::bytes::{FoundValue, StructView};
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::{
     API_VERSIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
 };
-use crate::util::name::NameKind;
+use kraft_protocol::util::NameKind;
+use kraft_state::facts::NO_TOPIC_ID;
+
+use super::context::CheckedPdu;
+use crate::PeerReaction::RespondsWith;
+use crate::{Argument, Finding, Sentence, rules, say};
 
 rules! {
     symptom INVALID_VALUE = "invalid_value", Error, Protocol,
@@ -30,7 +29,7 @@ pub(super) const INVALID_RECORD: i64 = code("INVALID_RECORD");
 pub(super) const NO_TRANSACTIONAL_ID: i64 = code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
 
 /// Returns the first invalid value of a request. `message` is the id of its type.
-pub(crate) fn check(request: &CheckedPdu, message: u16, view: &StructView) -> Option<Finding> {
+pub fn check(request: &CheckedPdu, message: u16, view: &StructView) -> Option<Finding> {
     const FETCH_ISOLATION: u16 = FETCH_REQUEST.ord("IsolationLevel");
     const LIST_OFFSETS_ISOLATION: u16 = LIST_OFFSETS_REQUEST.ord("IsolationLevel");
 

@@ -1,13 +1,12 @@
 //! Checks that the server has offered the API and the version of a request (Kafka's `Processor`).
 
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
+use kraft_protocol::schema::{self, removed_in_kafka_4};
+
 use super::context::CheckedPdu;
-use crate::bytes::tape::ByteRange;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::PeerReaction::Disconnects;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::say;
-use crate::schema::messages::PRODUCE_REQUEST;
-use crate::schema::{self, removed_in_kafka_4};
+use crate::PeerReaction::Disconnects;
+use crate::{Finding, rules, say};
 
 rules! {
     symptom NOT_OFFERED = "api_not_offered", Error, Protocol,
@@ -20,7 +19,7 @@ const VERSION_RANGE: ByteRange = ByteRange { at: 6, len: 2 };
 
 /// Compares a request with the ApiVersions response on its connection. Some servers accept more than they list, such as a
 /// broker whose controller supports less, so any response to that version ends the violation.
-pub(crate) fn check(request: &CheckedPdu) -> Option<Finding> {
+pub fn check(request: &CheckedPdu) -> Option<Finding> {
     let api @ (key, _) = request.api?;
     let offer = request.connection.session.api_versions.as_ref()?;
     if !offer.rules_out(api) || request.state.endpoints.servers.get(request.server).accepts_unlisted {

@@ -1,13 +1,11 @@
 //! The input that the checks of this folder share.
 
+use kraft_protocol::util::Name;
+use kraft_state::facts::{QuorumContent, QuorumMessage, raft_node_id};
+use kraft_state::{NodeState, Quorum, State};
+
 use crate::checks::context::Context;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Episode;
-use crate::facts::client::raft_node_id;
-use crate::facts::quorum::{QuorumContent, QuorumMessage};
-use crate::state::State;
-use crate::state::cluster::quorum::{NodeState, Quorum};
-use crate::util::name::Name;
+use crate::{Component, Episode};
 
 /// A message about a quorum, its cluster, and what was known about the quorum before.
 pub(crate) struct QuorumContext<'a> {

@@ -1,19 +1,15 @@
 //! Elections: votes, rejected candidates, and new leaders.
 
+use kraft_protocol::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
+use kraft_protocol::util::PduId;
+use kraft_state::facts::{LeaderAndEpoch, QuorumContent, Vote, quorum};
+use kraft_state::raft::{follows_another_leader, named_leader, resigned_leader};
+use kraft_state::thresholds::STALE;
+use kraft_state::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
+
 use super::context::{QuorumContext, quorum_of};
 use crate::checks::context::Context;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Failure, Persistence};
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::repeat::Repeat;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
-use crate::facts::quorum::{self, LeaderAndEpoch, QuorumContent, Vote};
-use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
-use crate::state::cluster::quorum::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
-use crate::state::cluster::raft::{follows_another_leader, named_leader, resigned_leader};
-use crate::thresholds::STALE;
-use crate::util::pdu::PduId;
+use crate::{Argument, Component, Extent, Failure, Persistence, Recorder, Repeat, Sentence, rules, say};
 
 rules! {
     symptom CANDIDATE_REJECTED = "candidate_rejected", "Voters keep rejecting a candidate", state;

@@ -1,16 +1,15 @@
 //! Checks for the addresses at which controllers can be reached, and which responses name.
 
-use super::context::{QuorumContext, quorum_of};
-use crate::bytes::tape::ByteRange;
-use crate::checks::context::Context;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::say;
-use crate::schema::messages::{
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::messages::{
     BEGIN_QUORUM_EPOCH_RESPONSE as BEGUN, END_QUORUM_EPOCH_RESPONSE as ENDED, FETCH_RESPONSE as FETCHED,
     FETCH_SNAPSHOT_RESPONSE as LOADED, VOTE_RESPONSE as VOTED,
 };
-use crate::util::name::{Endpoint, NameKind, is_loopback};
+use kraft_protocol::util::{Endpoint, NameKind, is_loopback};
+
+use super::context::{QuorumContext, quorum_of};
+use crate::checks::context::Context;
+use crate::{Recorder, rules, say};
 
 rules! {
     symptom LOCAL_CONTROLLER = "local_controller", Error, Response,

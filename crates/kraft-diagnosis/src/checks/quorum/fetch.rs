@@ -1,28 +1,22 @@
 //! A node gets errors instead of the metadata log, or fetches it without ever registering.
 
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::decode::METADATA_TOPIC;
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::util::{FindingId, NameKind, TimeDelta};
+use kraft_state::ReaderId;
+use kraft_state::facts::{ClientKey, QuorumContent, TopicPartition};
+use kraft_state::raft::fetches_from_itself;
+use kraft_state::thresholds::{EPISODE_GAP, PATIENCE, REGISTRATION, SAME_EVENT};
+
 use super::context::{QuorumContext, quorum_of};
 use super::election::CANDIDATE_REJECTED;
 use super::leaderless::QUORUM_WITHOUT_LEADER;
-use crate::bytes::tape::ByteRange;
 use crate::checks::context::{Context, has_lasted};
 use crate::checks::controller;
-use crate::decode::message::METADATA_TOPIC;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, say, seconds};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::TopicPartition;
-use crate::facts::quorum::QuorumContent;
-use crate::schema::error_codes::code;
-use crate::state::cluster::raft::fetches_from_itself;
-use crate::state::partition::reader_account::ReaderId;
-use crate::thresholds::{EPISODE_GAP, PATIENCE, REGISTRATION, SAME_EVENT};
-use crate::util::name::NameKind;
-use crate::util::pdu::FindingId;
-use crate::util::time::TimeDelta;
+use crate::{
+    Argument, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, any_of, rules, say, seconds,
+};
 
 rules! {
     symptom LOG_FETCH_FAILS = "log_fetch_fails", "Node gets errors instead of the metadata log";

@@ -1,21 +1,18 @@
 //! Checks for nodes that are stuck in the metadata log, and for voters that have stopped reading it.
 
+use kraft_protocol::schema::messages::{
+    FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE,
+};
+use kraft_protocol::util::{Endpoint, PduId};
+use kraft_state::facts::QuorumContent;
+use kraft_state::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
+use kraft_state::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
+use kraft_state::{NodeState, Quorum, Senders, SnapshotFetch, State};
+
 use super::context::{QuorumContext, node_of, quorum_of, quorum_state_of};
 use crate::checks::context::Context;
 use crate::checks::twins;
-use crate::diagnosis::episode::Episode;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::quorum::QuorumContent;
-use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
-use crate::state::State;
-use crate::state::capture::gaps::Senders;
-use crate::state::cluster::quorum::{NodeState, Quorum, SnapshotFetch};
-use crate::state::cluster::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
-use crate::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
-use crate::util::name::Endpoint;
-use crate::util::pdu::PduId;
+use crate::{Argument, Episode, Recorder, rules, say};
 
 rules! {
     symptom DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";

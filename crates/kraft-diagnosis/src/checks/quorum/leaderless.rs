@@ -1,20 +1,15 @@
 //! A quorum has no leader.
 
+use kraft_protocol::util::{Endpoint, PduId};
+use kraft_state::facts::QuorumContent;
+use kraft_state::raft::lost_leader;
+use kraft_state::thresholds::{BRIEF, PATIENCE, VOTER_SILENCE};
+use kraft_state::{LeaderlessPeriod, LostLeader, Quorum, State};
+
 use super::context::self_addressed_node;
 use super::context::{QuorumContext, quorum_of, quorum_state_of};
 use crate::checks::context::Context;
-use crate::diagnosis::episode::{Failure, Persistence};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
-use crate::facts::quorum::QuorumContent;
-use crate::state::State;
-use crate::state::cluster::quorum::{LeaderlessPeriod, Quorum};
-use crate::state::cluster::raft::{LostLeader, lost_leader};
-use crate::thresholds::{BRIEF, PATIENCE, VOTER_SILENCE};
-use crate::util::name::Endpoint;
-use crate::util::pdu::PduId;
+use crate::{Argument, Extent, Failure, Finding, Persistence, Recorder, Sentence, rules, say};
 
 rules! {
     symptom QUORUM_WITHOUT_LEADER = "quorum_without_leader", "Quorum has no leader", state;

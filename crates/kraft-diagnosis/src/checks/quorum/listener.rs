@@ -1,16 +1,13 @@
 //! Checks for Raft clients that are connected to a broker instead of a controller. The APIs in the ApiVersions response
 //! show which one it is.
 
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
+use kraft_state::State;
+use kraft_state::facts::{MessageContent, raft_node_id};
+
 use super::context::node_of;
 use crate::checks::context::Context;
-use crate::diagnosis::episode::Episode;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::say;
-use crate::facts::client::raft_node_id;
-use crate::facts::message::MessageContent;
-use crate::schema::messages::PRODUCE_REQUEST;
-use crate::state::State;
+use crate::{Episode, Recorder, rules, say};
 
 rules! {
     symptom RAFT_AT_BROKER = "raft_at_broker", Warn, Sequence,

@@ -12,12 +12,12 @@ mod releases;
 mod voter_errors;
 mod voters;
 
+use kraft_protocol::schema::messages::FETCH_RESPONSE;
+use kraft_state::State;
+
 use crate::checks::context::Context;
 use crate::checks::controller;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::Rule;
-use crate::schema::messages::FETCH_RESPONSE;
-use crate::state::State;
+use crate::{Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[

@@ -4,23 +4,20 @@
 //! The reasons come from Kafka's `ControllerApis` and `KafkaRaftClient`. Some of these errors are normal while the leader
 //! changes.
 
-use super::context::self_addressed_node;
-use super::context::{has_had_leader, quorum_of};
-use crate::bytes::tape::ByteRange;
-use crate::checks::context::Context;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::message::Facts;
-use crate::facts::quorum::{PendingQuorumRequest, UNKNOWN_SERVER_ERROR};
-use crate::schema::error_codes;
-use crate::schema::messages::{
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::error_codes;
+use kraft_protocol::schema::messages::{
     BEGIN_QUORUM_EPOCH_RESPONSE as BEGIN, END_QUORUM_EPOCH_RESPONSE as END, FETCH_RESPONSE as FETCH,
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, PRODUCE_REQUEST, VOTE_RESPONSE as VOTE,
 };
-use crate::util::name::Endpoint;
-use crate::util::pdu::PduId;
+use kraft_protocol::util::{Endpoint, PduId};
+use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
+use kraft_state::facts::{Facts, PendingQuorumRequest};
+
+use super::context::self_addressed_node;
+use super::context::{has_had_leader, quorum_of};
+use crate::checks::context::Context;
+use crate::{Argument, Finding, Recorder, rules, say};
 
 rules! {
     cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller";

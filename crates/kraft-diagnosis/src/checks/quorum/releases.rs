@@ -1,16 +1,13 @@
 //! Checks for nodes that are too old for the metadata log that they read.
 
+use kraft_protocol::schema::{METADATA_VERSION, values};
+use kraft_protocol::util::NameKind;
+use kraft_state::facts::{QuorumContent, Release};
+use kraft_state::raft::log_fetch;
+
 use super::context::QuorumContext;
 use crate::checks::context::Context;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::quorum::QuorumContent;
-use crate::facts::versions::Release;
-use crate::schema::feature::METADATA_VERSION;
-use crate::schema::values;
-use crate::state::cluster::raft::log_fetch;
-use crate::util::name::NameKind;
+use crate::{Argument, Recorder, rules, say};
 
 rules! {
     symptom OLD_NODE = "old_node", Error, Sequence, "Node is too old for the metadata log";

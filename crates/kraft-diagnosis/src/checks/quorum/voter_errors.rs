@@ -2,23 +2,19 @@
 //!
 //! The reasons come from Kafka's `AddVoterHandler`, `RemoveVoterHandler` and `UpdateVoterHandler`.
 
+use kraft_protocol::schema::error_codes;
+use kraft_protocol::schema::messages::{
+    ADD_RAFT_VOTER_RESPONSE as ADDED, REMOVE_RAFT_VOTER_RESPONSE as REMOVED, UPDATE_RAFT_VOTER_RESPONSE as UPDATED,
+};
+use kraft_protocol::util::Endpoint;
+use kraft_state::facts::PendingQuorumRequest;
+use kraft_state::thresholds::STALE;
+use kraft_state::{Senders, State};
+
 use super::context::quorum_state_of;
 use crate::checks::context::Context;
 use crate::checks::controller::CONTROLLER_ERROR;
-use crate::diagnosis::episode::{Detail, Episode};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::quorum::PendingQuorumRequest;
-use crate::schema::error_codes;
-use crate::schema::messages::{
-    ADD_RAFT_VOTER_RESPONSE as ADDED, REMOVE_RAFT_VOTER_RESPONSE as REMOVED, UPDATE_RAFT_VOTER_RESPONSE as UPDATED,
-};
-use crate::state::State;
-use crate::state::capture::gaps::Senders;
-use crate::thresholds::STALE;
-use crate::util::name::Endpoint;
+use crate::{Argument, Detail, Episode, Finding, Recorder, rules, say};
 
 rules! {
     cause VOTER_EXISTS = "duplicate_voter", Error, Response, "Voter is already in the voter set";

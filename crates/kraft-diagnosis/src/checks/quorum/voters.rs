@@ -1,16 +1,15 @@
 //! Checks for changes of the voters, and for controllers that cannot register.
 
-use super::context::QuorumContext;
-use crate::checks::context::Context;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::quorum::{QuorumContent, VoterChange};
-use crate::schema::messages::{
+use kraft_protocol::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, CONTROLLER_REGISTRATION_REQUEST, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
 };
-use crate::state::cluster::quorum::ControllerRegistrations;
-use crate::state::cluster::raft::MANY_REGISTRATION_ATTEMPTS;
+use kraft_state::ControllerRegistrations;
+use kraft_state::facts::{QuorumContent, VoterChange};
+use kraft_state::raft::MANY_REGISTRATION_ATTEMPTS;
+
+use super::context::QuorumContext;
+use crate::checks::context::Context;
+use crate::{Argument, Recorder, rules, say};
 
 rules! {
     lint VOTER_ADDED = "voter_added", Note, Response, "Voter was added";

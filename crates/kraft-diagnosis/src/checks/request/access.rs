@@ -1,16 +1,15 @@
 //! A client lacks a right: who, which right, and on what.
 
+use kraft_protocol::schema;
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::util::{Name, NameKind};
+use kraft_state::ClientRole;
+use kraft_state::facts::{ResponseError, TopicPartition};
+
 use crate::checks::context::Context;
 use crate::checks::words::sender_with_user;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Sentence, say};
-use crate::facts::errors::{ResponseError, TopicPartition};
-use crate::schema;
-use crate::schema::error_codes::code;
-use crate::schema::messages::*;
-use crate::state::connection::parties::ClientRole;
-use crate::util::name::{Name, NameKind};
+use crate::{Finding, Sentence, rules, say};
 
 rules! {
     cause ACCESS_DENIED = "access_denied", Error, Response, "Sender is not authorized (ACL)";

@@ -1,17 +1,15 @@
 //! The causes for clients that a coordinator cannot or will not serve.
 
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::FIND_COORDINATOR_RESPONSE;
+use kraft_protocol::util::NameKind;
+use kraft_state::Occurrences;
+use kraft_state::facts::group::DUPLICATE_INSTANCE_ERRORS;
+use kraft_state::facts::{RequestInfo, ResponseError};
+
 use crate::checks::context::{Context, has_lasted};
 use crate::checks::words::{consumer, the_client};
-use crate::diagnosis::finding::{Citation, Finding};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::errors::ResponseError;
-use crate::facts::group::DUPLICATE_INSTANCE_ERRORS;
-use crate::facts::message::RequestInfo;
-use crate::schema::error_codes::code;
-use crate::schema::messages::FIND_COORDINATOR_RESPONSE;
-use crate::state::occurrences::Occurrences;
-use crate::util::name::NameKind;
+use crate::{Argument, Citation, Finding, rules, say};
 
 rules! {
     cause TOO_FEW_BROKERS = "too_few_brokers", Error, Response,

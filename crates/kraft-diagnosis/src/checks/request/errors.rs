@@ -1,35 +1,26 @@
 //! The requests of a client fail. Each topic, partition or group has its own episode, which lasts until it succeeds.
 
+use kraft_protocol::schema::error_codes::{ClientReaction, code};
+use kraft_protocol::schema::errors::client_reaction;
+use kraft_protocol::schema::messages::{
+    CONSUMER_GROUP_DESCRIBE_REQUEST, DESCRIBE_GROUPS_REQUEST, DESCRIBE_TOPIC_PARTITIONS_REQUEST, FETCH_REQUEST,
+    LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST,
+};
+use kraft_protocol::util::{FindingId, TimeDelta};
+use kraft_state::facts::group::is_member_api;
+use kraft_state::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
+use kraft_state::facts::{ClientKey, MessageContent, ResponseError, SaslStep, TopicPartition};
+use kraft_state::thresholds::{BRIEF, LONG, STALE};
+use kraft_state::{State, UNKNOWN_TOPIC, is_regular_api};
+
 use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
 use crate::checks::context::{Context, is_node};
 use crate::checks::giving_up::{Achievements, mark_given_up};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
-use crate::diagnosis::finding::{Finding, Location};
-use crate::diagnosis::recorder::{OpenEpisode, Recorder, any_of};
-use crate::diagnosis::rule::{PeerReaction, rules};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::{ResponseError, TopicPartition};
-use crate::facts::group::is_member_api;
-use crate::facts::message::MessageContent;
-use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
-use crate::facts::sasl::SaslStep;
-use crate::schema::error_codes::{ClientReaction, code};
-use crate::schema::errors::client_reaction;
-use crate::schema::messages::{CONSUMER_GROUP_DESCRIBE_REQUEST, DESCRIBE_GROUPS_REQUEST};
-use crate::schema::messages::{
-    DESCRIBE_TOPIC_PARTITIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
-    SHARE_FETCH_REQUEST,
+use crate::{
+    Component, Detail, Engine, Episode, Failure, Finding, Location, OpenEpisode, PeerReaction, Persistence, Recorder,
+    any_of, rules,
 };
-use crate::state::State;
-use crate::state::connection::usage::is_regular_api;
-use crate::state::partition::topic::UNKNOWN_TOPIC;
-use crate::thresholds::STALE;
-use crate::thresholds::{BRIEF, LONG};
-use crate::util::pdu::FindingId;
-use crate::util::time::TimeDelta;
 
 rules! {
     symptom REQUESTS_REJECTED = "requests_rejected", "Requests fail with an error that is not retriable";

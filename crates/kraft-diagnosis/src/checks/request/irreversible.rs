@@ -1,21 +1,16 @@
 //! An error means that records were missed, will be delivered again, or belong to an aborted transaction. No later
 //! success undoes that.
 
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::{END_TXN_RESPONSE, FETCH_RESPONSE};
+use kraft_protocol::util::FindingId;
+use kraft_state::facts::{ClientKey, ResponseError};
+use kraft_state::thresholds::EPISODE_GAP;
+
 use super::unexplained::error_failure;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::topic;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Persistence;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, say};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::ResponseError;
-use crate::schema::error_codes::code;
-use crate::schema::messages::{END_TXN_RESPONSE, FETCH_RESPONSE};
-use crate::thresholds::EPISODE_GAP;
-use crate::util::pdu::FindingId;
+use crate::{Argument, Component, Finding, Persistence, Recorder, rules, say};
 
 rules! {
     symptom IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";

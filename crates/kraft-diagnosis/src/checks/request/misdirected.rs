@@ -1,22 +1,15 @@
 //! The causes for requests that reach another broker or cluster than they are meant for.
 
 use foldhash::HashSet;
+use kraft_protocol::bytes::Severity;
+use kraft_state::facts::redirects::{self, NOT_COORDINATOR, NOT_LEADER};
+use kraft_state::facts::{ClientKey, ResponseError};
+use kraft_state::thresholds::{REPEATED, STALE};
+use kraft_state::{Occurrences, State};
 
-use crate::bytes::expert::Severity;
 use crate::checks::context::Context;
 use crate::checks::words::{describe_shared_address, the_client};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::facts::client::ClientKey;
-use crate::facts::errors::ResponseError;
-use crate::facts::redirects::{self, NOT_COORDINATOR, NOT_LEADER};
-use crate::state::State;
-use crate::state::occurrences::Occurrences;
-use crate::thresholds::{REPEATED, STALE};
+use crate::{Argument, Component, Detail, Failure, Finding, Recorder, Sentence, rules, say};
 
 rules! {
     cause WRONG_BROKER = "wrong_broker", Error, Response,

@@ -13,14 +13,13 @@ mod topics;
 mod unexplained;
 mod versions;
 
+use kraft_protocol::util::{Direction, FindingId};
+use kraft_state::State;
+
 use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::checks::giving_up::Achievements;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::Rule;
-use crate::schema::Direction;
-use crate::state::State;
-use crate::util::pdu::FindingId;
+use crate::{Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[

@@ -1,10 +1,11 @@
 //! Puts the purpose of a rejected request into words: `write to partition orders-0`.
 
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::util::NameKind;
+use kraft_state::facts::ResponseError;
+
 use crate::checks::context::Context;
-use crate::diagnosis::sentence::{Sentence, api_name, say};
-use crate::facts::errors::ResponseError;
-use crate::schema::messages::*;
-use crate::util::name::NameKind;
+use crate::{Sentence, api_name, say};
 
 /// The verbs for the requests of producers and consumers that are about a topic or partition.
 const USES: [(i16, &str); 10] = [

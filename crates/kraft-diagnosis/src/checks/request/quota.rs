@@ -1,15 +1,12 @@
 //! A broker slows a client down because of a quota.
 
+use kraft_protocol::schema::messages::*;
+use kraft_protocol::util::TimeDelta;
+use kraft_state::is_fetch_api;
+use kraft_state::thresholds::SAME_EVENT;
+
 use crate::checks::context::Context;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::{Detail, Failure};
-use crate::diagnosis::recorder::{Recorder, any_of};
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
-use crate::schema::messages::*;
-use crate::state::connection::fetch::is_fetch_api;
-use crate::thresholds::SAME_EVENT;
-use crate::util::time::TimeDelta;
+use crate::{Argument, Component, Detail, Extent, Failure, Recorder, any_of, api_name, rules, say};
 
 rules! {
     symptom THROTTLED = "throttled", "Broker throttles the client";

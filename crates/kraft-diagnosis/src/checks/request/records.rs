@@ -1,15 +1,13 @@
 //! The causes for records that a broker rejects. Some stay lost, even if it accepts later ones.
 
+use kraft_protocol::schema::error_codes::{ErrorCode, code};
+use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
+use kraft_state::facts::{Library, ResponseError};
+use kraft_state::thresholds::MAX_TIMESTAMP_LEAD;
+
 use crate::checks::context::Context;
 use crate::checks::words::{said, topic};
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::facts::errors::ResponseError;
-use crate::facts::library::Library;
-use crate::schema::error_codes::{ErrorCode, code};
-use crate::schema::messages::PRODUCE_RESPONSE;
-use crate::thresholds::MAX_TIMESTAMP_LEAD;
+use crate::{Argument, Finding, Sentence, rules, say};
 
 rules! {
     note RECORDS_REJECTED = "records_rejected", Error, Response, "Broker rejects records";

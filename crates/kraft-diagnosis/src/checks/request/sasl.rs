@@ -1,23 +1,19 @@
 //! Checks for SASL: unsupported mechanisms and failed logins. Findings never contain passwords, proofs or keys.
 
-use crate::bytes::tape::ByteRange;
-use crate::checks::context::Context;
-use crate::checks::words;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::{Rule, rules};
-use crate::diagnosis::sentence::{Argument, Sentence, say};
-use crate::facts::errors::ResponseError;
-use crate::facts::message::MessageContent;
-use crate::schema::error_codes;
-use crate::schema::messages::{
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::error_codes;
+use kraft_protocol::schema::messages::{
     BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQUEST, CONTROLLER_REGISTRATION_REQUEST, FETCH_REQUEST,
     PRODUCE_REQUEST, SASL_AUTHENTICATE_RESPONSE as AUTHENTICATED, SASL_HANDSHAKE_RESPONSE as SHAKEN, VOTE_REQUEST,
 };
-use crate::thresholds::LATE_RESPONSE;
-use crate::util::name::{Name, NameKind};
-use crate::util::text::truncate_utf8;
-use crate::util::time::TimeDelta;
+use kraft_protocol::util::text::truncate_utf8;
+use kraft_protocol::util::{Name, NameKind, TimeDelta};
+use kraft_state::facts::{MessageContent, ResponseError};
+use kraft_state::thresholds::LATE_RESPONSE;
+
+use crate::checks::context::Context;
+use crate::checks::words;
+use crate::{Argument, Finding, Recorder, Rule, Sentence, rules, say};
 
 rules! {
     cause SASL_MECHANISM = "sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server";

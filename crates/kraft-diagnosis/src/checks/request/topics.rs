@@ -1,22 +1,15 @@
 //! The causes for topics that do not exist, and for partitions that have no leader.
 
 use foldhash::HashMap;
+use kraft_protocol::schema::CoordinatorTopic;
+use kraft_protocol::schema::messages::METADATA_RESPONSE;
+use kraft_protocol::util::{FindingId, Name};
+use kraft_state::facts::{ResponseError, TopicPartition};
+use kraft_state::thresholds::{BRIEF, LONG};
+use kraft_state::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, State, UNKNOWN_TOPIC};
 
 use crate::checks::context::Context;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::engine::Engine;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::say;
-use crate::facts::errors::{ResponseError, TopicPartition};
-use crate::schema::CoordinatorTopic;
-use crate::schema::messages::METADATA_RESPONSE;
-use crate::state::State;
-use crate::state::partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
-use crate::thresholds::{BRIEF, LONG};
-use crate::util::name::Name;
-use crate::util::pdu::FindingId;
+use crate::{Component, Engine, Finding, Recorder, rules, say};
 
 rules! {
     note TOPIC_MISSING = "topic_missing", Warn, Response, "Client requests a topic that does not exist", can_end;

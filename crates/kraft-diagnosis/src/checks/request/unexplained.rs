@@ -1,22 +1,19 @@
 //! The words for any error of any API: who cannot do what, and what Kafka says about it.
 
+use kraft_protocol::schema::error_codes::{ClientReaction, ErrorCode, code};
+use kraft_protocol::schema::errors::client_reaction;
+use kraft_protocol::schema::messages::{OFFSET_COMMIT_REQUEST, SYNC_GROUP_REQUEST, TXN_OFFSET_COMMIT_REQUEST};
+use kraft_state::facts::{ResponseError, TopicPartition};
+use kraft_state::{State, UNKNOWN_TOPIC};
+
 use super::operations::purpose;
 use super::records::is_unverified_transaction;
 use super::topics::is_internal;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::{error_message, said, sender, sender_with_user};
-use crate::diagnosis::component::Component;
-use crate::diagnosis::episode::Failure;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::{OpenEpisode, Recorder};
-use crate::diagnosis::rule::{Rule, rules};
-use crate::diagnosis::sentence::{Argument, Extent, Sentence, api_name, say};
-use crate::facts::errors::{ResponseError, TopicPartition};
-use crate::schema::error_codes::{ClientReaction, ErrorCode, code};
-use crate::schema::errors::client_reaction;
-use crate::schema::messages::{OFFSET_COMMIT_REQUEST, SYNC_GROUP_REQUEST, TXN_OFFSET_COMMIT_REQUEST};
-use crate::state::State;
-use crate::state::partition::topic::UNKNOWN_TOPIC;
+use crate::{
+    Argument, Component, Extent, Failure, Finding, OpenEpisode, Recorder, Rule, Sentence, api_name, rules, say,
+};
 
 rules! {
     cause REQUEST_FAILED = "request_failed", Warn, Response, "Request failed", repeats_error;

@@ -1,18 +1,15 @@
 //! A client and a server do not support the same versions.
 
-use crate::bytes::expert::Severity;
+use kraft_protocol::bytes::Severity;
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::API_VERSIONS_RESPONSE;
+use kraft_protocol::schema::removed_in_kafka_4;
+use kraft_state::State;
+use kraft_state::facts::ResponseError;
+
 use crate::checks::context::Context;
 use crate::checks::words::the_client;
-use crate::diagnosis::component::Component;
-use crate::diagnosis::finding::Finding;
-use crate::diagnosis::recorder::Recorder;
-use crate::diagnosis::rule::rules;
-use crate::diagnosis::sentence::{Argument, Sentence, api_name, say};
-use crate::facts::errors::ResponseError;
-use crate::schema::error_codes::code;
-use crate::schema::messages::API_VERSIONS_RESPONSE;
-use crate::schema::removed_in_kafka_4;
-use crate::state::State;
+use crate::{Argument, Component, Finding, Recorder, Sentence, api_name, rules, say};
 
 rules! {
     note API_VERSIONS_UNSUPPORTED = "api_versions_unsupported", Note, Response,

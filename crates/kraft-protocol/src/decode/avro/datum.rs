@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 use super::logical::LogicalValue;
 use super::reader::{AvroContent, AvroEvent, AvroSlot, bytes_in};
 use super::types::{AvroType, TypeTable};
-use crate::bytes::tape::ByteRange;
+use crate::bytes::ByteRange;
 
 /// A key or value that matches its schema.
 #[derive(Clone, Copy, Debug)]

@@ -38,7 +38,6 @@ impl AvroDecoder {
     }
 
     /// A decoder for the texts of schemas, each with its id.
-    #[cfg(feature = "internals")]
     pub fn with_schemas<'s>(schemas: impl IntoIterator<Item = (u32, &'s [u8])>) -> AvroDecoder {
         let mut decoder = AvroDecoder::default();
         for (id, text) in schemas {

@@ -7,7 +7,7 @@ use serde_json::{Map, Value as Json};
 use smallvec::SmallVec;
 use time::{Date, OffsetDateTime, Time};
 
-use crate::bytes::reader::ByteReader;
+use crate::bytes::ByteReader;
 use crate::util::text::rfc4122;
 
 /// The maximum size of a decimal in bytes, which is enough for 1,000 digits. The time to convert it grows with the

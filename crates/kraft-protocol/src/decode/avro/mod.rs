@@ -16,6 +16,6 @@ mod types;
 pub use self::datum::{AvroDatum, AvroField, AvroName, AvroValue};
 pub use self::decoder::AvroDecoder;
 pub use self::path::AvroPath;
+pub use self::path::MAX_PATH_LEN;
 pub use self::problem::{AVRO_EXPERT_INFOS, AvroProblem};
-#[cfg(feature = "internals")]
-pub use self::{path::MAX_PATH_LEN, reader::max_values};
+pub use self::reader::max_values;

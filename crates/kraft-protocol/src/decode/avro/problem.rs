@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::io;
 use std::sync::Arc;
 
-use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
+use crate::bytes::{ExpertGroup, ExpertInfo, Severity};
 use crate::util::text::write_text;
 
 /// The expert items of all [`AvroProblem`]s. They are notes, because Kafka accepts any bytes in a record.

@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use super::problem::{AvroCause, DatumDefect};
 use super::types::{AvroRecordField, AvroType, AvroTypeId, TypeTable};
-use crate::bytes::fault::{Fault, StopReason};
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::ByteRange;
+use crate::bytes::{ByteRange, ByteReader, Fault, StopReason};
 
 /// The maximum number of records, arrays and maps around a value. Many parsers of JSON accept 128 levels.
 pub(super) const MAX_DEPTH: u8 = 100;

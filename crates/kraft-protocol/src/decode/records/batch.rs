@@ -8,9 +8,7 @@ use super::layout::{
     MIN_BATCH_LENGTH, MIN_MESSAGE_LENGTH, TRANSACTIONAL_BIT, batch_size, declared_length,
 };
 use super::record::BatchInfo;
-use crate::bytes::fault::{BatchDefect, BatchPart, Fault, StopReason};
-use crate::bytes::reader::HasReader;
-use crate::bytes::tape::{FieldId, FieldValue};
+use crate::bytes::{BatchDefect, BatchPart, Fault, FieldId, FieldValue, HasReader, StopReason};
 use crate::decode::compression::Codec;
 use crate::decode::context::ChunkStart;
 use crate::decode::crc;

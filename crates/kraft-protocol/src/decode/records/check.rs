@@ -1,8 +1,7 @@
 //! Searches batches for faults. Only one batch at a time is on the tape, so there may be any number of them.
 
 use super::decoder::BatchDecoder;
-use crate::bytes::fault::Fault;
-use crate::bytes::tape::{Tape, TapeEvent};
+use crate::bytes::{Fault, Tape, TapeEvent};
 use crate::schema::header;
 
 /// The size of a sample in bytes on the wire. A bug shows in the first batches, and checking the records of all would take
@@ -13,7 +12,7 @@ const DECOMPRESSED_PER_BYTE: usize = 8;
 
 /// The batches of a connection whose records are checked. Of all later ones, only the header and the checksum are.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum RecordSample {
+pub enum RecordSample {
     /// All batches.
     All,
     /// The batches that begin within this many bytes.
@@ -22,7 +21,7 @@ pub(crate) enum RecordSample {
 
 impl RecordSample {
     /// The sample at the start of a connection.
-    pub(crate) const FIRST_BATCHES: RecordSample = RecordSample::Next(SAMPLE_BYTES);
+    pub const FIRST_BATCHES: RecordSample = RecordSample::Next(SAMPLE_BYTES);
 
     fn subtract(&mut self, on_wire: u32, decompressed: usize) {
         if let RecordSample::Next(left) = self {

@@ -2,8 +2,7 @@
 
 use super::decoder::BatchDecoder;
 use super::fields;
-use crate::bytes::fault::{BatchDefect, Fault, StopReason};
-use crate::bytes::tape::{FieldId, FieldValue};
+use crate::bytes::{BatchDefect, Fault, FieldId, FieldValue, StopReason};
 use crate::decode::compression::{
     Codec, DecompressOutcome, MAX_BATCH_SIZE, decompress, has_linked_lz4_blocks, max_size_for_analysis,
 };

@@ -3,9 +3,7 @@
 
 use super::decoder::{BatchDecoder, LengthPrefix};
 use super::fields;
-use crate::bytes::fault::StopReason;
-use crate::bytes::reader::HasReader;
-use crate::bytes::tape::is_sound;
+use crate::bytes::{HasReader, StopReason, is_sound};
 use crate::schema::MessageSpec;
 use crate::schema::messages::{
     END_TXN_MARKER, KRAFT_VERSION_RECORD, LEADER_CHANGE_MESSAGE, SNAPSHOT_FOOTER_RECORD, SNAPSHOT_HEADER_RECORD,
@@ -13,8 +11,7 @@ use crate::schema::messages::{
 };
 
 /// The messages that can be the value of a control record.
-#[cfg(feature = "plugin")]
-pub(crate) static CONTROL_VALUES: [&MessageSpec; 6] = [
+pub static CONTROL_VALUES: [&MessageSpec; 6] = [
     &END_TXN_MARKER,
     &LEADER_CHANGE_MESSAGE,
     &SNAPSHOT_HEADER_RECORD,

@@ -4,9 +4,7 @@ use super::decoder::{BatchDecoder, LengthPrefix};
 use super::fields;
 use super::header::take_record;
 use super::layout::{ATTRIBUTES_AT, CODEC_BITS, CONTROL_BIT, MAGIC_AT, RECORDS_AT, batch_size, bytes_at};
-use crate::bytes::fault::{Fault, RecordMismatch, StopReason};
-use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::FieldId;
+use crate::bytes::{ByteReader, Fault, FieldId, RecordMismatch, StopReason};
 use crate::decode::coordinator::{CoordinatorDecoder, starts_like_key};
 use crate::schema::{CoordinatorRecordType, CoordinatorTopic};
 

@@ -5,17 +5,17 @@ use std::ops::Range;
 use super::cursor::RecordCursor;
 use super::header::BatchHeader;
 use super::layout::{CODEC_BITS, MAGIC_AT, RECORDS_AT, batch_size};
-use crate::bytes::budget::WorkBudget;
+use crate::bytes::WorkBudget;
 
 /// The offsets that a client wants, as sorted ranges that do not overlap. A broker sends whole batches, so a client
 /// discards the records before its fetch offset, and a share consumer those that it has not acquired.
 pub(crate) type WantedOffsets = [Range<i64>];
 
 /// All offsets, as for the batches of a producer.
-pub(crate) const ALL_OFFSETS: Range<i64> = i64::MIN..i64::MAX;
+pub const ALL_OFFSETS: Range<i64> = i64::MIN..i64::MAX;
 
 /// Sorts ranges, and merges those that overlap.
-pub(crate) fn wanted_offsets(mut ranges: Vec<Range<i64>>) -> Vec<Range<i64>> {
+pub fn wanted_offsets(mut ranges: Vec<Range<i64>>) -> Vec<Range<i64>> {
     ranges.sort_unstable_by_key(|range| range.start);
     ranges.dedup_by(|next, previous| {
         let overlaps = next.start <= previous.end;
@@ -31,7 +31,7 @@ pub(crate) fn wanted_offsets(mut ranges: Vec<Range<i64>>) -> Vec<Range<i64>> {
 ///
 /// A batch that the broker has cut off does not count, because the next response repeats it. Nor does one whose records
 /// cannot be counted.
-pub(crate) fn count_records(bytes: &[u8], length: u32, wanted: &WantedOffsets) -> u32 {
+pub fn count_records(bytes: &[u8], length: u32, wanted: &WantedOffsets) -> u32 {
     let mut at = 0;
     let mut total = 0_u32;
     while let Some(size) = bytes.get(at..).and_then(batch_size) {
@@ -53,7 +53,7 @@ pub(crate) fn count_records(bytes: &[u8], length: u32, wanted: &WantedOffsets) -
 
 impl BatchHeader<'_> {
     /// The number of records with a wanted offset. Returns `None` if that takes the records, and they cannot be read.
-    pub(crate) fn count_wanted(&self, wanted: &WantedOffsets) -> Option<u32> {
+    pub fn count_wanted(&self, wanted: &WantedOffsets) -> Option<u32> {
         let batch = self.captured;
         let is_legacy = batch[MAGIC_AT] < 2;
         if is_legacy && i64::from(*batch.get(MAGIC_AT + 1)?) & CODEC_BITS != 0 {

@@ -4,7 +4,7 @@
 use super::header::{BatchHeader, RecordFields, take_record};
 use super::layout::{ATTRIBUTES_AT, CODEC_BITS, LOG_APPEND_TIME_BIT, MAGIC_AT, RECORDS_AT, batch_size, bytes_at};
 use super::offsets::RecordOffsets;
-use crate::bytes::budget::WorkBudget;
+use crate::bytes::WorkBudget;
 use crate::decode::compression::{Codec, DecompressOutcome, MAX_BATCH_SIZE, decompress};
 
 /// The position of the attributes in a message of magic 0 or 1.
@@ -12,7 +12,7 @@ const LEGACY_ATTRIBUTES_AT: usize = MAGIC_AT + 1;
 
 /// Why the records of a batch cannot be read, or not all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BatchError {
+pub enum BatchError {
     /// The format or the codec is unknown, or the bytes do not follow it.
     Malformed,
     /// The records exceed the budget of their message, or the size of a batch.
@@ -21,23 +21,23 @@ pub(crate) enum BatchError {
 
 /// The timestamp of a record, in milliseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RecordTime {
+pub struct RecordTime {
     /// The value. Kafka uses -1 for a record without a timestamp.
-    pub(crate) millis: i64,
+    pub millis: i64,
     /// Whether the broker has set it (`message.timestamp.type=LogAppendTime`).
-    pub(crate) is_log_append_time: bool,
+    pub is_log_append_time: bool,
 }
 
 /// A record of any format. It borrows its bytes from a [`RecordCursor`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RawRecord<'a> {
+pub struct RawRecord<'a> {
     /// The offset according to the batch; `None` if its offsets overflow or contradict each other. In a Produce request, it is not
     /// the one that the broker assigns.
-    pub(crate) offset: Option<i64>,
+    pub offset: Option<i64>,
     /// The timestamp; `None` for magic 0.
-    pub(crate) time: Option<RecordTime>,
+    pub time: Option<RecordTime>,
     /// The key, the value and the headers.
-    pub(crate) fields: RecordFields<'a>,
+    pub fields: RecordFields<'a>,
 }
 
 /// The encoding of the records in a [`RecordCursor`], and the fields of their batch that they depend on.
@@ -60,7 +60,7 @@ enum RecordEncoding {
 
 /// A position in the records of one batch. Its buffer is reused for the next batch.
 #[derive(Debug, Default)]
-pub(crate) struct RecordCursor {
+pub struct RecordCursor {
     /// The uncompressed records.
     buffer: Vec<u8>,
     position: usize,
@@ -74,7 +74,7 @@ impl RecordCursor {
     ///
     /// # Errors
     /// If the batch cannot be decompressed or has an unknown format. The cursor then has no records.
-    pub(crate) fn open(&mut self, batch: &[u8], budget: &mut WorkBudget) -> Result<(), BatchError> {
+    pub fn open(&mut self, batch: &[u8], budget: &mut WorkBudget) -> Result<(), BatchError> {
         self.encoding = None;
         self.position = 0;
         let encoding = match batch.get(MAGIC_AT) {
@@ -150,7 +150,7 @@ impl RecordCursor {
     }
 
     /// Reads the next record. Returns `None` after the last one, and after an error.
-    pub(crate) fn next_record(&mut self) -> Option<Result<RawRecord<'_>, BatchError>> {
+    pub fn next_record(&mut self) -> Option<Result<RawRecord<'_>, BatchError>> {
         let mut encoding = self.encoding.take()?;
         let mut rest = &self.buffer[self.position..];
         let expects_more = matches!(encoding, RecordEncoding::V2 { remaining: 1.., .. });
@@ -166,7 +166,7 @@ impl RecordCursor {
     }
 
     /// Skips the remaining records of the batch.
-    pub(crate) fn close(&mut self) {
+    pub fn close(&mut self) {
         self.encoding = None;
     }
 }

@@ -3,16 +3,14 @@
 
 use super::fields;
 use super::offsets::RecordOffsets;
-use crate::bytes::fault::{BatchDefect, Fault, StopReason};
-use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
-use crate::bytes::tape::{FieldId, FieldValue, Tape};
+use crate::bytes::{BatchDefect, ByteReader, Fault, FieldId, FieldValue, HasReader, StopReason, Tape, zigzag_decode};
 use crate::decode::context::{DecodeContext, DecodeMessageFn, RecordsWanted};
 use crate::schema::messages::PRODUCE_REQUEST;
 use crate::schema::{CoordinatorTopic, MessageSpec};
 
 /// The writer of a `records` field. Kafka has stricter rules for producers than for its own log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BatchOrigin {
+pub enum BatchOrigin {
     /// A client has sent the field in a Produce request of this version.
     Producer(i16),
     /// A server has read the field from a log.
@@ -23,7 +21,7 @@ pub(crate) enum BatchOrigin {
 
 impl BatchOrigin {
     /// The origin of the records in the message with this id and version.
-    pub(crate) fn of(message: u16, version: i16) -> BatchOrigin {
+    pub fn of(message: u16, version: i16) -> BatchOrigin {
         if message == PRODUCE_REQUEST.id {
             BatchOrigin::Producer(version)
         } else {

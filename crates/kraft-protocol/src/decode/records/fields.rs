@@ -1,6 +1,6 @@
 //! The ids under which the fields of batches and records appear on the tape. The compiler checks the paths.
 
-use crate::bytes::tape::FieldId;
+use crate::bytes::FieldId;
 use crate::schema::messages::{BATCHES, CONTROL_RECORDS, MESSAGE_SETS, METADATA_RECORDS, VERSIONED};
 
 /// A record batch (magic 2).
@@ -8,7 +8,7 @@ pub const RECORD_BATCH: FieldId = BATCHES.id_of("RecordBatch");
 pub(super) const BASE_OFFSET: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
 pub(super) const BATCH_LENGTH: FieldId = BATCHES.id_of("RecordBatch.BatchLength");
 /// The epoch of the leader that wrote the batch.
-pub(crate) const LEADER_EPOCH: FieldId = BATCHES.id_of("RecordBatch.PartitionLeaderEpoch");
+pub const LEADER_EPOCH: FieldId = BATCHES.id_of("RecordBatch.PartitionLeaderEpoch");
 pub(super) const MAGIC: FieldId = BATCHES.id_of("RecordBatch.Magic");
 pub(super) const CRC: FieldId = BATCHES.id_of("RecordBatch.Crc");
 pub(super) const CRC_STATUS: FieldId = BATCHES.id_of("RecordBatch.CrcStatus");
@@ -37,20 +37,23 @@ pub(super) const RECORD_LENGTH: FieldId = BATCHES.id_of("RecordBatch.Records.Rec
 pub(super) const RECORD_ATTRIBUTES: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Attributes");
 pub(super) const TIMESTAMP_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.TimestampDelta");
 /// The offset of a record relative to its batch.
-pub(crate) const OFFSET_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.OffsetDelta");
+pub const OFFSET_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.OffsetDelta");
 /// The timestamp delta and the offset delta of a record. On the tape, the absolute value follows each of them, if it
 /// is known.
-pub(crate) const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
+pub const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
 /// The absolute offset of a record. In a Produce request, a record only has it once the response is known.
-pub(crate) const RECORD_OFFSET: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offset");
+pub const RECORD_OFFSET: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offset");
 /// The absolute timestamp of a record, in milliseconds since the Unix epoch.
-pub(crate) const RECORD_TIMESTAMP: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Timestamp");
-pub(crate) const RECORD_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Key");
-pub(crate) const RECORD_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Value");
+pub const RECORD_TIMESTAMP: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Timestamp");
+/// The key of a record in a batch.
+pub const RECORD_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Key");
+/// The value of a record in a batch.
+pub const RECORD_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Value");
 pub(super) const RECORD_HEADERS: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers");
 pub(super) const RECORD_HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");
 pub(super) const RECORD_HEADER_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Key");
-pub(crate) const RECORD_HEADER_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Value");
+/// The value of a record header.
+pub const RECORD_HEADER_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Value");
 
 /// An entry of a message set (magic 0 or 1).
 pub(super) const SET_ENTRY: FieldId = MESSAGE_SETS.id_of("RecordSet");
@@ -65,13 +68,13 @@ pub(super) const SET_RECORD_OFFSET: FieldId = MESSAGE_SETS.id_of("RecordSet.Reco
 pub(super) const SET_UNCOMPRESSED_SIZE: FieldId = MESSAGE_SETS.id_of("RecordSet.UncompressedSize");
 pub(super) const SET_TIMESTAMP: FieldId = MESSAGE_SETS.id_of("RecordSet.Timestamp");
 /// The key of a message of magic 0 or 1.
-pub(crate) const SET_KEY: FieldId = MESSAGE_SETS.id_of("RecordSet.Key");
+pub const SET_KEY: FieldId = MESSAGE_SETS.id_of("RecordSet.Key");
 /// The value of a message of magic 0 or 1.
 pub const SET_VALUE: FieldId = MESSAGE_SETS.id_of("RecordSet.Value");
 pub(super) const SET_REST: FieldId = MESSAGE_SETS.id_of("RecordSet.Rest");
 
 /// A metadata record, which is the value of a record in the metadata log.
-pub(crate) const METADATA_RECORD: FieldId = METADATA_RECORDS.id_of("MetadataRecord");
+pub const METADATA_RECORD: FieldId = METADATA_RECORDS.id_of("MetadataRecord");
 pub(super) const METADATA_FRAME_VERSION: FieldId = METADATA_RECORDS.id_of("MetadataRecord.FrameVersion");
 pub(super) const METADATA_TYPE: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Type");
 pub(super) const METADATA_VERSION: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Version");

@@ -8,38 +8,37 @@ use super::layout::{
     ATTRIBUTES_AT, BASE_TIMESTAMP_AT, CONTROL_BIT, CRC_AT, LAST_OFFSET_DELTA_AT, LOG_OVERHEAD, MAGIC_AT,
     MAX_TIMESTAMP_AT, PRODUCER_ID_AT, RECORD_COUNT_AT, RECORDS_AT, TRANSACTIONAL_BIT, batch_size, bytes_at,
 };
-use crate::bytes::budget::WorkBudget;
-use crate::bytes::reader::ByteReader;
+use crate::bytes::{ByteReader, WorkBudget};
 use crate::decode::compression::{Codec, DecompressOutcome, MAX_BATCH_SIZE, decompress, max_size_for_analysis};
 use crate::decode::crc;
 
 /// The header of a complete batch.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BatchHeader<'a> {
+pub struct BatchHeader<'a> {
     /// The offset of the first record.
-    pub(crate) base_offset: i64,
+    pub base_offset: i64,
     /// The offset after the last record.
-    pub(crate) next_offset: i64,
+    pub next_offset: i64,
     /// Whether this is a control batch, such as the marker at the end of a transaction.
-    pub(crate) is_control: bool,
+    pub is_control: bool,
     /// Whether the batch belongs to a transaction.
-    pub(crate) is_transactional: bool,
+    pub is_transactional: bool,
     /// The attributes; 0 unless the magic is 2.
     attributes: u16,
     /// All bytes of the batch; `None` unless the magic is 2.
     bytes: Option<&'a [u8]>,
     /// The captured bytes of the batch, in any format.
-    pub(crate) captured: &'a [u8],
+    pub captured: &'a [u8],
 }
 
 /// Iterates over the headers of the complete batches at the start of `bytes`.
-pub(crate) fn batch_headers(bytes: &[u8]) -> impl Iterator<Item = BatchHeader<'_>> {
+pub fn batch_headers(bytes: &[u8]) -> impl Iterator<Item = BatchHeader<'_>> {
     complete_batches(bytes).filter_map(BatchHeader::parse)
 }
 
 impl<'a> BatchHeader<'a> {
     /// Reads the header of a complete batch. Returns `None` if it is too short for its format.
-    pub(crate) fn parse(batch: &'a [u8]) -> Option<BatchHeader<'a>> {
+    pub fn parse(batch: &'a [u8]) -> Option<BatchHeader<'a>> {
         let base_offset = i64::from_be_bytes(bytes_at(batch, 0)?);
         if *batch.get(MAGIC_AT)? != 2 {
             // The formats before magic 2 start with the offset of their last message.
@@ -68,12 +67,12 @@ impl<'a> BatchHeader<'a> {
     }
 
     /// The compression codec; `None` if the batch is uncompressed, the codec is unknown, or the magic is not 2.
-    pub(crate) fn codec(&self) -> Option<Codec> {
+    pub fn codec(&self) -> Option<Codec> {
         Codec::from_attributes(self.attributes)
     }
 
     /// Like [`codec`](Self::codec), but also for a message of magic 0 or 1, whose attributes follow its magic.
-    pub(crate) fn codec_of_any_format(&self) -> Option<Codec> {
+    pub fn codec_of_any_format(&self) -> Option<Codec> {
         match self.bytes {
             Some(_) => self.codec(),
             None => Codec::from_attributes((*self.captured.get(MAGIC_AT + 1)?).into()),
@@ -81,7 +80,7 @@ impl<'a> BatchHeader<'a> {
     }
 
     /// A copy of the batch, if it is compressed.
-    pub(crate) fn to_compressed(self) -> Option<CompressedBatch> {
+    pub fn to_compressed(self) -> Option<CompressedBatch> {
         Some(CompressedBatch {
             codec: self.codec()?,
             records: self.bytes?.get(RECORDS_AT..)?.into(),
@@ -89,7 +88,7 @@ impl<'a> BatchHeader<'a> {
     }
 
     /// Whether the checksum is wrong. Only batches of magic 2 are checked.
-    pub(crate) fn is_corrupt(&self) -> bool {
+    pub fn is_corrupt(&self) -> bool {
         self.bytes.is_some_and(|batch| !starts_with_valid_batch(batch))
     }
 
@@ -101,14 +100,14 @@ impl<'a> BatchHeader<'a> {
     }
 
     /// The producer id; `None` unless the producer is idempotent or transactional.
-    pub(crate) fn producer_id(&self) -> Option<i64> {
+    pub fn producer_id(&self) -> Option<i64> {
         let id = i64::from_be_bytes(bytes_at(self.bytes?, PRODUCER_ID_AT)?);
         if id >= 0 { Some(id) } else { None }
     }
 
     /// Whether the batch belongs to one of the `aborted` transactions, each of which is a producer id and a first
     /// offset. Call this for each batch in order: a marker removes its transaction.
-    pub(crate) fn is_aborted(&self, aborted: &mut BTreeSet<(i64, i64)>) -> bool {
+    pub fn is_aborted(&self, aborted: &mut BTreeSet<(i64, i64)>) -> bool {
         let Some(producer_id) = self.producer_id() else {
             return false;
         };
@@ -124,7 +123,7 @@ impl<'a> BatchHeader<'a> {
 
     /// Whether this is the marker that aborts a transaction. Its key has the version 0 and the type 0
     /// (`ControlRecordType`).
-    pub(crate) fn is_abort_marker(&self) -> bool {
+    pub fn is_abort_marker(&self) -> bool {
         self.is_control && self.first_key() == Some(&[0; 4])
     }
 
@@ -136,12 +135,12 @@ impl<'a> BatchHeader<'a> {
     }
 
     /// The timestamp of the first record, in milliseconds since the Unix epoch; `None` unless the magic is 2.
-    pub(crate) fn base_timestamp(&self) -> Option<i64> {
+    pub fn base_timestamp(&self) -> Option<i64> {
         bytes_at(self.bytes?, BASE_TIMESTAMP_AT).map(i64::from_be_bytes)
     }
 
     /// The timestamp of the newest record, in milliseconds since the Unix epoch; `None` unless the magic is 2.
-    pub(crate) fn max_timestamp(&self) -> Option<i64> {
+    pub fn max_timestamp(&self) -> Option<i64> {
         bytes_at(self.bytes?, MAX_TIMESTAMP_AT).map(i64::from_be_bytes)
     }
 
@@ -149,11 +148,7 @@ impl<'a> BatchHeader<'a> {
     /// compressed batch is only read if there is a `buffer` for it.
     ///
     /// Returns `None` if not all records were visited. Control batches and older formats are never visited.
-    pub(crate) fn visit_values(
-        &self,
-        buffer: Option<&mut Vec<u8>>,
-        mut visit: impl FnMut(i64, &[u8]) -> bool,
-    ) -> Option<()> {
+    pub fn visit_values(&self, buffer: Option<&mut Vec<u8>>, mut visit: impl FnMut(i64, &[u8]) -> bool) -> Option<()> {
         if self.is_control {
             return None;
         }
@@ -190,9 +185,9 @@ pub(super) struct RecordDeltas {
 
 /// The content of a record. `None` stands for null.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RecordFields<'a> {
-    pub(crate) key: Option<&'a [u8]>,
-    pub(crate) value: Option<&'a [u8]>,
+pub struct RecordFields<'a> {
+    pub key: Option<&'a [u8]>,
+    pub value: Option<&'a [u8]>,
     /// The encoded headers, starting with their count.
     headers: &'a [u8],
 }
@@ -208,13 +203,13 @@ impl<'a> RecordFields<'a> {
     }
 
     /// The declared number of headers; `None` if it is missing or negative.
-    pub(crate) fn header_count(&self) -> Option<u32> {
+    pub fn header_count(&self) -> Option<u32> {
         take_varlong(&mut { self.headers })?.try_into().ok()
     }
 
     /// Calls `visit` with the key and the value of each header. Returns `None` if they are malformed, or do not fill
     /// the record.
-    pub(crate) fn visit_headers(&self, mut visit: impl FnMut(&'a [u8], Option<&'a [u8]>)) -> Option<()> {
+    pub fn visit_headers(&self, mut visit: impl FnMut(&'a [u8], Option<&'a [u8]>)) -> Option<()> {
         let mut rest = self.headers;
         let count = u32::try_from(take_varlong(&mut rest)?).ok()?;
         for _ in 0..count {
@@ -243,20 +238,21 @@ pub(super) fn take_record<'a>(records: &mut &'a [u8]) -> Option<(RecordDeltas, R
 
 /// The records of a compressed batch, for measuring its compression ratio later, or not at all.
 #[derive(Clone, Debug)]
-pub(crate) struct CompressedBatch {
-    pub(crate) codec: Codec,
+pub struct CompressedBatch {
+    /// The codec that the batch declares.
+    pub codec: Codec,
     records: Rc<[u8]>,
 }
 
 impl CompressedBatch {
     /// The size of the records on the wire, in bytes.
-    pub(crate) fn size(&self) -> usize {
+    pub fn size(&self) -> usize {
         self.records.len()
     }
 
     /// The size of the records in bytes after decompression. Returns `None` if they are corrupt or exceed the `budget`.
     /// The work is deducted from it, so that one budget can limit many batches.
-    pub(crate) fn uncompressed_size(&self, budget: &mut WorkBudget) -> Option<usize> {
+    pub fn uncompressed_size(&self, budget: &mut WorkBudget) -> Option<usize> {
         let mut buffer = Vec::new();
         match decompress(self.codec, &self.records, false, MAX_BATCH_SIZE, budget, &mut buffer) {
             DecompressOutcome::Complete => Some(buffer.len()),
@@ -267,7 +263,7 @@ impl CompressedBatch {
 
 /// Iterates over the checksums of the complete batches of magic 2. A checksum does not cover the offset, so a consumer
 /// gets the one that the producer sent, unless the broker recompresses the batch or sets its timestamp.
-pub(crate) fn batch_checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
+pub fn batch_checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
     complete_batches(bytes).filter_map(declared_checksum)
 }
 
@@ -280,7 +276,7 @@ pub(super) fn starts_with_valid_batch(bytes: &[u8]) -> bool {
 }
 
 /// Whether a complete batch, or a message of magic 0 or 1, has a wrong checksum. An unknown format has none.
-pub(crate) fn has_wrong_checksum(batch: &[u8]) -> bool {
+pub fn has_wrong_checksum(batch: &[u8]) -> bool {
     match batch.get(MAGIC_AT) {
         Some(0 | 1) => bytes_at(batch, LOG_OVERHEAD) != Some(crc::ieee(&batch[MAGIC_AT..]).to_be_bytes()),
         Some(2) => !starts_with_valid_batch(batch),

@@ -44,7 +44,7 @@ pub(super) fn declared_length(bytes: &[u8]) -> Option<i32> {
 
 /// The size in bytes of the batch at the start of `bytes`, including its offset and length field. `None` if the length
 /// field is missing, or too small for the format that the magic byte names.
-pub(crate) fn batch_size(bytes: &[u8]) -> Option<usize> {
+pub fn batch_size(bytes: &[u8]) -> Option<usize> {
     let length = declared_length(bytes)?;
     let is_old_format = matches!(bytes.get(MAGIC_AT), Some(0 | 1));
     let min_length = if is_old_format {
@@ -59,6 +59,6 @@ pub(crate) fn batch_size(bytes: &[u8]) -> Option<usize> {
 }
 
 /// Whether `bytes` can be the start of a batch: they end before its magic byte, or have a possible length.
-pub(crate) fn may_start_batch(bytes: &[u8]) -> bool {
+pub fn may_start_batch(bytes: &[u8]) -> bool {
     bytes.len() <= MAGIC_AT || batch_size(bytes).is_some()
 }

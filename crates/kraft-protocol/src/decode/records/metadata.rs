@@ -2,9 +2,7 @@
 
 use super::decoder::{BatchDecoder, read_unsigned_varint, read_varint};
 use super::fields;
-use crate::bytes::fault::Fault;
-use crate::bytes::reader::{ByteReader, HasReader};
-use crate::bytes::tape::{ByteRange, FieldId, FieldValue, TapeEvent};
+use crate::bytes::{ByteRange, ByteReader, Fault, FieldId, FieldValue, HasReader, TapeEvent};
 use crate::schema::messages::{
     BROKER_REGISTRATION_CHANGE_RECORD, FEATURE_LEVEL_RECORD, FENCE_BROKER_RECORD, REGISTER_BROKER_RECORD,
     REMOVE_TOPIC_RECORD, TOPIC_RECORD, UNFENCE_BROKER_RECORD, UNREGISTER_BROKER_RECORD, ZK_MIGRATION_STATE_RECORD,

@@ -25,20 +25,21 @@ mod record;
 mod tally;
 
 pub(crate) use self::batch::CHECKSUM_UNVERIFIED;
-pub(crate) use self::check::RecordSample;
-#[cfg(feature = "plugin")]
-pub(crate) use self::control::CONTROL_VALUES;
+pub use self::check::RecordSample;
+pub use self::control::CONTROL_VALUES;
 pub(super) use self::coordinator::recognize_topic;
-pub(crate) use self::count::{ALL_OFFSETS, count_records, wanted_offsets};
-pub(crate) use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
+pub use self::count::{ALL_OFFSETS, count_records, wanted_offsets};
+pub use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
-pub(crate) use self::decoder::BatchOrigin;
-pub(crate) use self::fields::{
-    COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD_HEADER_VALUE,
-    RECORD_KEY, RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,
+pub use self::decoder::BatchOrigin;
+pub(crate) use self::fields::{COMPRESSED_RECORDS, CONTROL_RECORD};
+pub use self::fields::{
+    DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_OFFSET,
+    RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,
 };
 pub use self::fields::{RECORD_BATCH, SET_VALUE};
-pub(crate) use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, has_wrong_checksum};
-pub(crate) use self::layout::{batch_size, may_start_batch};
+pub use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, has_wrong_checksum};
+pub use self::layout::{batch_size, may_start_batch};
 pub(super) use self::offsets::RecordOffsets;
-pub(crate) use self::tally::{OffsetRange, RecordTally};
+pub(crate) use self::tally::OffsetRange;
+pub use self::tally::RecordTally;

@@ -3,9 +3,7 @@
 use super::decoder::{BatchDecoder, LengthPrefix, read_varint};
 use super::fields;
 use super::layout::{CONTROL_BIT, LOG_APPEND_TIME_BIT};
-use crate::bytes::fault::{BatchDefect, Fault, StopReason};
-use crate::bytes::reader::HasReader;
-use crate::bytes::tape::{FieldValue, is_sound};
+use crate::bytes::{BatchDefect, Fault, FieldValue, HasReader, StopReason, is_sound};
 use crate::decode::context::RecordsWanted;
 
 /// The fields of a batch header that its records depend on.

@@ -24,9 +24,9 @@ impl OffsetRange {
 
 /// The content of the complete batches in a `records` field.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RecordTally {
+pub struct RecordTally {
     /// The number of records with data, including those of aborted transactions.
-    pub(crate) records: u64,
+    pub records: u64,
     /// The number of control records, such as the markers that end transactions.
     pub(crate) control_records: u64,
     /// The offsets that the batches cover. A compacted batch has fewer records than offsets.
@@ -38,7 +38,7 @@ impl RecordTally {
     ///
     /// Returns `None` if the headers do not tell: one is invalid, or belongs to compressed messages of magic 0 or 1, which
     /// have no count.
-    pub(crate) fn from_headers(mut content: &[u8]) -> Option<RecordTally> {
+    pub fn from_headers(mut content: &[u8]) -> Option<RecordTally> {
         let mut tally = RecordTally::default();
         while content.len() > MAGIC_AT {
             let Some((batch, rest)) = content.split_at_checked(batch_size(content)?) else {

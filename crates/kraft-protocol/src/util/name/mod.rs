@@ -74,7 +74,7 @@ pub struct Name(NonZeroU32);
 
 impl Name {
     /// The lowest handle.
-    pub(crate) const MIN: Name = Name(NonZeroU32::MIN);
+    pub const MIN: Name = Name(NonZeroU32::MIN);
 
     const fn new(kind: NameKind, number: usize) -> Name {
         Name(NonZeroU32::MIN.saturating_add((kind as u32) << 24 | number as u32))
@@ -85,7 +85,7 @@ impl Name {
     }
 
     /// The kind of thing that this name refers to.
-    pub(crate) const fn kind(self) -> NameKind {
+    pub const fn kind(self) -> NameKind {
         NameKind::ALL[self.0.get() as usize >> 24]
     }
 
@@ -99,33 +99,33 @@ impl Name {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Endpoint {
     /// The host name or IP address.
-    pub(crate) host: Name,
+    pub host: Name,
     /// The port of the listener; 0 if only the host matters.
-    pub(crate) port: u16,
+    pub port: u16,
 }
 
 impl Endpoint {
     /// An endpoint whose address was not captured.
-    pub(crate) const UNKNOWN: Endpoint = Endpoint::host_only(Name::new(NameKind::Host, MAX_NAMES));
+    pub const UNKNOWN: Endpoint = Endpoint::host_only(Name::new(NameKind::Host, MAX_NAMES));
 
     /// An endpoint that stands for a host, regardless of the port.
-    pub(crate) const fn host_only(host: Name) -> Endpoint {
+    pub const fn host_only(host: Name) -> Endpoint {
         Endpoint { host, port: 0 }
     }
 
     /// Whether the address of the endpoint is known.
-    pub(crate) const fn is_known(self) -> bool {
+    pub const fn is_known(self) -> bool {
         self.host.is_known()
     }
 }
 
 /// Whether a host name or address refers to the loopback interface.
-pub(crate) fn is_loopback(host: &[u8]) -> bool {
+pub fn is_loopback(host: &[u8]) -> bool {
     matches!(host, b"localhost" | b"::1") || host.starts_with(b"127.")
 }
 
 /// The start of a name that the [`NameTable`] keeps, unless it is a client id or a server message.
-pub(crate) fn truncate_name(bytes: &[u8]) -> &[u8] {
+pub fn truncate_name(bytes: &[u8]) -> &[u8] {
     if bytes.len() <= MAX_LENGTH {
         return bytes;
     }
@@ -146,7 +146,7 @@ pub struct NameTable {
     /// The name of each placeholder that has got one, from a message or by inference.
     named_placeholders: HashMap<Name, Name>,
     /// Whether a placeholder has got a name, and the state may still have something under that placeholder.
-    pub(crate) has_newly_named_topics: bool,
+    pub has_newly_named_topics: bool,
     /// The name of each topic id, and the first PDU that contained both.
     topics: BoundedMap<u128, (Name, PduId), MAX_NAMES>,
 }
@@ -211,12 +211,12 @@ impl NameTable {
     }
 
     /// Sets the exchange whose names are interned from now on.
-    pub(crate) fn set_origin(&self, origin: NameOrigin) {
+    pub fn set_origin(&self, origin: NameOrigin) {
         self.namespaces.borrow_mut().origin = origin;
     }
 
     /// Returns the handle that the text of `name` has in a cluster, adding it if it is new.
-    pub(crate) fn name_in(&self, cluster: Name, name: Name) -> Name {
+    pub fn name_in(&self, cluster: Name, name: Name) -> Name {
         let original = self.namespaces().original(name);
         self.namespaces
             .borrow_mut()
@@ -231,12 +231,12 @@ impl NameTable {
     }
 
     /// The clusters of the names. Nothing can be interned while they are borrowed.
-    pub(crate) fn namespaces(&self) -> Ref<'_, Namespaces> {
+    pub fn namespaces(&self) -> Ref<'_, Namespaces> {
         self.namespaces.borrow()
     }
 
     /// The clusters of the names, for updating.
-    pub(crate) fn namespaces_mut(&mut self) -> &mut Namespaces {
+    pub fn namespaces_mut(&mut self) -> &mut Namespaces {
         self.namespaces.get_mut()
     }
 
@@ -253,7 +253,7 @@ impl NameTable {
     }
 
     /// Returns the host name of an IP address, or `None` if [`host`](Self::host) has not interned it.
-    pub(crate) fn known_host(&self, address: IpAddr) -> Option<Name> {
+    pub fn known_host(&self, address: IpAddr) -> Option<Name> {
         self.addresses.borrow().get(&address).copied()
     }
 
@@ -277,24 +277,24 @@ impl NameTable {
     }
 
     /// All names of a kind, in the order in which they were added.
-    pub(crate) fn all(&self, kind: NameKind) -> impl Iterator<Item = Name> + use<> {
+    pub fn all(&self, kind: NameKind) -> impl Iterator<Item = Name> + use<> {
         let count = self.interners.borrow()[kind as usize].names.len();
         (0..count).map(move |number| Name::new(kind, number))
     }
 
     /// The placeholders of all topic ids that were used before their names were known.
-    pub(crate) fn topic_placeholders(&self) -> Vec<Name> {
+    pub fn topic_placeholders(&self) -> Vec<Name> {
         self.topic_placeholders.borrow().values().copied().collect()
     }
 
     /// The topics whose ids are known or inferred.
-    pub(crate) fn topics_with_id(&self) -> impl Iterator<Item = Name> {
+    pub fn topics_with_id(&self) -> impl Iterator<Item = Name> {
         let stated = self.topics.values().map(|(name, _)| *name);
         stated.chain(self.named_placeholders.values().copied())
     }
 
     /// The topic names that are only inferred, each with its id.
-    pub(crate) fn inferred_topics(&self) -> HashMap<Name, [u8; 16]> {
+    pub fn inferred_topics(&self) -> HashMap<Name, [u8; 16]> {
         let mut inferred = HashMap::default();
         for (id, placeholder) in self.topic_placeholders.borrow().iter() {
             if let (Some(name), None) = (self.named_placeholders.get(placeholder), self.topics.get(id)) {
@@ -305,7 +305,7 @@ impl NameTable {
     }
 
     /// Whether `name` consists of exactly these bytes.
-    pub(crate) fn equals(&self, name: Name, bytes: &[u8]) -> bool {
+    pub fn equals(&self, name: Name, bytes: &[u8]) -> bool {
         self.with_bytes(name, |stored| stored.is_some_and(|stored| **stored == *bytes))
     }
 
@@ -320,12 +320,12 @@ impl NameTable {
     }
 
     /// Returns the name of a topic id. While the name is unknown, the text form of the id is its placeholder.
-    pub(crate) fn topic_name_or_id(&self, id: [u8; 16]) -> Name {
+    pub fn topic_name_or_id(&self, id: [u8; 16]) -> Name {
         self.resolve_placeholder(self.stated_topic_name_or_id(id))
     }
 
     /// Like [`topic_name_or_id`](Self::topic_name_or_id), but a name that is only inferred counts as unknown.
-    pub(crate) fn stated_topic_name_or_id(&self, id: [u8; 16]) -> Name {
+    pub fn stated_topic_name_or_id(&self, id: [u8; 16]) -> Name {
         if let Some((name, _)) = self.topic_name(id) {
             return self
                 .namespaces
@@ -345,7 +345,7 @@ impl NameTable {
     }
 
     /// Records that `pdu` gives a topic id this name. The first name wins, and the zero id is ignored.
-    pub(crate) fn record_topic_name(&mut self, id: [u8; 16], name: Name, pdu: PduId) {
+    pub fn record_topic_name(&mut self, id: [u8; 16], name: Name, pdu: PduId) {
         if id == [0; 16] || !name.is_known() {
             return;
         }
@@ -357,12 +357,12 @@ impl NameTable {
     }
 
     /// Gives the placeholder of a topic id its name. This replaces one that was inferred.
-    pub(crate) fn name_placeholder(&mut self, placeholder: Name, name: Name) {
+    pub fn name_placeholder(&mut self, placeholder: Name, name: Name) {
         self.has_newly_named_topics |= self.named_placeholders.insert(placeholder, name).is_none();
     }
 
     /// The name that was learned for the placeholder of a topic id. Any other name is returned as it is.
-    pub(crate) fn resolve_placeholder(&self, name: Name) -> Name {
+    pub fn resolve_placeholder(&self, name: Name) -> Name {
         if name.kind() != NameKind::Id {
             return name;
         }
@@ -370,14 +370,14 @@ impl NameTable {
     }
 
     /// How often a name did not fit or a topic id was evicted.
-    pub(crate) fn evictions(&self) -> u64 {
+    pub fn evictions(&self) -> u64 {
         let overflows: u64 = self.interners.borrow().iter().map(|interner| interner.overflows).sum();
         overflows + self.topics.evictions()
     }
 
     /// Writes a name for display: escaped, and shortened if it is very long. A topic id gives way to its name, if that
     /// is known by now.
-    pub(crate) fn write(&self, name: Name, out: &mut impl TextSink) {
+    pub fn write(&self, name: Name, out: &mut impl TextSink) {
         let name = self.resolve_placeholder(name);
         self.with_bytes(name, |bytes| match bytes {
             Some(bytes) if name.kind() == NameKind::Client && bytes.len() > MAX_LENGTH => {
@@ -395,7 +395,7 @@ impl NameTable {
     }
 
     /// Writes an endpoint as `host`, `host:port` or `[IPv6]:port`.
-    pub(crate) fn write_endpoint(&self, endpoint: Endpoint, out: &mut impl TextSink) {
+    pub fn write_endpoint(&self, endpoint: Endpoint, out: &mut impl TextSink) {
         let Endpoint { host, port } = endpoint;
         if !endpoint.is_known() {
             out.text().push_str("an unknown address");
@@ -461,12 +461,14 @@ pub struct RedactableText {
     /// The whole text, including the names.
     pub text: String,
     /// The byte range and kind of each name in the text, from left to right. Not serialized.
-    pub(crate) names: Vec<(Range<usize>, NameKind)>,
+    #[doc(hidden)]
+    pub names: Vec<(Range<usize>, NameKind)>,
 }
 
 impl RedactableText {
     /// Returns the text without spare capacity, for a report that keeps thousands.
-    pub(crate) fn compact(self) -> RedactableText {
+    #[doc(hidden)]
+    pub fn compact(self) -> RedactableText {
         RedactableText {
             text: self.text.as_str().into(),
             names: self.names.as_slice().into(),
@@ -474,7 +476,8 @@ impl RedactableText {
     }
 
     /// Appends another text with its names.
-    pub(crate) fn push(&mut self, other: &RedactableText) {
+    #[doc(hidden)]
+    pub fn push(&mut self, other: &RedactableText) {
         let shift = self.text.len();
         self.text.push_str(&other.text);
         let shifted = other
@@ -546,10 +549,9 @@ impl serde::Serialize for RedactableText {
     }
 }
 
-#[cfg(test)]
 impl Name {
     /// The cluster with this number, for tests without a name table.
-    pub(crate) const fn cluster(number: usize) -> Name {
+    pub const fn cluster(number: usize) -> Name {
         Name::new(NameKind::Cluster, number)
     }
 }

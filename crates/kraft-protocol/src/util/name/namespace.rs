@@ -18,20 +18,20 @@ const MAX_UNCONFIRMED_USES: usize = 50_000;
 
 /// The exchange whose names are being interned.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct NameOrigin {
+pub struct NameOrigin {
     /// The PDU at which the cluster was determined.
-    pub(crate) pdu: PduId,
+    pub pdu: PduId,
     /// The cluster id, if it is known or assumed.
-    pub(crate) cluster: Option<Name>,
+    pub cluster: Option<Name>,
     /// The server, if its cluster is not confirmed, and the exchange may so mix the state of two clusters.
-    pub(crate) unconfirmed_server: Option<Endpoint>,
+    pub unconfirmed_server: Option<Endpoint>,
     /// Whether the exchange shows the offsets of logs. Other exchanges only mention their topics.
-    pub(crate) has_log_offsets: bool,
+    pub has_log_offsets: bool,
 }
 
 /// The cluster of each name. No entry ever changes, so a later pass gets the same handles as the first.
 #[derive(Debug, Default)]
-pub(crate) struct Namespaces {
+pub struct Namespaces {
     /// The exchange that was dissected last.
     pub(super) origin: NameOrigin,
     /// The id of the cluster to which each name belongs.
@@ -101,7 +101,7 @@ impl Namespaces {
     }
 
     /// Gives a cluster the names that a server has used before `response` showed that it is in that cluster.
-    pub(crate) fn confirm(&mut self, server: Endpoint, cluster: Name, response: PduRef) {
+    pub fn confirm(&mut self, server: Endpoint, cluster: Name, response: PduRef) {
         let uses = self.unconfirmed_uses.range((server, Name::MIN)..);
         let own: Vec<_> = uses.take_while(|(user, _)| *user == server).copied().collect();
         for (_, name) in own {
@@ -115,7 +115,7 @@ impl Namespaces {
     }
 
     /// The handle with the text of `name` that a cluster uses by now, or `name` if that cluster has none.
-    pub(crate) fn namesake_in(&self, name: Name, cluster: Option<Name>) -> Name {
+    pub fn namesake_in(&self, name: Name, cluster: Option<Name>) -> Name {
         let (Some(&original), Some(cluster)) = (self.originals.get(&name), cluster) else {
             return name;
         };
@@ -131,12 +131,12 @@ impl Namespaces {
     }
 
     /// The first handle with the text of `name`, by which names can be compared across clusters.
-    pub(crate) fn original(&self, name: Name) -> Name {
+    pub fn original(&self, name: Name) -> Name {
         self.originals.get(&name).copied().unwrap_or(name)
     }
 
     /// The cluster id of a name, if it is known and another cluster has the same name.
-    pub(crate) fn distinct_cluster(&self, name: Name) -> Option<Name> {
+    pub fn distinct_cluster(&self, name: Name) -> Option<Name> {
         if !self.originals.contains_key(&name) || self.is_mixed(name) {
             return None;
         }
@@ -144,17 +144,17 @@ impl Namespaces {
     }
 
     /// Whether several clusters have used this handle before they could be told apart.
-    pub(crate) fn is_mixed(&self, name: Name) -> bool {
+    pub fn is_mixed(&self, name: Name) -> bool {
         self.mixed.contains_key(&name)
     }
 
     /// The mixed names, in no particular order.
-    pub(crate) fn mixed(&self) -> impl Iterator<Item = Name> {
+    pub fn mixed(&self) -> impl Iterator<Item = Name> {
         self.mixed.keys().copied()
     }
 
     /// The last response after which a cluster has had to replace a mixed name.
-    pub(crate) fn last_separation(&self, cluster: Name) -> Option<PduRef> {
+    pub fn last_separation(&self, cluster: Name) -> Option<PduRef> {
         self.separations.get(&cluster).copied()
     }
 }

@@ -3,16 +3,16 @@
 mod requests;
 mod responses;
 
-use crate::bytes::tape::{ByteRange, StructView};
-use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use crate::schema::{MessageSpec, error_codes};
-use crate::util::name::{Name, NameKind, NameTable};
+use kraft_protocol::bytes::{ByteRange, StructView};
+use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use kraft_protocol::schema::{MessageSpec, error_codes};
+use kraft_protocol::util::{Name, NameKind, NameTable};
 
-pub(crate) use requests::preferred_successors;
+pub use requests::preferred_successors;
 pub(crate) use responses::replicas;
 
 /// Kafka's error for an exception in the server.
-pub(crate) const UNKNOWN_SERVER_ERROR: i64 = error_codes::code("UNKNOWN_SERVER_ERROR");
+pub const UNKNOWN_SERVER_ERROR: i64 = error_codes::code("UNKNOWN_SERVER_ERROR");
 
 /// The error codes after which a node carries on: the leader is changing, or the node has to fetch something else.
 const RETRIABLE_ERRORS: [i64; 9] = [
@@ -31,23 +31,23 @@ const RETRIABLE_ERRORS: [i64; 9] = [
 ///
 /// `has_quorum_request` is true for a response to a quorum request: after an error, such a response may not name the
 /// metadata log. Returns `None` if the message is not about the quorum, or if too little of it was captured.
-pub(crate) fn read<'a>(message: u16, view: &StructView<'a>, has_quorum_request: bool) -> Option<QuorumMessage<'a>> {
+pub fn read<'a>(message: u16, view: &StructView<'a>, has_quorum_request: bool) -> Option<QuorumMessage<'a>> {
     requests::read(message, view).or_else(|| responses::read(message, view, has_quorum_request))
 }
 
 /// A request or response of the quorum.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct QuorumMessage<'a> {
+pub struct QuorumMessage<'a> {
     /// The type of the message, with the fields that are specific to it.
-    pub(crate) content: QuorumContent,
+    pub content: QuorumContent,
     /// The cluster id in a request, unless it is empty.
     pub(crate) cluster: Option<&'a [u8]>,
     /// The leader and epoch according to the message.
-    pub(crate) leader: Option<LeaderAndEpoch>,
+    pub leader: Option<LeaderAndEpoch>,
     /// The top-level error code of a response if it is not 0, or else that of its partition. 0 for a request.
-    pub(crate) error: i64,
+    pub error: i64,
     /// The bytes of that error code in the PDU.
-    pub(crate) range: ByteRange,
+    pub range: ByteRange,
     /// The fields of a request that its response does not repeat.
     pub(crate) details: QuorumRequestDetails,
 }
@@ -85,17 +85,21 @@ pub(crate) struct QuorumRequestDetails {
     pub(crate) directory: Option<[u8; 16]>,
 }
 
+/// The leader of the quorum, according to the sender of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LeaderAndEpoch {
+pub struct LeaderAndEpoch {
     /// The `node.id` of the leader; `None` if the sender knows no leader.
-    pub(crate) node: Option<i32>,
-    pub(crate) epoch: i32,
+    pub node: Option<i32>,
+    /// The leader epoch.
+    pub epoch: i32,
 }
 
 /// The type of a quorum message, with the fields that are specific to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum QuorumContent {
+pub enum QuorumContent {
+    /// A Vote request, with which a node asks for a vote.
     VoteRequest(Vote),
+    /// The response to a Vote request.
     VoteResponse {
         /// Whether the vote is granted.
         granted: bool,
@@ -162,7 +166,7 @@ pub(crate) enum QuorumContent {
 impl QuorumContent {
     /// The node that has sent a request, or `None` if the message does not name it. `leader` is the leader in the
     /// message.
-    pub(crate) fn sender(self, leader: Option<LeaderAndEpoch>) -> Option<i32> {
+    pub fn sender(self, leader: Option<LeaderAndEpoch>) -> Option<i32> {
         match self {
             QuorumContent::VoteRequest(vote) => Some(vote.candidate),
             QuorumContent::BeginEpoch { .. } | QuorumContent::EndEpoch => leader?.node,
@@ -206,32 +210,32 @@ pub enum VoterChange {
 
 /// The content of a Vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Vote {
+pub struct Vote {
     /// The `node.id` of the candidate.
-    pub(crate) candidate: i32,
+    pub candidate: i32,
     /// The epoch. For a pre-vote this is the current epoch, otherwise the new one.
-    pub(crate) epoch: i32,
+    pub epoch: i32,
     /// The voter that the request is addressed to (from v1 on).
-    pub(crate) voter: Option<i32>,
+    pub voter: Option<i32>,
     /// The log end offset of the candidate.
-    pub(crate) last_offset: i64,
+    pub last_offset: i64,
     /// Whether this is a pre-vote (KIP-996).
-    pub(crate) pre_vote: bool,
+    pub pre_vote: bool,
 }
 
 /// The data that is kept of a quorum request until its response arrives.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct PendingQuorumRequest {
+pub struct PendingQuorumRequest {
     /// The type and content of the request.
-    pub(crate) content: Option<QuorumContent>,
+    pub content: Option<QuorumContent>,
     /// The node that sent the request.
-    pub(crate) node: Option<i32>,
+    pub node: Option<i32>,
     /// The cluster id in the request.
-    pub(crate) cluster: Option<Name>,
+    pub cluster: Option<Name>,
     /// The leader epoch that the sender knows.
-    pub(crate) epoch: Option<i64>,
+    pub epoch: Option<i64>,
     /// The id and the directory id of the voter that the request is addressed to or that it changes.
-    pub(crate) voter: Option<(i32, Option<[u8; 16]>)>,
+    pub voter: Option<(i32, Option<[u8; 16]>)>,
 }
 
 /// Whether a topic is the metadata log. Depending on its version, a message has the name or the id, whose ordinals are

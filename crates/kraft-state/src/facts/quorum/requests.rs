@@ -1,15 +1,16 @@
 //! Reads the requests of the quorum.
 
-use super::{
-    LeaderFields, LogPartitionFields, QuorumContent, QuorumMessage, QuorumRequestDetails, Vote, VoterChange, read_i32,
-    read_node_id,
-};
-use crate::bytes::tape::{ByteRange, StructView};
-use crate::schema::MessageSpec;
-use crate::schema::messages::{
+use kraft_protocol::bytes::{ByteRange, StructView};
+use kraft_protocol::schema::MessageSpec;
+use kraft_protocol::schema::messages::{
     ADD_RAFT_VOTER_REQUEST, BEGIN_QUORUM_EPOCH_REQUEST as BEGIN_EPOCH, CONTROLLER_REGISTRATION_REQUEST,
     END_QUORUM_EPOCH_REQUEST as END_EPOCH, FETCH_REQUEST as FETCH, FETCH_SNAPSHOT_REQUEST as FETCH_SNAPSHOT,
     REMOVE_RAFT_VOTER_REQUEST, UPDATE_RAFT_VOTER_REQUEST, VOTE_REQUEST as VOTE,
+};
+
+use super::{
+    LeaderFields, LogPartitionFields, QuorumContent, QuorumMessage, QuorumRequestDetails, Vote, VoterChange, read_i32,
+    read_node_id,
 };
 
 const END_EPOCH_PARTITION: LogPartitionFields = LogPartitionFields::by_name(&END_EPOCH, "Topics.Topic.TopicName");
@@ -133,7 +134,7 @@ fn read_end_epoch<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
 }
 
 /// The ids of the preferred successors in an EndQuorumEpoch request, best first.
-pub(crate) fn preferred_successors(view: &StructView) -> Vec<i64> {
+pub fn preferred_successors(view: &StructView) -> Vec<i64> {
     // Older versions list plain ids, and newer ones list structs.
     const SUCCESSORS: u16 = END_EPOCH.ord("Topics.Topic.Partitions.Partition.PreferredSuccessors");
     const CANDIDATES: u16 = END_EPOCH.ord("Topics.Topic.Partitions.Partition.PreferredCandidates");

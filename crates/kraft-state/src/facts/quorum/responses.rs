@@ -1,19 +1,19 @@
 //! Reads the responses of the quorum.
 
+use kraft_protocol::bytes::{ByteRange, FoundValue, StructView};
+use kraft_protocol::schema::messages::{
+    ADD_RAFT_VOTER_RESPONSE, BEGIN_QUORUM_EPOCH_RESPONSE, CONTROLLER_REGISTRATION_RESPONSE,
+    DESCRIBE_QUORUM_RESPONSE as DESCRIBE, END_QUORUM_EPOCH_RESPONSE, FETCH_RESPONSE as FETCH,
+    FETCH_SNAPSHOT_RESPONSE as FETCH_SNAPSHOT, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
+    VOTE_RESPONSE as VOTE,
+};
+use kraft_protocol::schema::{MessageSpec, error_codes};
 use smallvec::SmallVec;
 
 use super::{
     LeaderAndEpoch, LeaderFields, LogPartitionFields, QuorumContent, QuorumMessage, QuorumRequestDetails, VoterChange,
     read_node_id,
 };
-use crate::bytes::tape::{ByteRange, FoundValue, StructView};
-use crate::schema::messages::{
-    ADD_RAFT_VOTER_RESPONSE, BEGIN_QUORUM_EPOCH_RESPONSE, CONTROLLER_REGISTRATION_RESPONSE,
-    DESCRIBE_QUORUM_RESPONSE as DESCRIBE, END_QUORUM_EPOCH_RESPONSE, FETCH_RESPONSE as FETCH,
-    FETCH_SNAPSHOT_RESPONSE as FETCH_SNAPSHOT, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
-    VOTE_RESPONSE as VOTE,
-};
-use crate::schema::{MessageSpec, error_codes};
 
 /// The top-level errors of a Fetch response that only the quorum returns.
 const QUORUM_FETCH_ERRORS: [i64; 2] = [
