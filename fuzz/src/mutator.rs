@@ -48,8 +48,9 @@ struct ValueFinder<'a> {
 }
 
 impl PduObserver for ValueFinder<'_> {
-    const RECORDS: RecordsWanted = RecordsWanted::All;
-    const NEEDS_HISTORY: bool = false;
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        || RecordsWanted::All
+    }
 
     fn on_pdu(&mut self, _: &Summary, pdu: &Pdu, tape: &Tape, _: &Analysis) {
         /// The size prefix, and the API or the correlation id, which must not change.

@@ -32,8 +32,13 @@ pub struct CapturedPdu {
 struct Collector(Vec<(CapturedPdu, Option<PduId>)>);
 
 impl PduObserver for Collector {
-    const RECORDS: RecordsWanted = RecordsWanted::All;
-    const NEEDS_HISTORY: bool = true;
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        || RecordsWanted::All
+    }
+
+    fn needs_history(&self) -> bool {
+        true
+    }
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, _: &Tape, analysis: &Analysis) {
         if pdu.is_stray {

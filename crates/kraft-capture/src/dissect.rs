@@ -23,19 +23,20 @@ const MAX_UNRECOGNIZED_TURNS: u32 = 64;
 
 /// Receives each PDU after it was dissected.
 pub trait PduObserver {
-    /// Which records have to be decoded for this observer.
-    const RECORDS: RecordsWanted;
-    /// Whether this observer looks up earlier PDUs, so that the analysis must not evict them.
-    const NEEDS_HISTORY: bool;
-    /// Whether the analysis may evict departed clients and empty groups, because this observer says what it lacks.
-    const EVICTS_DEPARTED: bool = false;
-
     /// Processes a PDU, whose fields are on `tape`.
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis);
 
-    /// The records that have to be decoded, if they depend on the settings of the observer.
-    fn wanted_records(&self) -> fn() -> RecordsWanted {
-        || Self::RECORDS
+    /// The records that have to be decoded for this observer.
+    fn wanted_records(&self) -> fn() -> RecordsWanted;
+
+    /// Whether this observer looks up earlier PDUs, so that the analysis must not evict them.
+    fn needs_history(&self) -> bool {
+        false
+    }
+
+    /// Whether the analysis may evict departed clients and empty groups, because this observer says what it lacks.
+    fn evicts_departed(&self) -> bool {
+        false
     }
 
     /// Learns what a frame contains, before any of its PDUs. This is not called for frames of other protocols.
@@ -68,18 +69,21 @@ pub enum FrameContent {
 
 /// The destination for the PDUs of all connections.
 #[derive(Debug)]
-pub struct PduSink<O> {
+pub struct PduSink<O: ?Sized> {
     /// The analysis, which dissects the PDUs.
     pub analysis: Analysis,
     /// The fields of the last PDU.
     pub(crate) tape: Tape,
-    /// The observer, which gets each PDU after the analysis.
-    pub observer: O,
     /// The secrets for TLS.
     pub(crate) secrets: TlsSecrets,
     /// The buffer for the plaintext of one record.
     pub(crate) plaintext: Vec<u8>,
+    /// The observer, which gets each PDU after the analysis.
+    pub observer: O,
 }
+
+/// A sink with any observer. Reassembly and TLS take this type, so that they are compiled only once.
+pub(crate) type DynSink<'o> = PduSink<dyn PduObserver + 'o>;
 
 /// How the payload of a connection is dissected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -158,13 +162,7 @@ impl StreamDissector {
     }
 
     /// Adds the payload of a segment. `peer_ack` is the receiver's last acknowledgment number, if one was captured.
-    pub(crate) fn add(
-        &mut self,
-        chunk: StreamChunk,
-        sender: Side,
-        peer_ack: Option<u32>,
-        sink: &mut PduSink<impl PduObserver>,
-    ) {
+    pub(crate) fn add(&mut self, chunk: StreamChunk, sender: Side, peer_ack: Option<u32>, sink: &mut DynSink) {
         if self.state.dissect_as == DissectAs::Nothing {
             return;
         }
@@ -178,7 +176,7 @@ impl StreamDissector {
     }
 
     /// Processes an ACK from `receiver`. Segments no longer wait for a hole that it acknowledges.
-    pub(crate) fn on_ack(&mut self, ack: u32, receiver: Side, sink: &mut PduSink<impl PduObserver>) {
+    pub(crate) fn on_ack(&mut self, ack: u32, receiver: Side, sink: &mut DynSink) {
         let (buffers, mut splitter) = self.direction(receiver.other(), sink);
         if buffers.reorder.has_hole() {
             buffers
@@ -189,7 +187,7 @@ impl StreamDissector {
 
     /// Processes an ACK from `receiver` that carries data. If it acknowledges a PDU whose end is missing from the
     /// capture, that PDU is dissected now, because the data may be its response.
-    pub(crate) fn on_ack_with_data(&mut self, ack: u32, receiver: Side, sink: &mut PduSink<impl PduObserver>) {
+    pub(crate) fn on_ack_with_data(&mut self, ack: u32, receiver: Side, sink: &mut DynSink) {
         let (buffers, mut splitter) = self.direction(receiver.other(), sink);
         buffers
             .reassembler
@@ -197,7 +195,7 @@ impl StreamDissector {
     }
 
     /// Dissects all segments that wait behind holes, requests first, and the TLS records that wait for their secrets.
-    pub(crate) fn flush(&mut self, sink: &mut PduSink<impl PduObserver>) {
+    pub(crate) fn flush(&mut self, sink: &mut DynSink) {
         let client = self
             .connection()
             .and_then(|id| sink.analysis.state.connection(id).client);
@@ -212,7 +210,7 @@ impl StreamDissector {
     }
 
     /// Decrypts the TLS records that wait for their secrets, as far as that is possible by now.
-    pub(crate) fn release_held(&mut self, sink: &mut PduSink<impl PduObserver>) {
+    pub(crate) fn release_held(&mut self, sink: &mut DynSink) {
         if let Some(mut tls) = self.state.tls.take() {
             let (_, mut splitter) = self.direction(self.state.route.sender, sink);
             splitter.decrypt_held(&mut tls);
@@ -245,7 +243,7 @@ impl StreamDissector {
     }
 
     /// Frees all buffers. Incomplete PDUs keep only their first bytes.
-    pub(crate) fn evict_buffers(&mut self, sink: &mut PduSink<impl PduObserver>) {
+    pub(crate) fn evict_buffers(&mut self, sink: &mut DynSink) {
         self.flush(sink);
         for reassembler in self.reassemblers() {
             reassembler.truncate();
@@ -253,11 +251,11 @@ impl StreamDissector {
     }
 
     /// The buffers for the data of `sender`, and the splitter that consumes their output.
-    fn direction<'a, O>(
+    fn direction<'a, 'o>(
         &'a mut self,
         sender: Side,
-        sink: &'a mut PduSink<O>,
-    ) -> (&'a mut DirectionBuffers, PduSplitter<'a, O>) {
+        sink: &'a mut DynSink<'o>,
+    ) -> (&'a mut DirectionBuffers, PduSplitter<'a, 'o>) {
         let splitter = PduSplitter {
             stream: &mut self.state,
             sender,
@@ -268,13 +266,13 @@ impl StreamDissector {
 }
 
 /// Splits the ordered data of one direction into PDUs or TLS records, and dissects them.
-struct PduSplitter<'a, O> {
+struct PduSplitter<'a, 'o> {
     stream: &'a mut StreamState,
     sender: Side,
-    sink: &'a mut PduSink<O>,
+    sink: &'a mut DynSink<'o>,
 }
 
-impl<O: PduObserver> PduSplitter<'_, O> {
+impl PduSplitter<'_, '_> {
     const fn route(&self) -> Route {
         Route {
             sender: self.sender,

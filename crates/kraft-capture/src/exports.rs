@@ -21,12 +21,9 @@ pub struct WrittenMessages {
 }
 
 impl<W: Write> PduObserver for MessageExport<W> {
-    const RECORDS: RecordsWanted = RecordsWanted::All;
-    const NEEDS_HISTORY: bool = false;
-
     fn wanted_records(&self) -> fn() -> RecordsWanted {
         if self.needs_records() {
-            || Self::RECORDS
+            || RecordsWanted::All
         } else {
             || RecordsWanted::Metadata
         }
@@ -38,9 +35,10 @@ impl<W: Write> PduObserver for MessageExport<W> {
 }
 
 impl PduObserver for BaselineBuilder {
-    // The builder reads batches by itself.
-    const RECORDS: RecordsWanted = RecordsWanted::Metadata;
-    const NEEDS_HISTORY: bool = false;
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        // The builder reads batches by itself.
+        || RecordsWanted::Metadata
+    }
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         BaselineBuilder::on_pdu(self, summary, pdu, tape, analysis);

@@ -120,8 +120,9 @@ pub(crate) struct ExtractPlanner {
 }
 
 impl PduObserver for ExtractPlanner {
-    const RECORDS: RecordsWanted = UnfilteredTap::RECORDS;
-    const NEEDS_HISTORY: bool = false;
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        self.tap.wanted_records()
+    }
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if let Some(tapped) = TappedPdu::new(summary, pdu, tape, &analysis.state) {

@@ -161,8 +161,13 @@ impl MessageQueue {
 }
 
 impl PduObserver for MessageQueue {
-    const RECORDS: RecordsWanted = RecordsWanted::All;
-    const NEEDS_HISTORY: bool = true;
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        || RecordsWanted::All
+    }
+
+    fn needs_history(&self) -> bool {
+        true
+    }
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         let copies = &analysis.state.connections.copies;

@@ -4,7 +4,7 @@ use kraft_analysis::Analysis;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::{FrameRef, Timestamp};
 
-use super::dissect::{FrameContent, PduObserver, PduSink};
+use super::dissect::{DynSink, FrameContent, PduObserver, PduSink};
 use super::link::{PacketParser, PacketPayload, Transport};
 use super::lookahead::Lookahead;
 use super::packet::Packet;
@@ -43,7 +43,7 @@ pub struct FrameProcessor<O> {
 impl<O: PduObserver> FrameProcessor<O> {
     /// Creates a processor that has seen no frames.
     pub(crate) fn new(mut analysis: Analysis, secrets: TlsSecrets, observer: O) -> FrameProcessor<O> {
-        analysis.evicts_departed = O::EVICTS_DEPARTED;
+        analysis.evicts_departed = observer.evicts_departed();
         FrameProcessor {
             sink: PduSink {
                 analysis,
@@ -164,7 +164,7 @@ impl<O: PduObserver> FrameProcessor<O> {
 }
 
 /// Passes the payload of a frame to the consumer of its protocol.
-fn dispatch(payload: PacketPayload, frame: FrameRef, streams: &mut StreamTable, sink: &mut PduSink<impl PduObserver>) {
+fn dispatch(payload: PacketPayload, frame: FrameRef, streams: &mut StreamTable, sink: &mut DynSink) {
     match payload.transport {
         Transport::Tcp(header) => streams.on_segment(&header, payload.captured, frame, sink),
         Transport::Dns(hosts) => {

@@ -450,9 +450,13 @@ impl IncrementalReader<'_> {
 }
 
 impl PduObserver for UnfilteredTap {
-    const RECORDS: RecordsWanted = RecordsWanted::Metadata;
-    const NEEDS_HISTORY: bool = false;
-    const EVICTS_DEPARTED: bool = true;
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        || RecordsWanted::Metadata
+    }
+
+    fn evicts_departed(&self) -> bool {
+        true
+    }
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if let Some(tapped) = TappedPdu::new(summary, pdu, tape, &analysis.state) {

@@ -12,9 +12,10 @@ use super::dissect::PduObserver;
 use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
 
 impl PduObserver for RecordExport {
-    // The export reads batches by itself.
-    const RECORDS: RecordsWanted = RecordsWanted::Metadata;
-    const NEEDS_HISTORY: bool = false;
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        // The export reads batches by itself.
+        || RecordsWanted::Metadata
+    }
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if let Some(transfer) = self.read_pdu(summary, pdu, tape, &analysis.state) {

@@ -8,7 +8,7 @@ use kraft_protocol::util::{ConnectionId, FrameRef, TimeDelta, Timestamp};
 use kraft_state::net::tls::{starts_with_application_data, starts_with_client_hello, starts_with_record};
 use kraft_state::net::{Route, Side, TcpHeader, proxy};
 
-use super::dissect::{DissectAs, FrameContent, PduObserver, PduSink, StreamDissector};
+use super::dissect::{DissectAs, DynSink, FrameContent, PduSink, StreamDissector};
 use super::reorder::{OwnedChunk, StreamChunk};
 
 /// A connection is idle after this time without a segment. Working clients send something every few seconds.
@@ -78,13 +78,7 @@ pub(crate) struct StreamTable {
 
 impl StreamTable {
     /// Passes a segment to the analysis: first its header, and then its payload if that is Kafka.
-    pub(crate) fn on_segment(
-        &mut self,
-        header: &TcpHeader,
-        captured: &[u8],
-        frame: FrameRef,
-        sink: &mut PduSink<impl PduObserver>,
-    ) {
+    pub(crate) fn on_segment(&mut self, header: &TcpHeader, captured: &[u8], frame: FrameRef, sink: &mut DynSink) {
         let tracked = sink.analysis.on_tcp_segment(header, frame);
         sink.analysis.survey_segment(captured);
         let stream = self
@@ -113,7 +107,7 @@ impl StreamTable {
     }
 
     /// Dissects all segments that still wait behind holes, starting with the connection that was idle longest.
-    pub(crate) fn flush(&mut self, sink: &mut PduSink<impl PduObserver>) {
+    pub(crate) fn flush(&mut self, sink: &mut DynSink) {
         for (_, dissector) in self.buffering_dissectors().into_iter().rev() {
             dissector.flush(sink);
         }
@@ -121,7 +115,7 @@ impl StreamTable {
 
     /// Evicts the buffers and connections that exceed the limits, and the state in the analysis that is no longer
     /// needed.
-    pub(crate) fn evict_old_state<O: PduObserver>(&mut self, now: Timestamp, sink: &mut PduSink<O>) {
+    pub(crate) fn evict_old_state(&mut self, now: Timestamp, sink: &mut DynSink) {
         self.evict_early_segments();
         self.evict_buffers(now, sink);
         let may_exceed_limit = EvictionClass::ALL
@@ -135,14 +129,14 @@ impl StreamTable {
             .state
             .evict_streams(|index| self.streams.contains_key(&index));
 
-        if !O::NEEDS_HISTORY {
+        if !sink.observer.needs_history() {
             let connections: HashSet<_> = self.streams.values().filter_map(|stream| stream.connection()).collect();
             sink.analysis.evict_history(|id| connections.contains(&id));
         }
     }
 
     /// Evicts the longest idle connections of each class that exceeds its limit.
-    fn evict_streams(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
+    fn evict_streams(&mut self, now: Timestamp, sink: &mut DynSink) {
         let with_evidence = sink.analysis.connections_with_evidence();
         // The last frame identifies a connection, because each frame belongs to only one.
         let classified: Vec<(EvictionClass, u32)> = self
@@ -194,7 +188,7 @@ impl StreamTable {
     }
 
     /// Frees reassembly buffers. The most recently active connections keep theirs, as far as the limits allow.
-    fn evict_buffers(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
+    fn evict_buffers(&mut self, now: Timestamp, sink: &mut DynSink) {
         let dissectors = self.buffering_dissectors();
         let largest = dissectors
             .iter()
@@ -281,7 +275,7 @@ impl StreamPayload {
         header: &TcpHeader,
         payload: Option<StreamChunk>,
         position: &StreamPosition,
-        sink: &mut PduSink<impl PduObserver>,
+        sink: &mut DynSink,
     ) {
         let sender = position.route.sender;
         if let (Some(chunk), None) = (payload, &self.dissector) {
@@ -344,12 +338,7 @@ impl StreamPayload {
 
     /// Decides whether to dissect the connection from this chunk on: by its ports, in the order in which Wireshark
     /// tries them, or else by its content.
-    fn recognize(
-        &self,
-        chunk: StreamChunk,
-        position: &StreamPosition,
-        sink: &mut PduSink<impl PduObserver>,
-    ) -> Option<StreamDissector> {
+    fn recognize(&self, chunk: StreamChunk, position: &StreamPosition, sink: &mut DynSink) -> Option<StreamDissector> {
         let route = position.route;
         let PduSink {
             analysis,
