@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::ExpertGroup;
-use kraft_protocol::util::{Endpoint, FindingId, Name, NameKind, Timestamp, is_loopback};
+use kraft_protocol::util::{Endpoint, FindingId, Name, NameKind, OrderBy, Timestamp, is_loopback};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::{MAX_ISR_SHRINK_DELAY, STALE};
 use kraft_state::{ClientRole, ClusterKey, State};
@@ -68,7 +68,7 @@ impl<'a> Diagnosis<'a> {
         add_consequences(&mut groups, &consequences);
         groups.extend(section(Status::Degraded));
         // Of two equal outages, that between nodes holds up their clients, and not the other way round.
-        groups.sort_by_cached_key(|group| (order(group.main()), cut_off_node(group.main(), state).is_none()));
+        groups.order_by(|group| (order(group.main()), cut_off_node(group.main(), state).is_none()));
         groups.extend(section(Status::Recovered));
         groups.extend(section(Status::Unsure));
 
@@ -87,12 +87,10 @@ impl<'a> Diagnosis<'a> {
         mark_later_outages(&mut diagnosis.warnings, &judged.problems, state);
         // Without messages, only its frequency suggests that something matters.
         if !state.capture.coverage.has_requests {
-            diagnosis
-                .notes
-                .sort_by_key(|group| Reverse(group.main().episode.attempts));
+            diagnosis.notes.order_by(|group| Reverse(group.main().episode.attempts));
         }
         for section in diagnosis.sections_mut() {
-            section.sort_by_key(EntryGroup::is_over);
+            section.order_by(EntryGroup::is_over);
             for (number, group) in (1..).zip(section) {
                 group.number = Some(number);
             }
@@ -225,9 +223,7 @@ pub fn group_by_cause<'a>(problems: impl Iterator<Item = &'a Diagnosed>) -> Vec<
         groups[index].members.push(problem);
     }
     for group in &mut groups {
-        group
-            .members
-            .sort_by_key(|member| (order(member), rank_in_time(member)));
+        group.members.order_by(|member| (order(member), rank_in_time(member)));
     }
     groups
 }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{Endpoint, FindingId};
+use kraft_protocol::util::{Endpoint, FindingId, OrderBy};
 use kraft_state::facts::redirects::is_unavailable;
 use kraft_state::thresholds::PATIENCE;
 use kraft_state::{ClusterKey, State};
@@ -188,7 +188,7 @@ impl<'a> JudgedCapture<'a> {
     /// Judges the episodes of a copy for the end.
     pub fn new(engine: Engine, state: &'a State) -> JudgedCapture<'a> {
         let mut episodes: Vec<Rc<Episode>> = engine.episodes().cloned().collect();
-        episodes.sort_by_key(|episode| (episode.first.at.frame, episode.component, episode.number));
+        episodes.order_by(|episode| (episode.first.at.frame, episode.component, episode.number));
         let standing_alone = engine.open.iter().filter(|episode| episode.words.is_none());
         let holding = standing_alone.flat_map(|episode| &episode.causes).copied().collect();
 
@@ -220,7 +220,7 @@ impl<'a> JudgedCapture<'a> {
         judged.drop_told_notes();
         judged
             .problems
-            .sort_by_key(|problem| (problem.headline.occurrences.first.frame, problem.headline.id));
+            .order_by(|problem| (problem.headline.occurrences.first.frame, problem.headline.id));
         judged
     }
 
@@ -376,7 +376,7 @@ impl<'a> JudgedCapture<'a> {
         causes.retain(|cause| cause.rule.violation.is_none() || cause.rule == episode.symptom);
         // A note that has ended does not explain an episode that goes on.
         causes.retain(|cause| !(episode.is_open() && cause.rule.is_note()) || self.holding.contains(&cause.id));
-        causes.sort_by_key(|cause| rank(cause));
+        causes.order_by(|cause| rank(cause));
         causes
     }
 

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use foldhash::HashMap;
-use kraft_protocol::util::NameTable;
+use kraft_protocol::util::{NameTable, OrderBy};
 
 use super::component::Component;
 use super::episode::{Detail, Episode, Failure};
@@ -83,7 +83,7 @@ impl EpisodeStore {
     /// Replaces the topic ids that have got a name.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         let mut episodes: Vec<_> = std::mem::take(self).by_component.into_values().flatten().collect();
-        episodes.sort_unstable_by_key(|episode| (episode.last.at.frame, episode.number));
+        episodes.order_by(|episode| (episode.last.at.frame, episode.number));
         for mut episode in episodes {
             let named = Rc::make_mut(&mut episode);
             named.name_topics(names);

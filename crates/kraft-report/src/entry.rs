@@ -10,7 +10,7 @@ use kraft_diagnosis::{
     say,
 };
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{FrameRef, Name, NameKind, NameTable, RedactableText, Timestamp};
+use kraft_protocol::util::{FrameRef, Name, NameKind, NameTable, OrderBy, RedactableText, Timestamp};
 use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::{LONG, STALE};
 use kraft_state::{ReaderId, State};
@@ -470,7 +470,7 @@ fn end_of_stalls(group: &EntryGroup) -> Option<Timestamp> {
 fn lasting_periods(group: &EntryGroup) -> Vec<Range<Timestamp>> {
     let period_of = |member: &Diagnosed| member.episode.first.at.time..member.episode.last.at.time;
     let mut periods: Vec<_> = group.members.iter().copied().map(period_of).collect();
-    periods.sort_by_key(|period| period.start);
+    periods.order_by(|period| period.start);
     periods.dedup_by(|later, earlier| {
         let continues = later.start - earlier.end < LONG;
         if continues {

@@ -10,7 +10,7 @@ use kraft_diagnosis::{
     Component, ComponentKind, Evidence, ExpertItem, ExpertLog, LoggedFinding, Sentence, hash_of, say,
 };
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{FindingId, FrameRef, PduId, RedactableText, Timestamp};
+use kraft_protocol::util::{FindingId, FrameRef, OrderBy, PduId, RedactableText, Timestamp};
 use kraft_state::facts::redirects::REDIRECTS;
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::STALE;
@@ -77,10 +77,10 @@ pub(crate) type ShownEvent<'a> = (&'a Event, &'a str);
 /// in capture order.
 pub(crate) fn split_by_importance<'a>(events: &[ShownEvent<'a>], limit: usize) -> [Vec<ShownEvent<'a>>; 2] {
     let mut others: Vec<(usize, ShownEvent)> = events.iter().copied().enumerate().collect();
-    others.sort_by_key(|(_, (event, _))| event.importance);
+    others.order_by(|(_, (event, _))| event.importance);
     let kept = others.split_off(events.len().saturating_sub(limit));
     [kept, others].map(|mut part| {
-        part.sort_by_key(|(index, _)| *index);
+        part.order_by(|(index, _)| *index);
         part.into_iter().map(|(_, event)| event).collect()
     })
 }
@@ -351,7 +351,7 @@ impl EventLog {
 
         let stores = self.events.in_order().chain(self.cluster_changes.in_order());
         let mut pending: Vec<&PendingEvent> = stores.chain(connection_log.events.in_order()).collect();
-        pending.sort_by_key(|event| event.occurrences.first.frame);
+        pending.order_by(|event| event.occurrences.first.frame);
         let without_words = pending
             .iter()
             .filter(|event| event.lacks_finding(&analysis.engine.log))

@@ -10,7 +10,7 @@ use kraft_diagnosis::{
     Argument, Certainty, Citation, Component, Diagnosed, Engine, Finding, Location, Occasion, Sentence, say,
 };
 use kraft_protocol::schema;
-use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, PduId, RedactableText};
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, OrderBy, PduId, RedactableText};
 use kraft_state::facts::ClientKey;
 use kraft_state::{Change, OriginalsOnly, Requester, State};
 
@@ -135,7 +135,7 @@ impl EvidenceLog {
             }
         }
         entry.proof_filter = filter::of_first_frames(items.iter().map(|item| item.frame));
-        items.sort_by_key(|item| item.frame);
+        items.order_by(|item| item.frame);
         entry.proof = items;
     }
 

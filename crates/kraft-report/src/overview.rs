@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use foldhash::HashSet;
 use kraft_diagnosis::{ComponentKind, Status};
 use kraft_protocol::summary::METADATA_TOPIC;
+use kraft_protocol::util::OrderBy;
 
 use super::Report;
 use super::cell::{Cell, Cells, ColumnType};
@@ -326,9 +327,9 @@ impl Excerpt {
         let is_telling = |row: &Cells| has_entry(row) || !(self.is_routine)(row);
         let indexed = candidates.iter().copied().enumerate();
         let mut rows: Vec<(usize, &Cells)> = indexed.filter(|(_, row)| is_telling(row)).collect();
-        rows.sort_by_cached_key(|(_, row)| (status_of(row), Reverse(number_in(row, &rank))));
+        rows.order_by(|(_, row)| (status_of(row), Reverse(number_in(row, &rank))));
         rows.truncate(limit);
-        rows.sort_by_key(|(index, row)| (status_of(row), *index));
+        rows.order_by(|(index, row)| (status_of(row), *index));
         rows.into_iter().map(|(_, row)| row).collect()
     }
 

@@ -10,7 +10,7 @@ use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Diagnosed, Diagnosis, EntryGroup, FailedConnections, Status};
-use kraft_protocol::util::{BoundedMap, Endpoint, Name, RedactableText, TextSink, TimeDelta, Timestamp};
+use kraft_protocol::util::{BoundedMap, Endpoint, Name, OrderBy, RedactableText, TextSink, TimeDelta, Timestamp};
 use kraft_state::facts::ClientKey;
 use kraft_state::{ClusterKey, State};
 
@@ -438,7 +438,7 @@ impl<'a> TableContext<'a> {
         }
         let surplus = rows.len().saturating_sub(MAX_ROWS);
         if surplus > 0 {
-            rows.sort_by_cached_key(|row| entry_of(row.borrow()).map_or(Status::Ok, |entry| entry.status));
+            rows.order_by(|row| entry_of(row.borrow()).map_or(Status::Ok, |entry| entry.status));
             rows.truncate(MAX_ROWS);
             rows.shrink_to_fit();
         }
@@ -511,7 +511,7 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
     /// All rows, in the order in which they were added.
     pub(crate) fn in_order(&self) -> impl Iterator<Item = &R> {
         let mut rows: Vec<&(u64, R)> = self.rows.values().collect();
-        rows.sort_unstable_by_key(|(index, _)| *index);
+        rows.order_by(|(index, _)| *index);
         rows.into_iter().map(|(_, row)| row)
     }
 

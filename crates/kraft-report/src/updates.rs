@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Diagnosed, EntryGroup, ProblemKey, Status, group_by_cause};
-use kraft_protocol::util::{FrameRef, Timestamp};
+use kraft_protocol::util::{FrameRef, OrderBy, Timestamp};
 use kraft_state::thresholds::PATIENCE;
 
 use super::entry::{Entry, EntryBuilder};
@@ -117,7 +117,7 @@ impl ProblemTracker {
         self.numbers.retain(|_, number| self.open.contains_key(number));
         self.wordings.retain(|_, number| self.open.contains_key(number));
         self.last_frame = last_frame;
-        updates.sort_by_key(ProblemUpdate::time);
+        updates.order_by(ProblemUpdate::time);
         updates
     }
 

@@ -7,6 +7,7 @@ mod numbered;
 mod pdu;
 mod ranges;
 mod series;
+mod sort;
 pub mod text;
 mod time;
 
@@ -18,4 +19,5 @@ pub use numbered::NumberedList;
 pub use pdu::{ConnectionId, Direction, FindingId, FrameRef, PduId, PduRef};
 pub use ranges::OffsetRanges;
 pub use series::{MAX_INTERVALS, MIN_STEP, Mergeable, StateSummary, TimeGrid, TimeSeries, merge_into};
+pub use sort::OrderBy;
 pub use time::{TimeDelta, Timestamp};

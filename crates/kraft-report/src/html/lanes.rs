@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use kraft_protocol::util::Timestamp;
+use kraft_protocol::util::{OrderBy, Timestamp};
 use maud::{Markup, html};
 
 use super::axis::TimeAxis;
@@ -96,7 +96,7 @@ fn split_for_folding(lanes: &[Lane]) -> (Vec<&Lane>, Vec<&Lane>) {
     if expanded.len() <= EXPANDED_LANES {
         return (expanded, Vec::new());
     }
-    expanded.sort_by_key(|lane| lane.problems.is_empty() && lane.warnings.is_empty());
+    expanded.order_by(|lane| lane.problems.is_empty() && lane.warnings.is_empty());
     let folded = expanded.split_off(EXPANDED_LANES);
     (expanded, folded)
 }

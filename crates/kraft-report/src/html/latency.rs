@@ -1,5 +1,6 @@
 //! The latency breakdown as stacked bars.
 
+use kraft_protocol::util::OrderBy;
 use maud::{Markup, html};
 
 use super::limits::PageLimits;
@@ -89,7 +90,7 @@ pub(super) fn section(report: &Report, limits: PageLimits) -> Option<PageSection
         return None;
     }
     rows.sort_by(|left, right| busy_seconds(right).total_cmp(&busy_seconds(left)));
-    rows.sort_by_key(|row| (is_idle(row), row.get("role").is_some_and(|role| *role == "cluster")));
+    rows.order_by(|row| (is_idle(row), row.get("role").is_some_and(|role| *role == "cluster")));
 
     let shown = &rows[..rows.len().min(MAX_BARS).min(limits.rows)];
     let (busy, idle) = shown.split_at(shown.partition_point(|row| !is_idle(row)));

@@ -1,6 +1,7 @@
 //! The statistics tables in HTML.
 
 use kraft_diagnosis::Status;
+use kraft_protocol::util::OrderBy;
 use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
@@ -35,7 +36,7 @@ pub(super) fn sections(report: &Report, limits: PageLimits) -> Vec<PageSection> 
 /// A table with the unhealthy rows first. A long one shows as many rows as the text does, and all of them on demand.
 fn folded_table(layout: &Layout, rows: &[Cells], omitted_rows: u64, limits: PageLimits) -> Markup {
     let mut shown: Vec<&Cells> = rows.iter().collect();
-    shown.sort_by_cached_key(|row| status_of(row));
+    shown.order_by(|row| status_of(row));
     shown.truncate(limits.rows);
     let columns = visible_columns(layout, &shown);
     let (first, folded) = shown.split_at(shown.len().min(MAX_OVERVIEW_ROWS));
@@ -81,6 +82,6 @@ fn visible_columns(layout: &Layout, rows: &[&Cells]) -> Vec<ShownColumn> {
             .all(|row| row.get(&column.key).is_none_or(|cell| *cell == 0));
         column.name != FILTER_COLUMN && column.has_value_in(rows) && !(column.name.ends_with('%') && is_always_zero)
     });
-    columns.sort_by_key(|column| column.name == PROBLEM_COLUMN);
+    columns.order_by(|column| column.name == PROBLEM_COLUMN);
     columns
 }

@@ -9,7 +9,7 @@ use kraft_protocol::bytes::WorkBudget;
 use kraft_protocol::decode::Codec;
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
 use kraft_protocol::schema::{self, Api};
-use kraft_protocol::util::{ConnectionId, Direction, Name, RedactableText, TimeDelta};
+use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, RedactableText, TimeDelta};
 use kraft_state::facts::{ClientKey, ProducerSettings};
 use kraft_state::{ClientRole, Connection, State, is_regular_api};
 
@@ -367,7 +367,7 @@ impl ClientRow {
         if apis.is_empty() {
             apis.extend(&self.apis);
         }
-        apis.sort_by_key(|usage| Reverse(usage.requests));
+        apis.order_by(|usage| Reverse(usage.requests));
         apis.into_iter().map(|usage| usage.requests(context)).collect()
     }
 }

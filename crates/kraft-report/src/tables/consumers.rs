@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kraft_analysis::Analysis;
 use kraft_diagnosis::Argument;
-use kraft_protocol::util::{ConnectionId, Direction, Name, Timestamp};
+use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, Timestamp};
 use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
 use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
 
@@ -348,7 +348,7 @@ impl Table for ConsumerTable {
                 position: ReaderPosition::of((reader, target), account, analysis),
             }));
         }
-        by_partition.sort_by_key(|row| (row.reader, row.target));
+        by_partition.order_by(|row| (row.reader, row.target));
 
         let fetches = self.fetches_by_topic(analysis);
         let by_topic = received.into_iter().map(|((client, topic), received)| {

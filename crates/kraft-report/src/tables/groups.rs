@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
-use kraft_protocol::util::{Name, NameKind};
+use kraft_protocol::util::{Name, NameKind, OrderBy};
 use kraft_state::facts::TopicPartition;
 use kraft_state::{ConsumerGroup, GroupDescription, GroupState, State, total_lag};
 
@@ -100,7 +100,7 @@ impl GroupRow {
             let target = row.target;
             lags.extend(row.lag().map(|records| PartitionLag { target, records }));
         }
-        lags.sort_by_key(|lag| (Reverse(lag.records), lag.target));
+        lags.order_by(|lag| (Reverse(lag.records), lag.target));
         let has_id_without_name = partitions.iter().any(|row| row.target.topic.kind() == NameKind::Id);
         let lacks_id = |topic: Name| topic.kind() == NameKind::Topic && !with_id.contains(&topic);
         let may_count_twice = has_id_without_name && partitions.iter().any(|row| lacks_id(row.target.topic));

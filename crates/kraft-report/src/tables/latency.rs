@@ -7,7 +7,7 @@ use std::fmt::Write;
 use hdrhistogram::Histogram;
 use kraft_analysis::Analysis;
 use kraft_protocol::schema::{self, Api};
-use kraft_protocol::util::{Endpoint, TimeDelta};
+use kraft_protocol::util::{Endpoint, OrderBy, TimeDelta};
 use kraft_state::facts::ClientKey;
 use kraft_state::{BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, RequestStats, State};
 
@@ -259,7 +259,7 @@ impl Table for LatencyTable {
                 && self.pairs.get(&(key.client, key.server)).is_some()
         };
         let mut breakdowns: Vec<_> = analysis.state.latency.breakdowns.iter().filter(is_shown).collect();
-        breakdowns.sort_by_key(|(key, breakdown)| (key.role, breakdown.exchanges.first.pdu));
+        breakdowns.order_by(|(key, breakdown)| (key.role, breakdown.exchanges.first.pdu));
         let rows = breakdowns.into_iter().map(|(key, breakdown)| BreakdownRow {
             key,
             phases: breakdown.phases,

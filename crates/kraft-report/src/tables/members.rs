@@ -1,7 +1,7 @@
 //! The members table: the members that each group has at the end of the capture.
 
 use kraft_analysis::Analysis;
-use kraft_protocol::util::{Name, RedactableText};
+use kraft_protocol::util::{Name, OrderBy, RedactableText};
 use kraft_state::{GroupMember, State};
 
 use super::rebalances::{format_partitions, partitions_cell};
@@ -115,7 +115,7 @@ impl Table for MemberTable {
                 continue;
             };
             let mut members: Vec<&GroupMember> = group.members.all().values().collect();
-            members.sort_by_key(|member| member.first_request);
+            members.order_by(|member| member.first_request);
             rows.extend(members.into_iter().map(|member| MemberRow {
                 group: name,
                 member: member.clone(),

@@ -4,7 +4,7 @@ use foldhash::HashMap;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::Argument;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
-use kraft_protocol::util::{Direction, Name};
+use kraft_protocol::util::{Direction, Name, OrderBy};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ProducerAccount, State};
 
@@ -273,7 +273,7 @@ impl Table for ProducerTable {
         let mut by_partition = Vec::new();
         for (key, sent) in self.topics.by_latest_name(analysis) {
             let mut accounts = accounts.remove(&key).unwrap_or_default();
-            accounts.sort_by_key(|(target, _)| *target);
+            accounts.order_by(|(target, _)| *target);
             let (row, partitions) =
                 ProducerTable::rows(key, sent, producers.get(&key).copied().unwrap_or_default(), &accounts);
             by_topic.push(row);

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::sync::LazyLock;
 
 use kraft_analysis::Analysis;
-use kraft_protocol::util::{Name, RedactableText, TimeDelta, Timestamp};
+use kraft_protocol::util::{Name, OrderBy, RedactableText, TimeDelta, Timestamp};
 use kraft_state::facts::TopicPartition;
 use kraft_state::facts::group::CLASSIC_PROTOCOL;
 use kraft_state::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, State, TriggerKind};
@@ -75,7 +75,7 @@ impl RebalanceRow {
         };
 
         row.assignees = rebalance.assignees.values().cloned().collect();
-        row.assignees.sort_by_cached_key(|assignee| {
+        row.assignees.order_by(|assignee| {
             let name = name_of(assignee.member).map(|name| state.names.bytes(name));
             (name, assignee.partitions.clone())
         });
@@ -203,7 +203,7 @@ pub(super) fn partitions_cell(partitions: Option<&[TopicPartition]>, context: &T
         let topic = state.names.resolve_placeholder(of_topic[0].topic);
         topics.push((topic, of_topic));
     }
-    topics.sort_by_cached_key(|(topic, _)| state.names.bytes(*topic));
+    topics.order_by(|(topic, _)| state.names.bytes(*topic));
 
     let to_cell = |(topic, of_topic): (Name, &[TopicPartition])| {
         let indexes = of_topic.iter().filter_map(|target| target.partition);
@@ -273,7 +273,7 @@ impl Table for RebalanceTable {
         let state = &context.analysis.state;
         let under_way: Vec<Rebalance> = state.groups.rebalances.under_way().collect();
         let mut selected: Vec<&Rebalance> = selected_rebalances(context, &under_way).collect();
-        selected.sort_by_key(|rebalance| rebalance.start.pdu);
+        selected.order_by(|rebalance| rebalance.start.pdu);
 
         let excess = selected.len().saturating_sub(MAX_ROWS);
         let rows = selected[excess..]

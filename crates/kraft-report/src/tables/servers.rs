@@ -4,7 +4,7 @@
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
 use kraft_diagnosis::Component;
-use kraft_protocol::util::{Direction, Endpoint, TimeDelta, Timestamp};
+use kraft_protocol::util::{Direction, Endpoint, OrderBy, TimeDelta, Timestamp};
 use kraft_state::State;
 
 use super::counters::Durations;
@@ -177,7 +177,7 @@ impl Table for ServerTable {
                 .all()
                 .filter(|(address, _)| !listed.contains(address))
                 .collect();
-            advertised.sort_by_key(|(address, broker)| (*broker, *address));
+            advertised.order_by(|(address, broker)| (*broker, *address));
             rows.extend(advertised.into_iter().map(|(address, broker)| ServerRow {
                 advertised_by: Some(broker),
                 ..ServerRow::new(address)

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use kraft_protocol::util::OrderBy;
+
 use super::lines::{BOLD, Lines, NORMAL, Style, sanitize, width_of};
 use super::report::add_not_read;
 use crate::cell::Cells;
@@ -134,7 +136,7 @@ fn columns(layout: &TableSection, rows: &[Cells]) -> Vec<TextColumn> {
             cells,
         });
     }
-    columns.sort_by_key(|column| column.name == PROBLEM_COLUMN);
+    columns.order_by(|column| column.name == PROBLEM_COLUMN);
     columns
 }
 

@@ -6,7 +6,9 @@
 use foldhash::{HashMap, HashSet};
 use hashlink::LinkedHashMap;
 use kraft_diagnosis::{Diagnosis, EntryGroup};
-use kraft_protocol::util::{Direction, Endpoint, Name, StateSummary, TimeGrid, TimeSeries, Timestamp, merge_into};
+use kraft_protocol::util::{
+    Direction, Endpoint, Name, OrderBy, StateSummary, TimeGrid, TimeSeries, Timestamp, merge_into,
+};
 use kraft_state::{BrokerChange, Change, GroupState, QuorumNodeId, Requester, State};
 
 use super::owner::{AffectedParties, LaneOwner, TrackKey};
@@ -194,7 +196,7 @@ impl LaneBuilder {
 
         // Lanes with problems take precedence.
         let omitted = lanes.len().saturating_sub(MAX_LANES) as u64 + self.tracks.evicted();
-        lanes.sort_by_key(|(owner, lane)| {
+        lanes.order_by(|(owner, lane)| {
             (
                 lane.problems.is_empty(),
                 lane.warnings.is_empty(),
@@ -203,7 +205,7 @@ impl LaneBuilder {
             )
         });
         lanes.truncate(MAX_LANES);
-        lanes.sort_by_key(|(owner, _)| *owner);
+        lanes.order_by(|(owner, _)| *owner);
         (lanes.into_iter().map(|(_, lane)| lane).collect(), omitted)
     }
 

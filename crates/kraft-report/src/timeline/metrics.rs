@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use kraft_protocol::util::{Mergeable, Name, TimeDelta, TimeGrid, TimeSeries};
+use kraft_protocol::util::{Mergeable, Name, OrderBy, TimeDelta, TimeGrid, TimeSeries};
 use kraft_state::{LagValue, State};
 
 use super::{GroupLag, Interval};
@@ -103,7 +103,7 @@ impl MetricsBuilder {
 /// The lag over time of the groups whose lag gets largest.
 pub(super) fn largest_lags(groups: impl Iterator<Item = Name>, grid: TimeGrid, state: &State) -> Vec<GroupLag> {
     let mut lags: Vec<GroupLag> = groups.filter_map(|name| group_lag(name, grid, state)).collect();
-    lags.sort_by_cached_key(|group| Reverse(group.lag.iter().copied().max()));
+    lags.order_by(|group| Reverse(group.lag.iter().copied().max()));
     lags.truncate(MAX_LAG_GROUPS);
     lags
 }

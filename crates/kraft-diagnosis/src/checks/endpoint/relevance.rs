@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
-use kraft_protocol::util::{Endpoint, FrameRef, Name, TimeDelta, is_loopback};
+use kraft_protocol::util::{Endpoint, FrameRef, Name, OrderBy, TimeDelta, is_loopback};
 use kraft_state::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use kraft_state::thresholds::{BRIEF, REPEATED};
 use kraft_state::{Occurrences, State};
@@ -85,7 +85,7 @@ fn end_shared_outages(out: &mut Recorder) {
         }
     }
     for outages in ended.values_mut() {
-        outages.sort_by_key(|(failures, _)| (Reverse(failures.duration()), failures.first.frame));
+        outages.order_by(|(failures, _)| (Reverse(failures.duration()), failures.first.frame));
         outages.truncate(MAX_COMPARED);
     }
     out.resolve(&symptoms, |episode, _| {

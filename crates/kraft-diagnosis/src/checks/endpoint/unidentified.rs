@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
-use kraft_protocol::util::{Endpoint, Name, NameKind};
+use kraft_protocol::util::{Endpoint, Name, NameKind, OrderBy};
 use kraft_state::facts::ClientKey;
 use kraft_state::net::ports::PROMETHEUS;
 use kraft_state::net::tls::TlsEvent;
@@ -87,7 +87,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     observations.extend(failed_attempts(state));
     observations.extend(failed_lookups(state, out));
     observations.retain(|observation| !is_covered(observation, state, out));
-    observations.sort_by_key(|observation| {
+    observations.order_by(|observation| {
         let may_be_broker = matches!(observation, Observation::Lookup(_, lookups) if is_like_broker(&lookups.name));
         (
             !may_be_broker,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
-use kraft_protocol::util::{Name, PduRef};
+use kraft_protocol::util::{Name, OrderBy, PduRef};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::{BRIEF, EPISODE_GAP, REPEATED};
 use kraft_state::{
@@ -70,7 +70,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let mut consumers: Vec<_> = of_clients(state)
         .filter(|it| it.key.role == ConnectionRole::Consumer)
         .collect();
-    consumers.sort_by_key(|it| it.fetches.with_backlog);
+    consumers.order_by(|it| it.fetches.with_backlog);
     let busiest: HashMap<_, _> = consumers.into_iter().map(|it| (it.key.client, it)).collect();
     let mut members = MembersByGroup::default();
     for (client, backlog) in backlogs {
@@ -146,7 +146,7 @@ fn growing(state: &State) -> BTreeMap<ClientKey, Backlog> {
         .iter()
         .filter_map(|(key, reading)| Backlog::of(key, reading, state))
         .collect();
-    all.sort_by_key(|backlog| backlog.pace.last.lag);
+    all.order_by(|backlog| backlog.pace.last.lag);
     all.into_iter().map(|backlog| (backlog.client, backlog)).collect()
 }
 
@@ -249,7 +249,7 @@ fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
     };
     let mut all: Vec<AssessedBreakdown> = unhindered(ConnectionRole::Consumer, state).filter(is_slow).collect();
     let mut known = HashSet::default();
-    all.sort_by_key(|it| std::cmp::Reverse(it.phases[Phase::Client]));
+    all.order_by(|it| std::cmp::Reverse(it.phases[Phase::Client]));
     all.retain(|it| known.insert(it.key.client));
     all
 }
