@@ -11,8 +11,19 @@ permissions:
   contents: read
 
 jobs:
+  # A pull request gets only this job and `ubuntu`. The others take hours.
+  pull-request:
+    if: github.event_name == 'pull_request'
+    runs-on: ubuntu-24.04
+    container: {image: "rust:1.95-bookworm", options: --privileged} # as for `linux`
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup component add clippy rustfmt
+      - run: .ci/run
+
   # All tests. This also writes what the plugin and kraftshark print on Linux, with which Windows and macOS are compared.
   linux:
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     # The tests of cost have numbers only for this Rust and for Debian 12's Wireshark (tests/instructions.txt).
     container: {image: "rust:1.95-bookworm", options: --privileged}
@@ -34,6 +45,7 @@ jobs:
       - run: ./install.sh --test
 
   unstable:
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     container: {image: "debian:12", options: --privileged}
     steps:
@@ -47,7 +59,7 @@ jobs:
   # What a release has for Linux and Windows. It only has Wireshark 4.6 if its tests have passed.
   files:
     needs: unstable
-    if: ${{ !cancelled() }}
+    if: ${{ !cancelled() && github.event_name == 'push' }}
     runs-on: ubuntu-24.04
     container: {image: "debian:12", options: --privileged}
     steps:
