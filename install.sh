@@ -35,7 +35,7 @@ Usage: ./install.sh [--no-plugin | --test | --package | --uninstall | --help]
 
   (no option)   build and install the plugin, its Wireshark profile and the command kraftshark, then diagnose an example
   --no-plugin   install only kraftshark, which needs no Wireshark. That also happens if no Wireshark 4.0 or newer is available
-  --test        run the tests, without valgrind and the sweeps; nothing is installed
+  --test        run the quick tests with the same build, which is made first if needed; it is not installed
   --package     build a Debian package for this machine's version of Wireshark; the package is not installed
   --uninstall   remove the plugin, the profile and the command
   --help        show this help
@@ -357,7 +357,7 @@ main() {
         choose_destination
         install_command
         ;;
-    --test) tools/test ;;
+    --test) tools/test --release ;;
     --package) packaging/package ;;
     --uninstall) uninstall ;;
     --help | -h) usage ;;

@@ -15,7 +15,7 @@ use kraft_report::{EVENTS_TAP, Tap};
 
 use super::report::tshark_report;
 use super::text::table_of;
-use crate::support::corpus::{all_captures, in_parallel, name};
+use crate::support::corpus::{all_captures, in_parallel, name, sample_if_quick};
 use crate::support::marks::{fields_without_marks, starts_with_mark};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{table, totals};
@@ -39,7 +39,7 @@ const OVERLAPPING: &str = "tcp-overlap.pcap";
 
 #[test]
 fn captures_have_their_golden_findings_and_tables() {
-    let captures: Vec<PathBuf> = all_captures()
+    let captures: Vec<PathBuf> = sample_if_quick(all_captures())
         .into_iter()
         .filter(|capture| name(capture) != OVERLAPPING)
         .collect();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{all_captures, in_parallel, name, sample};
+use crate::support::corpus::{all_captures, in_parallel, name, sample, sample_if_quick};
 use crate::support::produce;
 use crate::support::tshark::tshark;
 
@@ -33,7 +33,7 @@ fn frames(file: &str, filter: &str) -> Vec<u32> {
 
 #[test]
 fn the_proof_of_each_entry_has_its_number_and_severity_and_no_other_number_occurs() {
-    in_parallel(&sample(all_captures(), 0), |capture| {
+    in_parallel(&sample_if_quick(sample(all_captures(), 0)), |capture| {
         let file = tshark().readable_copy(capture);
         let report = super::report::read(&["-r", &file, "-z", "kraft,json"]);
         for (field, severity, entries) in [

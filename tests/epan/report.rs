@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::support::batches::batch_with_payload;
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{PerCapture, all_captures, in_parallel, sample};
+use crate::support::corpus::{PerCapture, all_captures, in_parallel, sample, sample_if_quick};
 use crate::support::floods::with_size_prefix;
 use crate::support::scenes::producers::three_producers;
 use crate::support::tshark::tshark;
@@ -25,7 +25,7 @@ const LISTS: [&str; 4] = ["problems", "warnings", "resolved", "notes"];
 
 #[test]
 fn the_report_has_the_keys_that_its_page_lists() {
-    in_parallel(&all_captures(), |capture| {
+    in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = report(capture);
         assert_eq!(keys(report), documented_keys("Keys"));
         assert_eq!(
@@ -66,7 +66,7 @@ fn the_report_has_the_keys_that_its_page_lists() {
 
 #[test]
 fn the_verdict_follows_from_the_lists() {
-    let verdicts = in_parallel(&all_captures(), |capture| {
+    let verdicts = in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = report(capture);
         let expected = match ["problems", "warnings", "not_read"].map(|part| list(&report[part]).is_empty()) {
             [false, ..] => "problems",
@@ -97,7 +97,7 @@ fn the_verdict_follows_from_the_lists() {
 
 #[test]
 fn entries_have_a_subject_a_count_and_a_certainty() {
-    in_parallel(&all_captures(), |capture| {
+    in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = report(capture);
         for entry in entries(report) {
             assert!(
@@ -192,7 +192,7 @@ fn tshark_narrows_a_report_like_the_command() {
 
 #[test]
 fn a_report_that_is_read_back_gives_the_same_json() {
-    in_parallel(&all_captures(), |capture| {
+    in_parallel(&sample_if_quick(all_captures()), |capture| {
         let mut again = Vec::new();
         tshark_report(capture)
             .write_json(&mut again)

@@ -9,7 +9,7 @@ use kraft_protocol::util::TimeDelta;
 use kraft_report::{EVENTS_TAP, Entry, Report, Style, Tap, Verdict};
 
 use super::report::tshark_report;
-use crate::support::corpus::{all_captures, in_parallel, name};
+use crate::support::corpus::{all_captures, in_parallel, name, sample_if_quick};
 use crate::support::reports::verbose;
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{table, totals};
@@ -25,7 +25,7 @@ const OLD_BROKER: &str = "captures/faults/problem-old-broker.pcap";
 
 #[test]
 fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
-    in_parallel(&all_captures(), |capture| {
+    in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = tshark_report(capture);
         let printed = &totals(capture).statistics;
         let expected = format!("\n{report}{}", table_of(&report, "events"));
@@ -39,7 +39,7 @@ fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
 
 #[test]
 fn only_a_healthy_report_begins_with_no_problems_detected() {
-    in_parallel(&all_captures(), |capture| {
+    in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = tshark_report(capture);
         let beginning: &str = match report.verdict {
             Verdict::Warnings if report.capture.messages == 0 => {
@@ -66,7 +66,7 @@ fn only_a_healthy_report_begins_with_no_problems_detected() {
 
 #[test]
 fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
-    in_parallel(&all_captures(), |capture| {
+    in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = tshark_report(capture);
         let text = verbose(&report);
         let timeline = text.split_once("\nTimeline").map_or("", |(_, timeline)| timeline);
@@ -114,7 +114,7 @@ fn the_timeline_keeps_a_rejection_but_not_its_reason() {
 
 #[test]
 fn the_text_fits_the_width_of_the_screen_and_the_verdict_stays_on_it() {
-    in_parallel(&all_captures(), |capture| {
+    in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = tshark_report(capture);
         let text = text_of(&report, SCREEN);
         let is_unbreakable = |line: &str| line.trim_start().starts_with("Filter") || !line.trim().contains(' ');
@@ -268,7 +268,7 @@ fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
 
 #[test]
 fn tables_from_json_have_the_cells_of_those_of_tshark() {
-    in_parallel(&all_captures(), |capture| {
+    in_parallel(&sample_if_quick(all_captures()), |capture| {
         let report = tshark_report(capture);
         for (table_name, title) in (0..EVENTS_TAP).map(|number| Tap::new(number).names()) {
             let from_tshark = table(&totals(capture).statistics, title);

@@ -1,6 +1,7 @@
 //! Tests the published files: Wireshark rejects a plugin for another version with a clear message, and the package names the authors
 //! of all libraries in it.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -56,30 +57,48 @@ fn the_plugin_imports_no_function_of_the_gui() {
 #[test]
 fn the_package_names_the_authors_of_all_libraries() {
     let copyright = read("packaging/debian/copyright");
-    let tree = Command::new(env!("CARGO"))
-        .args([
-            "tree",
-            "--frozen",
-            "--edges=normal",
-            "--depth=1",
-            "--prefix=none",
-            "--no-dedupe",
-        ])
-        .output()
-        .expect("cargo should start");
-    let (packages, _) = stdout_and_stderr(tree, &["cargo", "tree"]);
-    // Our own crates are listed with their paths.
-    let libraries = packages
-        .lines()
-        .filter(|line| !line.contains(env!("CARGO_MANIFEST_DIR")));
-    let names: Vec<&str> = libraries.filter_map(|line| line.split_whitespace().next()).collect();
-    assert!(names.contains(&"pcap-file") && names.contains(&"clap"), "{packages}");
+    let libraries = libraries(&["--edges=normal", "--depth=1"]);
+    let names: Vec<&str> = libraries.iter().filter_map(|line| line.split(' ').next()).collect();
+    assert!(names.contains(&"zstd") && names.contains(&"clap"), "{names:?}");
     for name in names {
         assert!(
             copyright.lines().any(|line| line == format!("Files: {name}")),
             "packaging/debian/copyright lacks {name}"
         );
     }
+}
+
+/// Otherwise, `./install.sh --test` builds the plugin and the command again, and tests other files than the installed ones.
+#[test]
+fn the_dev_dependencies_change_no_feature_of_a_library() {
+    let installed = libraries(&["--edges=normal,build"]);
+    let tested = libraries(&["--edges=normal,build,dev"]);
+    assert!(tested.len() > installed.len());
+    let changed: Vec<_> = installed.difference(&tested).collect();
+    assert!(
+        changed.is_empty(),
+        "enable the tests' features of these in Cargo.toml: {changed:#?}"
+    );
+}
+
+/// The libraries that `cargo tree` lists with these options, each with its version and its features.
+fn libraries(options: &[&str]) -> BTreeSet<String> {
+    let tree = Command::new(env!("CARGO"))
+        .args([
+            "tree",
+            "--locked",
+            "--no-dedupe",
+            "--color=never",
+            "--prefix=none",
+            "--format={p} {f}",
+        ])
+        .args(options)
+        .output()
+        .expect("cargo should start");
+    let (packages, _) = stdout_and_stderr(tree, options);
+    // Our own crates have their paths.
+    let is_library = |line: &&str| !line.is_empty() && !line.contains(env!("CARGO_MANIFEST_DIR"));
+    packages.lines().filter(is_library).map(str::to_owned).collect()
 }
 
 /// Returns the plugin, patched as if it had been compiled for another Wireshark version.

@@ -119,6 +119,16 @@ pub fn sample<T>(inputs: Vec<T>, first: usize) -> Vec<T> {
     inputs.into_iter().skip(first % step).step_by(step).collect()
 }
 
+/// All inputs of a long sweep, or a [`sample`] with `KRAFT_SWEEP=quick`, which `./install.sh --test` sets. Tests with the
+/// same inputs get the same sample, so they still share their runs of tshark.
+#[cfg(feature = "plugin")]
+pub fn sample_if_quick<T>(inputs: Vec<T>) -> Vec<T> {
+    match env::var("KRAFT_SWEEP").as_deref() {
+        Ok("quick") => sample(inputs, 0),
+        _ => inputs,
+    }
+}
+
 /// Runs `work` on all captures, using all processors, and returns the results in no particular order. If it panics for
 /// one capture, the others are still tested.
 pub fn in_parallel<R: Send>(captures: &[PathBuf], work: impl Fn(&Path) -> R + Sync) -> Vec<R> {
