@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 
 use captured::{as_pdu, first_pass};
 use kraft::Reader;
+use kraft_analysis::Pass;
 use kraft_fuzz::{batches, codecs, connection, pdu, random};
-use serde_json::{Value as Json, json};
-use kraft_analysis::{Pass};
 use kraft_protocol::bytes::{FieldId, FieldValue, Tape, TapeEvent};
-use kraft_protocol::decode::records::{SET_VALUE};
+use kraft_protocol::decode::records::SET_VALUE;
 use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS};
 use kraft_protocol::schema::{self, COORDINATOR_RECORDS, FieldType};
-use kraft_protocol::util::{Direction};
+use kraft_protocol::util::Direction;
+use serde_json::{Value as Json, json};
 
 #[path = "../../tests/support/captured.rs"]
 #[allow(dead_code, reason = "the tests use more of this module")]

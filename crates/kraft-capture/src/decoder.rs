@@ -26,6 +26,7 @@ const MIN_TREE_BUDGET: usize = 24 << 20;
 /// without its request, use a [`Decoder`].
 ///
 /// ```
+/// # use kraft_capture as kraft;
 /// let request = b"\0\0\0\x0d\0\x12\0\0\0\0\0\x07\0\x03app";
 /// let decoded = kraft::decode(request);
 /// assert!(decoded.is_valid(), "{decoded}");
@@ -39,6 +40,7 @@ pub fn decode(bytes: &[u8]) -> Decoded {
 /// Decodes bytes as [`decode()`] does, with less guessing.
 ///
 /// ```
+/// # use kraft_capture as kraft;
 /// let decoder = kraft::Decoder::new().size_prefix(true).response_to("Heartbeat", 0)?;
 /// let decoded = decoder.decode(b"\0\0\0\x06\0\0\0\x07\0\x1b");
 /// assert_eq!(decoded.messages[0]["ErrorCode"], "REBALANCE_IN_PROGRESS");

@@ -71,6 +71,7 @@ pub fn baseline(path: impl AsRef<Path>) -> io::Result<Baseline> {
 /// A builder for reading several captures as one, or for reading with other than the default settings.
 ///
 /// ```
+/// # use kraft_capture as kraft;
 /// # std::env::set_current_dir("../..")?;
 /// let reader = kraft::Reader::new().file("captures/healthy/v4-kafka-3.9.pcap").port(19092);
 /// assert_eq!(reader.report()?.capture.brokers, 2);
@@ -197,6 +198,7 @@ impl<'a> Reader<'a> {
     /// A key or value that has a schema id, but cannot be decoded, counts as [not read](Records#panics).
     ///
     /// ```
+    /// # use kraft_capture as kraft;
     /// # std::env::set_current_dir("../..")?;
     /// let reader = kraft::Reader::new().file("captures/records/avro.pcap");
     /// let order = reader.schemas("captures/records/avro.schemas").records()?.next().expect("a record");

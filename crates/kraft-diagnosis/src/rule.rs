@@ -93,15 +93,15 @@ pub struct Rule {
     pub(crate) certainty: Certainty,
     /// Whether the list of events has the findings.
     pub is_event: bool,
-    /// See `Rule::repeats_error`.
+    /// Whether the texts only repeat the error of a response.
     pub repeats_error: bool,
-    /// See `Rule::of_log`.
+    /// Whether the findings are about a record of the metadata log, and not about the node that reads it.
     pub is_about_log: bool,
-    /// See `Rule::if_peer_reacts`.
+    /// Whether a violation is a problem only if the peer reacts to it.
     pub needs_reaction: bool,
     /// The name of a rule that describes the same fault better.
     pub restated: Option<&'static str>,
-    /// See `Rule::pattern`.
+    /// Whether the proof needs several exchanges in a row, because no single message shows the symptom.
     pub is_pattern: bool,
     pub(super) is_state: bool,
     pub(super) can_end: bool,

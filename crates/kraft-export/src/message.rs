@@ -29,6 +29,7 @@ use kraft_state::net::PduKind;
 /// Names and values are those of `tshark -T fields -e NAME`. `docs/fields.md` lists them.
 ///
 /// ```
+/// # use kraft_export as kraft;
 /// # fn check(registration: kraft::Message) {
 /// assert!(registration.is_request_of("BrokerRegistration"));
 /// assert_eq!(registration["kraft.broker_id"], 1);
@@ -207,6 +208,7 @@ impl Message {
     /// The body as nested values, with the names of Kafka's message definitions.
     ///
     /// ```
+    /// # use kraft_capture as kraft;
     /// # std::env::set_current_dir("../..")?;
     /// let request = kraft::messages("captures/healthy/v4-kafka-4.4.pcap")?
     ///     .find(|message| message.is_request_of("BrokerRegistration"))

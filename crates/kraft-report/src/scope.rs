@@ -22,6 +22,7 @@ const MAX_SUGGESTIONS: usize = 5;
 /// its topics, and the reverse. What is about brokers and controllers always stays, because all clients depend on them.
 ///
 /// ```
+/// # mod kraft { pub use {kraft_capture::Reader, kraft_report::Narrowing}; }
 /// # std::env::set_current_dir("../..")?;
 /// let mut narrowing = kraft::Narrowing::default();
 /// narrowing.topics.push("orders".into());

@@ -65,6 +65,7 @@ const VERSION_DEPENDENT_APIS: [i16; 2] = [ADD_PARTITIONS_TO_TXN_REQUEST.key, ADD
 /// like `kraftshark baseline`, to compare them with a committed file.
 ///
 /// ```
+/// # use kraft_capture as kraft;
 /// # std::env::set_current_dir("../..")?;
 /// let baseline = kraft::baseline("captures/records/shop.pcap")?;
 /// assert!(baseline.lines.iter().any(|line| line.ends_with(": produces orders")), "{baseline}");

@@ -15,6 +15,7 @@ use crate::escape::write_json_line;
 /// A record that a client has sent to a broker, or has received from one.
 ///
 /// ```
+/// # mod kraft { pub use {kraft_capture::records, kraft_export::RecordDirection}; }
 /// # std::env::set_current_dir("../..")?;
 /// use kraft::RecordDirection;
 ///

@@ -286,8 +286,8 @@ impl MessageSpec {
     /// The `ord` of the field at `path` (`"Listeners.Listener.Port"`), at compile time. The build fails if the path
     /// does not exist.
     ///
-    /// ```compile_fail
-    /// use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+    /// ```compile_fail,E0080
+    /// use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
     /// const NO_SUCH_FIELD: u16 = REQUEST.ord("BrokerName");
     /// ```
     pub const fn ord(&self, path: &str) -> u16 {

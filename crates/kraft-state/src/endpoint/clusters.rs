@@ -1,6 +1,6 @@
 //! The clusters as clients see them: the cluster of each server and connection, and the facts about a cluster as a whole.
 //!
-//! Only the ids that servers give or accept count here. `state::cluster` has those that nodes claim, which may be wrong.
+//! Only the ids that servers give or accept count here. [`crate::cluster`] has those that nodes claim, which may be wrong.
 
 use kraft_protocol::bytes::StructView;
 use kraft_protocol::schema::messages::{
