@@ -146,7 +146,7 @@ pub(crate) fn run(
     again: Vec<CaptureSource>,
     target: &ExtractTarget,
     on_progress: &mut ProgressHandler,
-    out: impl Write,
+    out: &mut dyn Write,
 ) -> io::Result<Extract> {
     let first_pass = pipeline.run(|progress, _| on_progress(progress.as_pass(0)));
     require_unbroken(first_pass)?;

@@ -320,7 +320,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Fails in the same cases as [`report`], if a capture is a stream, if the target matches
     /// nothing, and if `out` fails.
-    pub fn extract(mut self, target: &ExtractTarget, out: impl Write) -> io::Result<Extract> {
+    pub fn extract(mut self, target: &ExtractTarget, mut out: impl Write) -> io::Result<Extract> {
         let again = self
             .sources
             .iter()
@@ -328,7 +328,7 @@ impl<'a> Reader<'a> {
             .collect::<io::Result<_>>()?;
         let mut on_progress = self.take_progress_handler();
         let pipeline = self.observe(ExtractPlanner::default())?;
-        extract::run(pipeline, again, target, &mut on_progress, out)
+        extract::run(pipeline, again, target, &mut on_progress, &mut out)
     }
 
     /// Iterates over the records in all captures.

@@ -14,9 +14,9 @@ const MAX_PENDING: usize = 64 << 10;
 ///
 /// # Errors
 /// If `out` or `serialize` fails.
-pub(crate) fn write_json_line<W: Write>(
-    out: W,
-    serialize: impl FnOnce(&mut Serializer<&mut EscapingWriter<W>>) -> serde_json::Result<()>,
+pub(crate) fn write_json_line(
+    out: &mut dyn Write,
+    serialize: impl FnOnce(&mut Serializer<&mut EscapingWriter>) -> serde_json::Result<()>,
 ) -> io::Result<()> {
     let mut writer = EscapingWriter {
         out,
@@ -39,15 +39,16 @@ pub(crate) fn write_pretty_json(value: &impl Serialize, out: &mut impl Write) ->
 /// Escapes the output of a JSON serializer, which writes whole characters, and those in question only inside strings.
 ///
 /// The output is collected first: a payload that is itself JSON arrives in fragments of a few bytes, and one test of a whole
-/// line is much cheaper than a test of each.
-pub(crate) struct EscapingWriter<W> {
-    out: W,
+/// line is much cheaper than a test of each. So `out` is rarely called, and can be a trait object: the serializers are then
+/// compiled once, instead of in both the plugin and the command.
+pub(crate) struct EscapingWriter<'w> {
+    out: &'w mut dyn Write,
     pending: Vec<u8>,
 }
 
-impl<W: Write> EscapingWriter<W> {
+impl EscapingWriter<'_> {
     fn write_pending(&mut self) -> io::Result<()> {
-        write_escaped(&self.pending, &mut self.out)?;
+        write_escaped(&self.pending, self.out)?;
         self.pending.clear();
         Ok(())
     }
@@ -55,11 +56,11 @@ impl<W: Write> EscapingWriter<W> {
     #[cold]
     fn write_unbuffered(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.write_pending()?;
-        write_escaped(bytes, &mut self.out)
+        write_escaped(bytes, self.out)
     }
 }
 
-impl<W: Write> Write for EscapingWriter<W> {
+impl Write for EscapingWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.write_all(bytes)?;
         Ok(bytes.len())
@@ -80,7 +81,7 @@ impl<W: Write> Write for EscapingWriter<W> {
     }
 }
 
-fn write_escaped(json: &[u8], out: &mut impl Write) -> io::Result<()> {
+fn write_escaped(json: &[u8], out: &mut dyn Write) -> io::Result<()> {
     let text = std::str::from_utf8(json).map_err(io::Error::other)?;
     if is_safe_to_print(text) {
         return out.write_all(json);

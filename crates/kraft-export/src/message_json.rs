@@ -225,7 +225,7 @@ struct FaultJson {
 }
 
 impl MessageLine<'_> {
-    fn write(&self, out: &mut impl Write) -> io::Result<()> {
+    fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         write_json_line(out, |serializer| self.serialize(serializer))
     }
 

@@ -336,6 +336,8 @@ impl Report {
     ///
     /// # Errors
     /// Fails if the JSON is not a report, or has another format version.
+    // Neither the plugin nor the command calls this. With `inline`, its large parser is only compiled for callers.
+    #[inline]
     pub fn from_json(json: &[u8]) -> io::Result<Report> {
         #[derive(serde::Deserialize)]
         struct FormatProbe {

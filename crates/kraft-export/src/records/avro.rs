@@ -47,9 +47,9 @@ impl AvroExport {
 
     /// Writes the line that a record would have after [`add_decoded`](Self::add_decoded) and [`Record::decode_json`], without
     /// building the trees of Avro.
-    pub(super) fn write_json(&mut self, record: &Record, out: &mut impl io::Write) -> io::Result<()> {
+    pub(super) fn write_json(&mut self, record: &Record, mut out: &mut dyn io::Write) -> io::Result<()> {
         if !may_be_avro(record) {
-            return record.write_json(out);
+            return record.write_json(&mut out);
         }
         write_json_line(out, |serializer| self.serialize(record, serializer))
     }

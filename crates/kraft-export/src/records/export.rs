@@ -121,14 +121,14 @@ impl RecordExport {
     ///
     /// # Errors
     /// If `out` cannot be written.
-    pub fn write_records(&mut self, out: &mut impl io::Write) -> io::Result<u64> {
+    pub fn write_records(&mut self, mut out: &mut dyn io::Write) -> io::Result<u64> {
         let mut count = 0;
         while let Some(mut record) = self.queue.pop(&mut self.unread) {
             match &mut self.avro {
                 Some(avro) => avro.write_json(&record, out)?,
                 None => {
                     record.decode_json();
-                    record.write_json(out)?;
+                    record.write_json(&mut out)?;
                 }
             }
             count += 1;
