@@ -1,6 +1,10 @@
 //! Helpers that the tests share.
 
 pub mod accidents;
+#[cfg_attr(
+    not(feature = "plugin"),
+    allow(dead_code, reason = "the tests of the plugin use more of this module")
+)]
 pub mod avro;
 pub mod batches;
 pub mod bombs;
