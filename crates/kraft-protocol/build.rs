@@ -1,4 +1,4 @@
-//! Generates the tables of messages, filters and APIs from the message definitions. `src/schema/mod.rs` includes them.
+//! Generates code from the message definitions: the tables of `src/schema/mod.rs`, and the types of `src/views.rs`.
 
 mod codegen;
 
@@ -6,9 +6,11 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 fn main() {
-    let tables = codegen::tables(&read("src/schema/around.json"), &read("src/schema/messages.json"));
-    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("tables.rs");
-    fs::write(out, tables).expect("OUT_DIR can be written");
+    let files = codegen::files(&read("src/schema/around.json"), &read("src/schema/messages.json"));
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
+    for (name, code) in files {
+        fs::write(out.join(name), code).expect("OUT_DIR can be written");
+    }
 }
 
 fn read(file: &str) -> String {

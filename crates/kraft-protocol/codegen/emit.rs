@@ -9,9 +9,9 @@ use super::{descriptions, naming, overlay};
 /// A list of overlay rules, see [`overlay::rule_matches`].
 type Rules = &'static [&'static str];
 
-/// Generates the tables. Messages are numbered in this order: framing structures and headers, requests and responses by
+/// Sorts the messages into the order of their ids: framing structures and headers, requests and responses by
 /// API key, metadata records by number, other structures, coordinator records by topic and number.
-pub fn tables(mut messages: Vec<MessageDef>) -> String {
+pub fn sort(messages: &mut [MessageDef]) {
     messages.sort_by_key(|message| {
         let is_second = matches!(message.kind.as_str(), "response" | "coordinator-value");
         (
@@ -21,14 +21,18 @@ pub fn tables(mut messages: Vec<MessageDef>) -> String {
             is_second,
         )
     });
-    naming::check_for_conflicts(&messages);
+}
+
+/// Generates the tables. The index of a message is its id.
+pub fn tables(messages: &[MessageDef]) -> String {
+    naming::check_for_conflicts(messages);
 
     let mut emitter = Emitter::default();
     for (id, message) in messages.iter().enumerate() {
         emitter.emit_message(id, message);
     }
     emitter.check_all_rules_used();
-    emitter.finish(&messages)
+    emitter.finish(messages)
 }
 
 fn rank(message: &MessageDef) -> u8 {

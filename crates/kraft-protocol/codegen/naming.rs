@@ -161,7 +161,7 @@ pub fn element_name(array: &FieldDef) -> String {
 }
 
 /// The singular of a name, if it has a plural form.
-fn singular(name: &str) -> Option<String> {
+pub fn singular(name: &str) -> Option<String> {
     for (plural, one) in [("Indexes", "Index"), ("ies", "y"), ("sses", "ss")] {
         if let Some(stem) = name.strip_suffix(plural) {
             return Some(format!("{stem}{one}"));

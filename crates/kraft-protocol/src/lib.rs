@@ -11,6 +11,7 @@
 //! use kraft_protocol::decode::{DecodeContext, decode_header_and_body, decode_size_prefix};
 //! use kraft_protocol::summary::{SummaryContext, write_message_summary};
 //! use kraft_protocol::util::{Direction, NameTable};
+//! use kraft_protocol::views::{BrokerRegistrationRequest, View};
 //!
 //! let parts: [&[u8]; 7] = [
 //!     &[0, 0, 0, 40],                      // size prefix
@@ -33,19 +34,20 @@
 //! assert_eq!(tape.faults().count(), 0);
 //!
 //! // Fields have the names of Kafka's message definitions.
-//! let request = StructView::new(tape.body(), &pdu, message.id);
-//! assert_eq!(request.int(message.ord("BrokerId")), Some(7));
+//! let view = StructView::new(tape.body(), &pdu, message.id);
+//! let request: BrokerRegistrationRequest = view.cast().expect("API key 62");
+//! assert_eq!(request.broker_id(), Some(7));
 //!
 //! let mut info = message.name().to_owned();
 //! let context = SummaryContext { names: &NameTable::default(), sent: None };
-//! write_message_summary(message, &request, &context, &mut info);
+//! write_message_summary(message, &view, &context, &mut info);
 //! assert_eq!(info, "BrokerRegistrationRequest, broker 7, cluster prod");
 //! ```
 //!
 //! # Invariants
 //!
-//! - **Imports go one way**: [`util`], [`bytes`], [`schema`], [`decode`], and then the two views. Each module uses only
-//!   those before it.
+//! - **Imports go one way**: [`util`], [`bytes`], [`views`], [`schema`], [`decode`], and then the summary and the
+//!   object tree. Each module uses only those before it.
 //! - **Work is bounded by the bytes read.** The batches of a message share one [budget](bytes::WorkBudget), which depends
 //!   only on the size of the message.
 
@@ -57,3 +59,4 @@ pub mod object_tree;
 pub mod schema;
 pub mod summary;
 pub mod util;
+pub mod views;

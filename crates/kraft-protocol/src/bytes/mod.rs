@@ -12,8 +12,10 @@ pub use expert::{ExpertGroup, ExpertInfo, Severity};
 pub use fault::{BatchDefect, BatchPart, FAULT_EXPERT_INFOS, Fault, RecordMismatch, StopReason};
 pub use reader::ByteReader;
 pub use tape::{
-    BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, ByteRange, DecodeStop, FieldId, FieldIndex, FieldValue, FoundValue,
-    LocatedFault, MAX_EVENT_LIMIT, StructView, Tape, TapeEvent, contains_hidden, is_sound, node_events, payload,
+    BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, ByteRange, BytesField, DecodeStop, FieldId, FieldIndex, FieldValue,
+    FoundValue, LocatedFault, MAX_EVENT_LIMIT, StructView, Tape, TapeEvent, contains_hidden, is_sound, node_events,
+    payload,
 };
 
 pub(crate) use reader::{HasReader, zigzag_decode};
+pub(crate) use tape::ArrayElements;

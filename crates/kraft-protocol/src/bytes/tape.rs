@@ -573,8 +573,8 @@ impl Tape {
 }
 
 /// Read access to the values of a message or struct on a tape. Fields are addressed by their ordinal
-/// ([`FieldId::ord`]).
-#[derive(Clone, Copy, Debug)]
+/// ([`FieldId::ord`]), which is for code that handles any message. To read a known field, use [`crate::views`].
+#[derive(Clone, Copy, Debug, Default)]
 pub struct StructView<'a> {
     events: &'a [TapeEvent],
     pdu: &'a [u8],
@@ -634,28 +634,32 @@ impl Iterator for DirectFields<'_> {
     }
 }
 
-/// The elements of an array, each as a slice of events.
-#[derive(Clone, Debug)]
-struct ArrayElements<'a>(&'a [TapeEvent]);
+/// The elements of an array. The view covers the remaining ones.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ArrayElements<'a>(StructView<'a>);
 
 impl<'a> Iterator for ArrayElements<'a> {
-    type Item = &'a [TapeEvent];
+    type Item = StructView<'a>;
 
-    fn next(&mut self) -> Option<&'a [TapeEvent]> {
+    #[inline]
+    fn next(&mut self) -> Option<StructView<'a>> {
         loop {
-            let event_count = match *self.0.first()? {
+            let event_count = match *self.0.events.first()? {
                 TapeEvent::Open { events, .. } => events as usize,
                 _ => 1,
             };
-            let (element, rest) = self.0.split_at_checked(event_count)?;
-            self.0 = rest;
+            let (element, rest) = self.0.events.split_at_checked(event_count)?;
+            self.0.events = rest;
 
             let is_element = !matches!(
                 element,
                 [TapeEvent::Close | TapeEvent::Fault { .. } | TapeEvent::Buffer { .. }]
             );
             if is_element {
-                return Some(element);
+                return Some(StructView {
+                    events: element,
+                    ..self.0
+                });
             }
         }
     }
@@ -767,6 +771,25 @@ impl<'a> StructView<'a> {
         }
     }
 
+    /// The id of the message that the view belongs to.
+    #[inline]
+    pub fn message(&self) -> u16 {
+        self.message
+    }
+
+    /// The id of the message or struct.
+    #[inline]
+    pub fn id(&self) -> FieldId {
+        match self.events.first() {
+            Some(TapeEvent::Open { field, .. }) if field.message == self.message => *field,
+            // Decoding has stopped before the message.
+            _ => FieldId {
+                message: self.message,
+                ord: 0,
+            },
+        }
+    }
+
     /// The events that the view covers.
     pub fn events(&self) -> &'a [TapeEvent] {
         self.events
@@ -809,10 +832,27 @@ impl<'a> StructView<'a> {
         }
     }
 
-    /// The elements of the array `ord`, each as a slice of events.
-    fn elements(&self, ord: u16) -> ArrayElements<'a> {
-        let array = self.events_from(ord).map(node_events).unwrap_or_default();
-        ArrayElements(array.get(1..).unwrap_or_default())
+    /// The value of a view that covers a single leaf.
+    #[inline]
+    pub(crate) fn as_value(&self) -> Option<FoundValue<'a>> {
+        self.value_of(self.events.first()?)
+    }
+
+    /// A view of the field `ord`, whatever its type is, or `None` if it is absent.
+    #[inline]
+    pub(crate) fn child(&self, ord: u16) -> Option<StructView<'a>> {
+        Some(StructView {
+            events: node_events(self.events_from(ord)?),
+            index: None,
+            ..*self
+        })
+    }
+
+    /// The elements of a view that covers an array.
+    #[inline]
+    pub(crate) fn elements(self) -> ArrayElements<'a> {
+        let events = self.events.get(1..).unwrap_or_default();
+        ArrayElements(StructView { events, ..self })
     }
 
     /// All values in the array `ord`, including those in its structs, in wire order. Each has its `ord`.
@@ -828,28 +868,18 @@ impl<'a> StructView<'a> {
 
     /// The elements of the array `ord`, if they are plain values.
     pub fn values(&self, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + Clone + use<'a> {
-        let view = *self;
-        self.elements(ord)
-            .filter_map(move |element| view.value_of(element.first()?))
+        self.structs(ord).filter_map(|element| element.as_value())
     }
 
     /// The elements of the array `ord`, if they are structs.
     pub fn structs(&self, ord: u16) -> impl Iterator<Item = StructView<'a>> + Clone + use<'a> {
-        let view = StructView { index: None, ..*self };
-        self.elements(ord).map(move |events| StructView { events, ..view })
+        self.child(ord).unwrap_or_default().elements()
     }
 
     /// A view of the struct `ord`, or `None` if it is null or absent.
     pub fn nested_struct(&self, ord: u16) -> Option<StructView<'a>> {
-        let events = node_events(self.events_from(ord)?);
-        match events.first()? {
-            TapeEvent::Open { .. } => Some(StructView {
-                events,
-                index: None,
-                ..*self
-            }),
-            _ => None,
-        }
+        self.child(ord)
+            .filter(|child| matches!(child.events, [TapeEvent::Open { .. }, ..]))
     }
 
     /// The direct arrays in wire order: the `ord` and the declared number of elements.
