@@ -39,7 +39,7 @@ or run ./install.sh. (kraftshark alone does not need it: cargo build --no-defaul
     const VARIABLES: &str = "WIRESHARK_VERSION_(MAJOR|MINOR)|ITEM_LABEL_LENGTH|BASE_SHOW_UTF_8_PRINTABLE|COL_(PROTOCOL|INFO)\
         |PI_(MALFORMED|PROTOCOL|UNDECODED|REQUEST_CODE|RESPONSE_CODE|SEQUENCE|CHAT|NOTE|WARN|ERROR)|proto_kraft\
         |MN_(INCREASE|SET|SET_FLAGS)|TAP_PACKET_(DONT_REDRAW|REDRAW)|KRAFT_(KAFKA|TLS|OTHER|RECORDS|MESSAGES|BASELINE)";
-    const TYPES: &str = "hf_register_info|ei_register_info|value_string|e_guid_t|nstime_t|ft_framenum_type_t|ftenum|field_display_e\
+    const TYPES: &str = "hf_register_info|ei_register_info|value_string|e_guid_t|nstime_t|ft_framenum_type|ftenum|field_display_e\
         |srt_data_t|kraft_.*";
 
     /// Types that Rust only uses as pointers. Their layout depends on the Wireshark version, so it is hidden.

@@ -6,14 +6,15 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 fn main() {
-    let files = codegen::files(&read("src/schema/around.json"), &read("src/schema/messages.json"));
+    let files = codegen::files(read);
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
     for (name, code) in files {
         fs::write(out.join(name), code).expect("OUT_DIR can be written");
     }
 }
 
-fn read(file: &str) -> String {
+fn read(name: &str) -> String {
+    let file = format!("src/schema/{name}");
     println!("cargo:rerun-if-changed={file}");
-    fs::read_to_string(file).unwrap_or_else(|error| panic!("{file}: {error}"))
+    fs::read_to_string(&file).unwrap_or_else(|error| panic!("{file}: {error}"))
 }

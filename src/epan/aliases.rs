@@ -7,15 +7,12 @@ use std::ffi::{CStr, c_int};
 use std::ptr;
 use std::sync::{LazyLock, Mutex};
 
+use kraft_protocol::bytes::FieldNode;
 use kraft_protocol::schema::subject::subject_of;
-use kraft_protocol::schema::{FieldSpec, FieldSubject, generated};
-use kraft_protocol::util::Direction;
-use kraft_protocol::util::Direction::{Request, Response};
+use kraft_protocol::schema::{FieldSubject, FieldType, FilterId};
 use smallvec::SmallVec;
 
-use self::AliasSource::{
-    AnyPdu, Counterpart, Field, Message, RecordField, ResponseApiKey, ResponseApiVersion, Subject, Suffix,
-};
+use self::AliasSource::{AnyPdu, Field, Generated, RecordField, Subject, Suffix};
 use super::panics::catch_panic;
 use super::registry::HeaderField;
 use super::{demand, sys};
@@ -33,43 +30,27 @@ pub(super) enum AliasSource {
     RecordField(&'static str),
     /// The bytes of each PDU.
     AnyPdu,
-    /// The presence of a message in this direction.
-    Message(Direction),
-    /// The presence of a message that is malformed outside its records.
-    Malformed,
-    /// In a message in this direction, the frame of its request or response.
-    Counterpart(Direction),
-    /// In a response, the API key of its request.
-    ResponseApiKey,
-    /// In a response, the API version of its request.
-    ResponseApiVersion,
+    /// The generated field with this filter name.
+    Generated(&'static str),
 }
 
 /// Filter names, each with the origins of its values.
 type AliasTable = [(&'static str, &'static [AliasSource])];
-
-/// The last two are also the names of a few decoded fields, so without an alias they would be valid and find little.
-const GUESSED_NAMES: &AliasTable = &[
-    (generated::MALFORMED, &[AliasSource::Malformed]),
-    (generated::REQUEST, &[Message(Request)]),
-    (generated::RESPONSE, &[Message(Response)]),
-    (generated::TOPIC_ALIAS, &[Subject(FieldSubject::Topic)]),
-];
 
 /// The everyday names of `packet-kafka.c`. `docs/built-in.md` lists them.
 const BUILTIN_NAMES: &AliasTable = &[
     ("kafka", &[AnyPdu]),
     ("kafka.len", &[Field("kraft.length")]),
     ("kafka.correlation_id", &[Field("kraft.correlation_id")]),
-    ("kafka.api_key", &[Field("kraft.api_key"), ResponseApiKey]),
+    ("kafka.api_key", &[Field("kraft.api_key"), Generated("kraft.api_key")]),
     ("kafka.request_key", &[Field("kraft.api_key")]),
-    ("kafka.response_key", &[ResponseApiKey]),
+    ("kafka.response_key", &[Generated("kraft.api_key")]),
     ("kafka.api_version", &[Field("kraft.api_version")]),
     ("kafka.request.version", &[Field("kraft.api_version")]),
-    ("kafka.response.version", &[ResponseApiVersion]),
+    ("kafka.response.version", &[Generated("kraft.api_version")]),
     ("kafka.client_id", &[Field("kraft.client_id")]),
-    ("kafka.request_frame", &[Counterpart(Response)]),
-    ("kafka.response_frame", &[Counterpart(Request)]),
+    ("kafka.request_frame", &[Generated("kraft.response_to")]),
+    ("kafka.response_frame", &[Generated("kraft.response_in")]),
     ("kafka.error", &[Subject(FieldSubject::Error)]),
     ("kafka.topic_name", &[Subject(FieldSubject::Topic)]),
     ("kafka.partition_id", &[Subject(FieldSubject::Partition)]),
@@ -189,7 +170,6 @@ unsafe impl Send for Alias {}
 unsafe impl Sync for Alias {}
 
 // They are first used in a dissection, when all fields are registered.
-static GUESSED: LazyLock<Vec<Alias>> = LazyLock::new(|| look_up(GUESSED_NAMES));
 static BUILTIN: LazyLock<Vec<Alias>> = LazyLock::new(|| look_up(BUILTIN_NAMES));
 
 fn look_up(table: &AliasTable) -> Vec<Alias> {
@@ -202,8 +182,11 @@ fn look_up(table: &AliasTable) -> Vec<Alias> {
 
 impl Alias {
     /// Whether the alias repeats the values of a field.
-    pub(super) fn repeats(&self, field: &FieldSpec, is_in_records: bool) -> bool {
+    pub(super) fn repeats(&self, node: &FieldNode, is_in_records: bool) -> bool {
+        let field = node.spec();
         self.sources.iter().any(|source| match (*source, is_in_records) {
+            // A decoded value may be the wrapper of compressed messages.
+            (RecordField(_), true) if node.value.is_none() && matches!(field.kind, FieldType::Bytes) => false,
             (Field(name), false) | (RecordField(name), true) => field.filter_name() == Some(name),
             (Suffix(suffix), false) => field.filter_name().is_some_and(|name| name.ends_with(suffix)),
             (Subject(subject), false) => subject_of(field) == Some(subject),
@@ -211,10 +194,11 @@ impl Alias {
         })
     }
 
-    /// Whether the alias repeats any field, so that the message has to be searched for it.
-    pub(super) fn has_fields(&self) -> bool {
-        let is_field = |source: &AliasSource| matches!(source, Field(_) | RecordField(_) | Suffix(_) | Subject(_));
-        self.sources.iter().any(is_field)
+    /// Whether the alias repeats the values of a generated field.
+    pub(super) fn repeats_generated(&self, filter: FilterId) -> bool {
+        self.sources
+            .iter()
+            .any(|source| matches!(source, Generated(name) if *name == filter.name()))
     }
 
     /// Whether records have to be decoded for the alias.
@@ -230,8 +214,7 @@ pub(super) fn referenced_aliases(packet: &sys::kraft_pdu) -> SmallVec<[&'static 
     } else {
         &[]
     };
-    let all = GUESSED.iter().chain(builtin);
-    all.filter(|alias| alias.hf.is_referenced()).collect()
+    builtin.iter().filter(|alias| alias.hf.is_referenced()).collect()
 }
 
 /// Warns once of each referenced field of the built-in dissector that has no alias. `protocol` is epan's id of that
@@ -285,7 +268,7 @@ mod tests {
     #[test]
     fn each_source_is_a_filter_of_the_schema() {
         for source in BUILTIN_NAMES.iter().flat_map(|(_, sources)| *sources) {
-            if let Field(name) | RecordField(name) | Suffix(name) = source {
+            if let Field(name) | RecordField(name) | Suffix(name) | Generated(name) = source {
                 assert!(FILTER_NAMES.iter().any(|filter| filter.ends_with(name)), "{name}");
             }
         }

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use etherparse::TcpSlice;
 use kraft_analysis::{Pass, Pdu};
 use kraft_protocol::decode::RecordsWanted;
+use kraft_protocol::schema::FilterValue;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
 use kraft_state::net::{IpHeader, Route, Segment, SeqRange, Side, TcpHeader};
 
@@ -49,13 +50,16 @@ impl sys::kraft_pdu {
         Pass::Again(first_of_frame.map(|first| PduId(first + self.ordinal)))
     }
 
-    /// The value of a link to a frame of the file. Returns `None` if a read filter has dropped the frame.
-    pub(super) fn link_to(&self, frame: u32, frames: &FrameNumbers) -> Option<u32> {
-        let shown = frames.shown(frame);
+    /// Gives a link the number that Wireshark shows for its frame. Returns `None` if a read filter has dropped the frame.
+    pub(super) fn renumber<'v>(&self, value: FilterValue<'v>, frames: &FrameNumbers) -> Option<FilterValue<'v>> {
+        let FilterValue::Frame(frame) = value else {
+            return Some(value);
+        };
+        let shown = frames.shown(frame).map(FilterValue::Frame);
         // Under a read filter, only the filter sees the first pass. `kraft.response_to` must match a response there,
         // although its request does not.
         if self.first_pass != 0 {
-            return shown.or(Some(frame));
+            return shown.or(Some(value));
         }
         shown
     }

@@ -14,6 +14,7 @@ use super::convert::byte_slice;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::panics::{catch_panic, panic_for_test};
 use super::plugin::{Plugin, with_plugin};
+use super::proto_tree::{Packet, TextBuffer};
 use super::registry::{INTERNAL_ERROR, registry};
 use super::stats_tree::StatsTrees;
 use super::{demand, paint, sys};
@@ -50,11 +51,11 @@ extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_set_schema_folder(folder: *const c_char) {
     with_plugin(|plugin| {
-        plugin.avro = None;
+        plugin.paint.avro = None;
         if !folder.is_null() {
             // SAFETY: the shim passes the text of the preference, which ends with NUL.
             let folder = unsafe { CStr::from_ptr(folder) }.to_string_lossy();
-            plugin.avro = Some(AvroDecoder::new(Path::new(&*folder)));
+            plugin.paint.avro = Some(AvroDecoder::new(Path::new(&*folder)));
         }
     });
 }
@@ -62,7 +63,7 @@ extern "C" fn kraft_set_schema_folder(folder: *const c_char) {
 /// Whether a filter, column or output option needs a field that results from decoding Avro.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_avro_referenced() -> c_int {
-    let is_referenced = catch_panic(|| registry().is_some_and(|registry| registry.avro.is_referenced()));
+    let is_referenced = catch_panic(|| registry().is_some_and(|registry| registry.is_avro_referenced()));
     is_referenced.unwrap_or(false).into()
 }
 
@@ -108,8 +109,11 @@ extern "C" fn kraft_has_failure(frame: u32) -> c_int {
 /// Shows the findings of a frame about its connection.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {
-    // SAFETY: the shim passes its own struct, whose pointers come from epan and are valid for this packet.
-    with_plugin(|plugin| unsafe { paint::paint_connection(&*packet, plugin) });
+    with_plugin(|plugin| {
+        // SAFETY: the shim has passed the struct to this call.
+        let packet = unsafe { Packet::new(packet, &plugin.item_text) };
+        paint::paint_connection(&packet, &plugin.analysis, &plugin.frames);
+    });
 }
 
 /// Finds the evidence for the entries of the report, after the first pass. Returns whether any frame has a mark.
@@ -131,8 +135,11 @@ extern "C" fn kraft_compute_marks() -> c_int {
 /// Shows for which problems and warnings a frame is evidence.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_paint_marks(packet: *mut sys::kraft_pdu) {
-    // SAFETY: the shim passes its own struct, whose pointers come from epan and are valid for this packet.
-    with_plugin(|plugin| unsafe { paint::paint_marks(&*packet, plugin) });
+    with_plugin(|plugin| {
+        // SAFETY: the shim has passed the struct to this call.
+        let packet = unsafe { Packet::new(packet, &plugin.item_text) };
+        paint::paint_marks(&packet, &plugin.analysis, &plugin.marks);
+    });
 }
 
 /// Starts dissecting a frame in the first pass.
@@ -295,17 +302,20 @@ unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
 /// Shows the result of [`kraft_decode`].
 #[unsafe(no_mangle)]
 extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
-    // SAFETY: the shim passes its own struct.
-    let packet = unsafe { &*packet };
     let result = with_plugin(|plugin| {
+        // SAFETY: the shim has passed the struct to this call.
+        let packet = unsafe { Packet::new(packet, &plugin.item_text) };
         // SAFETY: `captured` is epan's memory for this packet.
         let pdu = unsafe { packet.as_pdu() };
-        // SAFETY: the pointers in `packet` come from epan and are valid for this packet.
-        unsafe { paint::paint(packet, &pdu, plugin) };
+        let Some(summary) = &plugin.summary else {
+            return paint::paint_failure(&packet);
+        };
+        let annotated = plugin.analysis.annotate(summary, &pdu, &plugin.tape);
+        paint::paint(&packet, &annotated, &plugin.frames, &mut plugin.paint);
         panic_for_test(pdu.captured, b"panic in paint");
     });
     if result.is_none() {
-        // SAFETY: as above.
-        catch_panic(|| unsafe { paint::paint_failure(packet) });
+        // SAFETY: the shim has passed the struct to this call.
+        catch_panic(|| paint::paint_failure(&unsafe { Packet::new(packet, &TextBuffer::default()) }));
     }
 }

@@ -10,7 +10,7 @@
 //!
 //! ```text
 //! epan ──► dissect_tcp ──► tcp_dissect_pdus ──► dissect_pdu ──► kraft_decode   no epan calls
-//!                                                        │       └──► kraft_paint ──► guard.c ──► epan
+//!                                                        │       └──► kraft_paint ──► proto_tree.rs ──► guard.c ──► epan
 //!                                                        └── throws what was caught, or requests missing bytes
 //! ```
 
@@ -32,6 +32,7 @@ mod option_arguments;
 mod paint;
 mod panics;
 mod plugin;
+mod proto_tree;
 mod register;
 mod registry;
 mod rich_text;

@@ -6,14 +6,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use kraft_analysis::{Analysis, Summary};
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::decode::avro::AvroDecoder;
 use kraft_report::{EvidenceLog, Marks, Taps};
 
 use super::diagnosis::DiagnosisWindow;
 use super::exports::Exports;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::object_list::ObjectList;
+use super::paint::PaintState;
 use super::panics::catch_panic;
+use super::proto_tree::TextBuffer;
 use super::stats_tree::StatsTrees;
 
 /// The state of the open capture file, and the result of the last dissection.
@@ -27,12 +28,11 @@ pub(super) struct Plugin {
     pub(super) tape: Tape,
     /// The summary of the last PDU; `None` after a panic in the decoder.
     pub(super) summary: Option<Summary>,
-    /// The decoder for the schema folder of the preference; `None` if that is not set.
-    pub(super) avro: Option<AvroDecoder>,
-    /// A buffer for texts, to avoid an allocation for each item.
+    pub(super) paint: PaintState,
+    /// The buffer for the texts of tree items.
+    pub(super) item_text: TextBuffer,
+    /// The buffer for the rows of the statistics.
     pub(super) text: String,
-    /// The number of tree items that are reserved for JSON in the current frame.
-    pub(super) json_items: u32,
     /// The open statistics trees.
     pub(super) trees: StatsTrees,
     /// The open tables and reports.
@@ -54,7 +54,7 @@ impl Plugin {
     pub(super) fn begin_packet(&mut self) {
         self.taps.begin_packet();
         self.objects.begin_packet();
-        self.json_items = 0;
+        self.paint.json_items = 0;
     }
 
     /// Creates the state on the heap. Otherwise, each entry point would reserve room for it on the stack.
@@ -67,9 +67,9 @@ impl Plugin {
             fingerprints: Fingerprints::default(),
             tape: Tape::new(),
             summary: None,
-            avro: None,
+            paint: PaintState::default(),
+            item_text: TextBuffer::default(),
             text: String::new(),
-            json_items: 0,
             trees: StatsTrees::default(),
             taps: Taps::default(),
             evidence: EvidenceLog::default(),

@@ -1,12 +1,12 @@
 //! Handles to the fields, subtrees and expert items that the plugin has registered, and which of them are needed.
 
-use std::ffi::{CStr, CString, c_int};
+use std::ffi::{CString, c_int};
 use std::ops::Range;
 use std::sync::OnceLock;
 
 use foldhash::HashMap;
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, FieldId, Severity};
-use kraft_protocol::schema::{self, FieldSpec, field_index};
+use kraft_protocol::schema::{self, FieldSpec, FilterId, FilterValue, field_index, generated};
 
 use super::sys;
 
@@ -48,6 +48,19 @@ impl HeaderField {
     pub(crate) fn kind(self) -> sys::ftenum {
         // SAFETY: registered fields are never freed.
         unsafe { (*self.0).type_ }
+    }
+
+    /// Whether the value is a number, a link, a string or bytes, and the field has that type.
+    pub(crate) fn accepts(self, value: FilterValue) -> bool {
+        use sys::{FT_INT8, FT_INT16, FT_INT32, FT_INT64, FT_UINT16, FT_UINT32};
+        let kinds: &[sys::ftenum] = match value {
+            FilterValue::Int(_) => &[FT_INT8, FT_INT16, FT_INT32, FT_INT64, FT_UINT16, FT_UINT32],
+            FilterValue::Frame(_) => &[sys::FT_FRAMENUM],
+            FilterValue::Text(_) => &[sys::FT_STRING],
+            FilterValue::Bytes(_) => &[sys::FT_BYTES],
+            _ => &[],
+        };
+        kinds.contains(&self.kind())
     }
 
     /// Looks up a field of any dissector. Returns `None` if none with this name is registered.
@@ -104,11 +117,12 @@ impl ExpertRow {
     pub(super) const CAPACITY: usize = 240;
 
     /// Sets the summary, which must fit, and the severity that the user has chosen for all marks. Returns the item.
-    pub(crate) fn relabel(&self, summary: &CStr, severity: c_int) -> RegisteredExpert {
-        let bytes = summary.to_bytes_with_nul();
+    pub(crate) fn relabel(&self, summary: &str, severity: c_int) -> RegisteredExpert {
+        let bytes = summary.as_bytes();
         // SAFETY: the buffer and the item are never freed, and epan and the GUI only read them on this thread.
         unsafe {
             let buffer = &mut *self.summary;
+            buffer[bytes.len()] = 0;
             buffer[..bytes.len()].copy_from_slice(bytes);
             (*self.expert.0).eiinfo.severity = severity;
         }
@@ -119,32 +133,11 @@ impl ExpertRow {
 /// Points to where epan stores whether a field is referenced, or to a constant. The memory is never freed.
 pub(super) type ReferenceFlag = *const sys::hf_ref_type;
 
-/// The fields and subtrees of keys and values that are Avro.
-pub(crate) struct AvroItems {
-    /// A whole key or value.
-    pub(crate) datum: HeaderField,
-    /// The subtree below `datum`.
-    pub(crate) datum_subtree: c_int,
-    /// A value at any depth.
-    pub(crate) field: HeaderField,
-    /// The subtree below a record, an array or a map.
-    pub(crate) field_subtree: c_int,
-    /// The fields of the notes about Avro.
-    pub(super) notes: Vec<HeaderField>,
-}
-
-impl AvroItems {
-    /// Whether a filter, column or output option needs one of these fields.
-    pub(crate) fn is_referenced(&self) -> bool {
-        self.datum.is_referenced() || self.field.is_referenced() || self.notes.iter().any(|hf| hf.is_referenced())
-    }
-}
-
 /// Everything that the plugin has registered.
 pub(crate) struct Registry {
     /// The fields of the schema, in the order of [`schema::FILTERS`].
     pub(super) filters: &'static [sys::hf_register_info],
-    /// The subtrees of those fields, in the same order.
+    /// The subtrees of those fields, in the same order, and then that of the protocol.
     pub(super) subtrees: &'static [c_int],
     /// The fields that need the decoded records of all topics, including the expert items of faults.
     pub(super) record_fields: Vec<HeaderField>,
@@ -159,83 +152,32 @@ pub(crate) struct Registry {
     pub(super) experts: HashMap<&'static str, RegisteredExpert>,
     /// The rows of the first problems, and of the first warnings.
     pub(super) mark_rows: [Vec<ExpertRow>; 2],
-    /// The subtree of the protocol.
-    pub(crate) ett: c_int,
-    /// The items of keys and values that are Avro.
-    pub(crate) avro: AvroItems,
-    /// The subtree below `problem` and `warning`.
-    pub(crate) mark_subtree: c_int,
-
-    /// The number of a problem for which the frame is evidence.
-    pub(crate) problem: HeaderField,
-    /// The number of a warning for which the frame is evidence.
-    pub(crate) warning: HeaderField,
-    /// A sentence of that problem or warning.
-    pub(crate) diagnosis: HeaderField,
-    /// Marks a null value.
-    pub(crate) null: HeaderField,
-    /// Replaces the value of a secret.
-    pub(crate) secret: HeaderField,
-    /// Kafka's text form of a UUID.
-    pub(crate) uuid: HeaderField,
-    /// The frame of the response.
-    pub(crate) response_in: HeaderField,
-    /// The frame of the request.
-    pub(crate) response_to: HeaderField,
-    /// The time from request to response.
-    pub(crate) time: HeaderField,
-    /// The time from request to response in milliseconds, for columns.
-    pub(crate) time_ms: HeaderField,
-    /// The time that the request waited behind earlier ones on its connection.
-    pub(crate) queue_time: HeaderField,
-    /// The time that the server took to process the request.
-    pub(crate) service_time: HeaderField,
-    /// An error code, in whatever field it is.
-    pub(crate) error: HeaderField,
-    /// How far a consumer or follower is behind in a partition.
-    pub(crate) lag: HeaderField,
-    /// A topic name, in whatever field it is.
-    pub(crate) topic_name: HeaderField,
-    /// A partition index, in whatever field it is.
-    pub(crate) partition_id: HeaderField,
-    /// A group id, in whatever field it is.
-    pub(crate) group_id: HeaderField,
-    /// A transactional id, in whatever field it is.
-    pub(crate) transactional_id: HeaderField,
-    pub(crate) client_id: HeaderField,
-    /// Marks a message that does not count.
-    pub(crate) copy: HeaderField,
-    /// The frame of the previous attempt to register.
-    pub(crate) retry_of: HeaderField,
-    /// The frame of the last accepted registration with the same broker id.
-    pub(crate) previous_registration: HeaderField,
-    /// The frame that proves a finding.
-    pub(crate) evidence: HeaderField,
-    /// How often a finding occurred.
-    pub(crate) occurrences: HeaderField,
-    /// The last frame in which a finding occurred.
-    pub(crate) last_occurrence: HeaderField,
+    /// The fields that result from decoding Avro, including its notes.
+    pub(super) avro_fields: Vec<HeaderField>,
 }
 
 impl Registry {
-    /// The registered field for a field of the schema; `None` for a message itself.
+    /// The registered field of a filter.
     #[inline]
-    pub(crate) fn hf(&self, field: &FieldSpec) -> Option<HeaderField> {
-        let registered = self.filters.get(usize::from(field.filter?))?;
-        Some(HeaderField::new(registered))
+    pub(crate) fn hf(&self, filter: FilterId) -> HeaderField {
+        HeaderField::new(&self.filters[filter.index()])
     }
 
-    /// The registered field for a field id; `None` for a message itself.
+    /// The subtree (`ett`) below the items of a filter, or else below the protocol.
     #[inline]
-    pub(crate) fn hf_by_id(&self, id: FieldId) -> Option<HeaderField> {
-        self.hf(schema::field(id)?)
+    pub(crate) fn subtree(&self, filter: Option<FilterId>) -> c_int {
+        self.subtrees[filter.map_or(schema::FILTERS.len(), FilterId::index)]
     }
 
-    /// The subtree (`ett`) below a field.
+    /// Whether a filter, column or output option names this field.
     #[inline]
-    pub(crate) fn subtree(&self, field: &FieldSpec) -> c_int {
-        let subtree = field.filter.and_then(|index| self.subtrees.get(usize::from(index)));
-        subtree.copied().unwrap_or(self.ett)
+    pub(crate) fn is_referenced(&self, filter: FilterId) -> bool {
+        self.hf(filter).is_referenced()
+    }
+
+    /// Whether a filter, column or output option needs a field that results from decoding Avro.
+    pub(crate) fn is_avro_referenced(&self) -> bool {
+        self.avro_fields.iter().any(|hf| hf.is_referenced())
     }
 
     /// Whether a filter, column or output option needs this field, or a field that can occur inside it.
@@ -267,20 +209,22 @@ impl Registry {
 
     /// Whether a filter, column or output option needs a field that comes from the latency breakdown.
     pub(super) fn is_latency_referenced(&self) -> bool {
-        self.queue_time.is_referenced() || self.service_time.is_referenced()
+        self.is_referenced(generated::QUEUE_TIME) || self.is_referenced(generated::SERVICE_TIME)
     }
 
     /// Whether a filter, column or output option needs an expert item, or a field that comes with a finding.
     pub(super) fn is_finding_referenced(&self) -> bool {
         let fields = [
-            self.evidence,
-            self.occurrences,
-            self.last_occurrence,
-            self.retry_of,
-            self.previous_registration,
+            generated::EVIDENCE,
+            generated::OCCURRENCES,
+            generated::LAST_OCCURRENCE,
+            generated::RETRY_OF,
+            generated::PREVIOUS_REGISTRATION,
         ];
         let experts = self.experts.values().map(|expert| expert.hf());
-        experts.chain(fields).any(HeaderField::is_referenced)
+        experts
+            .chain(fields.map(|filter| self.hf(filter)))
+            .any(HeaderField::is_referenced)
     }
 
     /// The registered expert item of a rule or fault; `None` if it was not registered.

@@ -332,7 +332,7 @@ extern "C" fn kraft_options_free() {
 
 fn start_option(listener: u32, arguments: &mut OptionArguments, plugin: &mut Plugin) -> Result<(), String> {
     if listener >= sys::KRAFT_RECORDS {
-        let schema_folder = plugin.avro.as_ref().map(AvroDecoder::folder);
+        let schema_folder = plugin.paint.avro.as_ref().map(AvroDecoder::folder);
         plugin.exports.start(listener, arguments, schema_folder)?;
     } else if let Ok(mut requests) = REPORT_REQUESTS.lock() {
         requests.insert(listener, arguments.take_report_request());

@@ -318,8 +318,6 @@ fn preferences(out: &mut String) {
 /// Writes the field reference: headers and records, each API, metadata records and other messages, then generated
 /// fields. A field is listed in every section that has it.
 fn fields(out: &mut String) {
-    let mut registered = registered();
-    registered.retain(|name, _| !name.starts_with("kraft.expert."));
     let framing: Vec<_> = schema::MESSAGES
         .iter()
         .filter(|message| header::is_framing(message.id))
@@ -345,15 +343,23 @@ fn fields(out: &mut String) {
         };
         section(&format!("{}{number}", message.name()), &[("", *message)], out);
     }
-    for filter in &schema::FILTERS {
-        let name = filter.name.to_str().expect("names are ASCII");
-        assert!(out.contains(&format!("| `{name}` |")), "{name} is in no section");
-        registered.remove(name);
-    }
     let _ = writeln!(out, "\n## Generated\n");
     header_row(out, &["name", "type", "description"]);
-    for (name, Registered { kind, about }) in registered {
-        row(out, &[&code(&name), &kind, &about]);
+    let last_on_wire = schema::FIELDS
+        .iter()
+        .filter_map(|field| field.filter)
+        .max()
+        .expect("there are fields");
+    let (on_wire, generated) = schema::FILTERS.split_at(last_on_wire.index() + 1);
+    for filter in on_wire {
+        let name = filter.name.to_string_lossy();
+        assert!(out.contains(&format!("| `{name}` |")), "{name} is in no section");
+    }
+    let mut generated = Vec::from_iter(generated);
+    generated.sort_by_key(|filter| filter.name);
+    for filter in generated {
+        let name = code(&filter.name.to_string_lossy());
+        row(out, &[&name, &kind(filter), &filter.description.to_string_lossy()]);
     }
 }
 
@@ -415,6 +421,8 @@ fn kind(filter: &FilterSpec) -> String {
         FilterType::Uuid => "UUID",
         FilterType::String => "string",
         FilterType::Bytes => "bytes",
+        FilterType::Frame => "frame number",
+        FilterType::Duration => "time",
     };
     let named = if filter.names.all().next().is_some() {
         ", named"
@@ -424,39 +432,12 @@ fn kind(filter: &FilterSpec) -> String {
     format!("{kind}{named}")
 }
 
-/// A field as `tshark -G fields` lists it.
-struct Registered {
-    kind: String,
-    about: String,
-}
-
-/// Returns the plugin's registered fields by filter name.
-fn registered() -> BTreeMap<String, Registered> {
+/// Returns the filter names that the plugin has registered.
+fn registered() -> BTreeSet<String> {
     let text = tshark().run(&["-G", "fields"]);
     let fields = text.lines().map(|line| line.split('\t').collect::<Vec<_>>());
     let ours = fields.filter(|columns| columns[0] == "F" && columns.get(4) == Some(&"kraft"));
-    ours.map(|columns| {
-        let kind = match columns[3] {
-            "FT_FRAMENUM" => "frame number",
-            "FT_INT16" => "int16",
-            "FT_INT32" => "int32",
-            "FT_INT64" => "int64",
-            "FT_RELATIVE_TIME" => "time",
-            "FT_STRING" => "string",
-            "FT_UINT32" => "uint32",
-            "FT_NONE" => "none",
-            other => other,
-        };
-        let about = columns.get(7).copied().unwrap_or_default().to_owned();
-        (
-            columns[2].to_owned(),
-            Registered {
-                kind: kind.to_owned(),
-                about,
-            },
-        )
-    })
-    .collect()
+    ours.map(|columns| columns[2].to_owned()).collect()
 }
 
 /// Writes the table of thresholds, from the constants in the source file and their doc comments.
@@ -704,7 +685,7 @@ fn rule_names() -> BTreeSet<&'static str> {
 fn the_reference_of_the_rules_has_the_expert_filters_that_wireshark_has() {
     let rules = expert_rules().map(|rule| &rule.info);
     let documented: BTreeSet<String> = rules.chain(other_expert_items()).map(filter).collect();
-    let mut in_wireshark: BTreeSet<String> = registered().into_keys().collect();
+    let mut in_wireshark = registered();
     in_wireshark.retain(|name| name.starts_with("kraft.expert."));
     assert_eq!(in_wireshark, documented);
 }

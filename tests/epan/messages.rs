@@ -16,12 +16,11 @@ use crate::support::pdml::{self, Item, Pdus};
 use crate::support::tshark::tshark;
 
 /// The tree has all values of these fields only if a filter or column references them.
-const ON_DEMAND_FIELDS: [&str; 5] = [
+const ON_DEMAND_FIELDS: [&str; 4] = [
     "kraft.topic.name",
     "kraft.partition_id",
     "kraft.group_id",
     "kraft.transactional_id",
-    "kraft.time_ms",
 ];
 /// Fields that only a second pass can add.
 const SECOND_PASS_FIELDS: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];

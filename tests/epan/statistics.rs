@@ -383,10 +383,10 @@ impl Pdu {
 
 /// The filters of error codes.
 static ERROR_FILTERS: LazyLock<HashSet<&str>> = LazyLock::new(|| {
-    let filters = schema::FILTERS
+    let fields = schema::FIELDS
         .iter()
-        .filter(|filter| filter.names == ValueNames::ErrorCodes);
-    filters.filter_map(|filter| filter.name.to_str().ok()).collect()
+        .filter(|field| field.names == ValueNames::ErrorCodes);
+    fields.filter_map(|field| field.filter_name()).collect()
 });
 
 /// Returns all PDUs of a capture after two passes, so that requests link to their responses.

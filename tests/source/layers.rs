@@ -11,7 +11,7 @@ type ModulePath = Vec<String>;
 
 /// The crates with several layers, and those layers from the lowest. All other modules of a crate are at the place of `*`.
 const LAYERS: [(&str, &[&str]); 3] = [
-    ("kraft-protocol", &["util", "bytes", "schema", "decode", "*"]),
+    ("kraft-protocol", &["util", "bytes", "views", "schema", "decode", "*"]),
     ("kraft-state", &["thresholds", "net", "facts", "*"]),
     ("kraft-diagnosis", &["*", "checks"]),
 ];

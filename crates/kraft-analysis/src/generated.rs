@@ -1,63 +1,298 @@
-//! Generated fields: values that are shown with a message, but are not in its bytes. Wireshark's protocol tree and the
-//! messages of the library show the same ones.
+//! Generated fields: values that are shown with a message, but are not in its bytes. This is their one list, for
+//! Wireshark's protocol tree and for the messages of the library.
 
-use kraft_protocol::bytes::FieldId;
+use kraft_diagnosis::{Evidence, ExpertItem};
+use kraft_protocol::bytes::{FieldNode, FieldValue, Tape, payload};
 use kraft_protocol::decode::records::{RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
-use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID, sasl};
+use kraft_protocol::schema::FilterValue::{Bytes, Duration, Frame, Int, Present, Text, Uuid};
 use kraft_protocol::schema::messages::FIND_COORDINATOR_REQUEST;
-use kraft_protocol::schema::{self, FieldSubject, header};
-use kraft_protocol::util::{ConnectionId, Direction, Name, NameKind};
-use kraft_state::Timing;
-use kraft_state::net::NamedBroker;
+use kraft_protocol::schema::subject::{subject_of, values_outside_records};
+use kraft_protocol::schema::values::ValueNames;
+use kraft_protocol::schema::{self, ErrorCodeSet, FieldSubject, FilterId, FilterValue, generated, header};
+use kraft_protocol::util::text::kafka_uuid;
+use kraft_protocol::util::{Direction, Name, NameKind, NameTable};
+use kraft_state::facts::HIGH_WATERMARK;
+use kraft_state::net::{NamedBroker, PduKind};
+use kraft_state::{CopyStatus, Timing};
 
+use self::Visibility::{Alias, Hidden, IfReferenced, Shown};
 use super::Analysis;
-use super::pdu::Summary;
+use super::pdu::{Pdu, Summary};
 
-/// For the key or value of a message of magic 0 or 1: the field of magic 2 under which it is repeated.
-pub const fn current_format_field(id: FieldId) -> Option<FieldId> {
-    match id {
-        SET_KEY => Some(RECORD_KEY),
-        SET_VALUE => Some(RECORD_VALUE),
-        _ => None,
+/// When the packet details show a generated field. Filters, columns and `-e` always find it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Visibility {
+    /// Always.
+    Shown,
+    /// Only while a filter or column names it. This is for the topics and partitions after the first, of which a message
+    /// may have thousands.
+    IfReferenced,
+    /// Never, but exports of the whole tree have it.
+    Hidden,
+    /// Never, and it is only found by its name.
+    Alias,
+}
+
+/// The receiver of generated fields.
+pub trait FieldSink {
+    /// Whether the field is needed. If not, its value is not computed.
+    fn wants(&self, filter: FilterId, visibility: Visibility) -> bool;
+
+    /// Receives a field that is needed.
+    fn add(&mut self, filter: FilterId, visibility: Visibility, value: FilterValue);
+
+    /// Adds a field if it is needed and has a value.
+    #[inline]
+    fn offer<'v>(&mut self, filter: FilterId, visibility: Visibility, value: impl FnOnce() -> Option<FilterValue<'v>>) {
+        if self.wants(filter, visibility) {
+            if let Some(value) = value() {
+                self.add(filter, visibility, value);
+            }
+        }
     }
 }
 
-impl Summary {
-    /// For a response: the API key and version fields of its request, with their values.
-    ///
-    /// Returns `None` for a request, or if the request was not captured.
-    #[inline]
-    pub fn api_of_request(&self) -> Option<[(FieldId, i16); 2]> {
-        if self.direction != Direction::Response {
-            return None;
+/// A decoded PDU, and all that the rest of the capture adds to it: generated fields, findings and topic names.
+pub struct AnnotatedPdu<'a> {
+    /// The result of [`Analysis::dissect`].
+    pub summary: &'a Summary,
+    /// The PDU with its bytes.
+    pub pdu: &'a Pdu<'a>,
+    /// The fields and faults in those bytes.
+    pub tape: &'a Tape,
+    analysis: &'a Analysis,
+}
+
+/// The subjects that have occurred in a message so far.
+#[derive(Default)]
+struct SeenSubjects([bool; FieldSubject::ALL.len()]);
+
+impl SeenSubjects {
+    /// Records a value of the subject, and returns its visibility.
+    fn insert(&mut self, subject: FieldSubject) -> Visibility {
+        let has_occurred = std::mem::replace(&mut self.0[subject as usize], true);
+        if has_occurred { IfReferenced } else { Shown }
+    }
+}
+
+impl<'a> AnnotatedPdu<'a> {
+    /// Writes the text of the Info column.
+    pub fn write_line(&self, out: &mut String) {
+        self.summary
+            .write_line(self.pdu.captured, self.tape, self.analysis, out);
+    }
+
+    /// The names of topic ids, for labels.
+    pub fn names(&self) -> &'a NameTable {
+        &self.analysis.state.names
+    }
+
+    /// Calls `read` with a string, or with the name of a topic id. Returns `None` for any other value or an unknown id.
+    pub fn read_name<T>(&self, value: FilterValue, read: impl FnOnce(&[u8]) -> T) -> Option<T> {
+        match value {
+            Text(name) => Some(read(name)),
+            Uuid(id) => self.analysis.read_topic_name(id, read),
+            _ => None,
         }
-        let (key, version) = self.api?;
-        Some([(header::API_KEY, key), (header::API_VERSION, version)])
+    }
+
+    /// The findings about the PDU.
+    #[inline]
+    pub fn findings(&self) -> &'a [ExpertItem] {
+        self.summary.id.map_or(&[], |id| self.analysis.engine.log.items_of(id))
+    }
+
+    /// Writes the text of one of the findings.
+    pub fn write_finding(&self, finding: &ExpertItem, out: &mut String) {
+        self.analysis.write_finding(finding, out);
+    }
+
+    /// Lists the fields that go with one of the findings.
+    pub fn list_finding_fields(&self, finding: &ExpertItem, sink: &mut impl FieldSink) {
+        self.analysis.list_finding_fields(finding, sink);
+    }
+
+    /// Lists the fields that go with a value on the tape.
+    #[inline]
+    pub fn list_value_fields(&self, node: &FieldNode, sink: &mut impl FieldSink) {
+        match (node.id, node.value) {
+            (HIGH_WATERMARK, _) => {
+                let lags = &self.analysis.state.partitions.lags;
+                sink.offer(generated::LAG, Shown, || {
+                    lags.get(self.summary.id?, node.range.at).map(Int)
+                });
+            }
+            (_, Some(FieldValue::Uuid | FieldValue::Bytes { .. } | FieldValue::Hidden { .. })) => {
+                self.list_fields_of_bytes(node, sink);
+            }
+            _ => {}
+        }
+    }
+
+    fn list_fields_of_bytes(&self, node: &FieldNode, sink: &mut impl FieldSink) {
+        match (node.id, node.filter_value()) {
+            // The messages of magic 0 and 1 also have the names of the current format.
+            (SET_KEY, key @ Bytes(_)) => sink.offer(FilterId::of(RECORD_KEY), Hidden, || Some(key)),
+            (SET_VALUE, value @ Bytes(_)) => sink.offer(FilterId::of(RECORD_VALUE), Hidden, || Some(value)),
+            (_, Uuid(id)) => {
+                if sink.wants(generated::UUID, Shown) {
+                    sink.add(generated::UUID, Shown, Text(kafka_uuid(id).as_bytes()));
+                }
+                if node.spec().names == ValueNames::TopicIds {
+                    self.offer_name(FieldSubject::Topic.filter(), Shown, Uuid(id), sink);
+                    sink.offer(generated::EVIDENCE, Shown, || {
+                        let (_, source) = self.names().topic_name(id)?;
+                        self.analysis.state.capture.pdus.frame(source).map(Frame)
+                    });
+                }
+            }
+            (id, _) if self.summary.sasl_token_field() == Some(id) => {
+                if let Some((filter, text)) = sasl::token_info(node.payload()).map(sasl::TokenInfo::field) {
+                    sink.offer(filter, Shown, || Some(Text(text)));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn offer_name(&self, filter: FilterId, visibility: Visibility, value: FilterValue, sink: &mut impl FieldSink) {
+        if sink.wants(filter, visibility) {
+            self.read_name(value, |name| sink.add(filter, visibility, Text(name)));
+        }
+    }
+
+    /// Lists the fields about the PDU as a whole.
+    pub fn list_message_fields(&self, sink: &mut impl FieldSink) {
+        let AnnotatedPdu { summary, analysis, .. } = *self;
+        let wants_subject = |subject: &FieldSubject| sink.wants(subject.filter(), Shown);
+        if FieldSubject::ALL.iter().any(wants_subject) || sink.wants(generated::TOPIC_ALIAS, Alias) {
+            self.list_subjects(sink);
+        }
+
+        let (direction, link) = match summary.direction {
+            Direction::Request => (generated::REQUEST, generated::RESPONSE_IN),
+            Direction::Response => (generated::RESPONSE, generated::RESPONSE_TO),
+        };
+        sink.offer(generated::MALFORMED, Alias, || summary.is_malformed.then_some(Present));
+        sink.offer(direction, Alias, || {
+            (summary.kind == PduKind::Message).then_some(Present)
+        });
+        if summary.direction == Direction::Response {
+            self.list_request_fields(sink);
+        }
+        sink.offer(generated::COPY, Shown, || {
+            let status = analysis.state.connections.copies.status(summary.id?);
+            (status == CopyStatus::Copy).then_some(Present)
+        });
+        sink.offer(link, Shown, || Some(Frame(summary.counterpart?.frame)));
+
+        if let Some(time) = summary.response_time {
+            sink.offer(generated::TIME, Shown, || Some(Duration(time)));
+            sink.offer(generated::TIME_MS, Alias, || Some(Int(time.rounded_millis().into())));
+            let parts = || analysis.timing_of(summary)?.queue_and_service;
+            sink.offer(generated::QUEUE_TIME, Shown, || {
+                parts().map(|(queue, _)| Duration(queue))
+            });
+            sink.offer(generated::SERVICE_TIME, Shown, || {
+                parts().map(|(_, service)| Duration(service))
+            });
+        }
+        for finding in self.findings() {
+            let link = match finding.rule.evidence {
+                Evidence::RetryOf => generated::RETRY_OF,
+                Evidence::PreviousRegistration => generated::PREVIOUS_REGISTRATION,
+                Evidence::Cause => continue,
+            };
+            sink.offer(link, Shown, || analysis.evidence_frame(finding).map(Frame));
+        }
+    }
+
+    /// Repeats errors, topics, partitions, groups and transactions under the filter names that all messages share.
+    fn list_subjects(&self, sink: &mut impl FieldSink) {
+        let mut seen = SeenSubjects::default();
+        let mut errors = ErrorCodeSet::default();
+        for (id, at, len, value) in values_outside_records(self.tape.events()) {
+            let Some(field) = schema::field(id) else { continue };
+            let Some(subject) = subject_of(field) else { continue };
+            let bytes = payload(self.pdu.captured, at, len, value.prefix());
+            let value = match (value, bytes.first_chunk()) {
+                (FieldValue::Int(number), _) => Int(number),
+                (FieldValue::Text { .. }, _) => Text(bytes),
+                (FieldValue::Uuid, Some(id)) => Uuid(*id),
+                _ => continue,
+            };
+
+            let filter = subject.filter();
+            let visibility = seen.insert(subject);
+            match (subject, value) {
+                // Each error code is listed only once, and success not at all.
+                (FieldSubject::Error, Int(code)) => sink.offer(filter, Shown, || errors.insert(code).then_some(value)),
+                // The name goes with the topic id.
+                (_, Uuid(_)) => {}
+                _ if field.filter == Some(filter) => {}
+                _ => sink.offer(filter, visibility, || Some(value)),
+            }
+            if subject == FieldSubject::Topic && field.filter != Some(generated::TOPIC_ALIAS) {
+                self.offer_name(generated::TOPIC_ALIAS, Alias, value, sink);
+            }
+        }
+        for (subject, id) in self.analysis.implied_ids(self.summary) {
+            let id = self.names().bytes(id);
+            sink.offer(subject.filter(), seen.insert(subject), || Some(Text(&id)));
+        }
+    }
+
+    /// Repeats the API, the broker id and the client id of a request in its response.
+    fn list_request_fields(&self, sink: &mut impl FieldSink) {
+        const BROKER_ID: FilterId = FilterId::named("kraft.broker_id");
+        const CLIENT_ID: FilterId = FilterId::of(header::CLIENT_ID);
+        let summary = self.summary;
+        let state = &self.analysis.state;
+        if let Some((key, version)) = summary.api {
+            sink.offer(const { FilterId::of(header::API_KEY) }, Shown, || Some(Int(key.into())));
+            sink.offer(const { FilterId::of(header::API_VERSION) }, Shown, || {
+                Some(Int(version.into()))
+            });
+            sink.offer(BROKER_ID, Shown, || {
+                match state.capture.pdus.named_broker(summary.id?)? {
+                    NamedBroker::Id(broker) => Some(Int(broker.into())),
+                    _ => None,
+                }
+            });
+        }
+        if let (Some(request), true) = (summary.request, sink.wants(CLIENT_ID, Shown)) {
+            if let Some(client) = state.connection(self.pdu.connection).client_id(request) {
+                sink.add(CLIENT_ID, Shown, Text(&state.names.bytes(client)));
+            }
+        }
     }
 }
 
 impl Analysis {
-    /// For a response: the field of its request that names a broker, and the broker id.
-    ///
-    /// Returns `None` for a request, or if the request names no broker or was not captured.
+    /// The PDU that [`Analysis::dissect`] has just decoded, with its generated fields.
     #[inline]
-    pub fn broker_of_request(&self, response: &Summary) -> Option<(FieldId, i32)> {
-        if response.direction != Direction::Response {
-            return None;
+    pub fn annotate<'a>(&'a self, summary: &'a Summary, pdu: &'a Pdu<'a>, tape: &'a Tape) -> AnnotatedPdu<'a> {
+        AnnotatedPdu {
+            summary,
+            pdu,
+            tape,
+            analysis: self,
         }
-        let (key, _) = response.api?;
-        let NamedBroker::Id(broker) = self.state.capture.pdus.named_broker(response.id?)? else {
-            return None;
-        };
-        let request = schema::api(key)?.request;
-        Some((request.field_id(schema::broker_id_ord(request)?), broker))
     }
 
-    /// For a response: the client id of its request, or `None` if that has none or was not captured.
-    #[inline]
-    pub fn client_of_request(&self, response: &Summary, connection: ConnectionId) -> Option<Name> {
-        let request = response.request?;
-        self.state.connection(connection).client_id(request)
+    /// Lists the evidence and the occurrences of a finding.
+    pub fn list_finding_fields(&self, finding: &ExpertItem, sink: &mut impl FieldSink) {
+        // The other kinds of evidence are fields of the message.
+        if finding.rule.evidence == Evidence::Cause {
+            sink.offer(generated::EVIDENCE, Shown, || self.evidence_frame(finding).map(Frame));
+        }
+        if let Some(occurrences) = self.occurrences(finding) {
+            sink.offer(generated::OCCURRENCES, Shown, || Some(Int(occurrences.count.into())));
+            sink.offer(generated::LAST_OCCURRENCE, Shown, || {
+                Some(Frame(occurrences.last.frame))
+            });
+        }
     }
 
     /// The group ids and transactional ids that a message is about, but does not have under their common filter names.
@@ -89,11 +324,5 @@ impl Analysis {
             None if id == METADATA_TOPIC_ID => Some(read(METADATA_TOPIC)),
             None => None,
         }
-    }
-
-    /// The number of the frame that gives the name of a topic id, or `None` if no frame does.
-    pub fn frame_of_topic_name(&self, id: [u8; 16]) -> Option<u32> {
-        let (_, pdu) = self.state.names.topic_name(id)?;
-        self.state.capture.pdus.frame(pdu)
     }
 }

@@ -3,7 +3,6 @@
 use std::ops::Deref;
 
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
-use kraft_protocol::schema::generated;
 
 use super::component::Status;
 use super::sentence::Certainty;
@@ -17,17 +16,6 @@ pub enum Evidence {
     RetryOf,
     /// The last accepted registration with the same broker id (`kraft.previous_registration`).
     PreviousRegistration,
-}
-
-impl Evidence {
-    /// The filter name of the link to its frame.
-    pub const fn filter_name(self) -> &'static str {
-        match self {
-            Evidence::Cause => generated::EVIDENCE,
-            Evidence::RetryOf => generated::RETRY_OF,
-            Evidence::PreviousRegistration => generated::PREVIOUS_REGISTRATION,
-        }
-    }
 }
 
 /// Declares the rules of a file as statics, and lists them in `RULES`:

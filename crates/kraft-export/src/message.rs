@@ -6,23 +6,13 @@ use std::net::SocketAddr;
 use std::ops::Index;
 use std::sync::Arc;
 
-use kraft_analysis::{Analysis, Pdu, Summary, current_format_field};
-use kraft_diagnosis::ExpertItem;
+use kraft_analysis::{Analysis, AnnotatedPdu, FieldSink, Pdu, Summary, Visibility};
 use kraft_diagnosis::checks::expert_rules;
-use kraft_protocol::bytes::{
-    ExpertInfo, FAULT_EXPERT_INFOS, FieldId, FieldValue, Tape, TapeEvent, contains_hidden, payload,
-};
+use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS, LocatedFault, Tape, TapeNode, TapeNodes};
 use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
-use kraft_protocol::decode::sasl;
-use kraft_protocol::object_tree::{DecodedField, ObjectTreeBuilder, TREE_BUDGET, Value};
-use kraft_protocol::schema::subject::{self, subject_of};
-use kraft_protocol::schema::values::ValueNames;
-use kraft_protocol::schema::{
-    self, APIS, ErrorCodeSet, FILTER_NAMES, FieldSpec, FieldSubject, FieldType, generated, header,
-};
-use kraft_protocol::util::{Direction, FrameRef, Timestamp, text};
-use kraft_state::facts::HIGH_WATERMARK;
-use kraft_state::net::PduKind;
+use kraft_protocol::object_tree::{DecodedField, ObjectTreeBuilder, TREE_BUDGET, Value, spec_of};
+use kraft_protocol::schema::{self, APIS, FILTER_NAMES, FilterId, FilterValue, generated};
+use kraft_protocol::util::{Direction, FrameRef, Timestamp};
 
 /// A request or a response, with its fields by filter name.
 ///
@@ -42,7 +32,7 @@ use kraft_state::net::PduKind;
 /// A message has all fields that are on the wire, including those of records and of the message inside an Envelope. A
 /// null field is replaced by `kraft.null`. Secrets are [`Value::Hidden`].
 ///
-/// As in a display filter, each response has `kraft.response`, and `kraft.topic_name` has the topics of any message.
+/// As in a display filter, a message has `kraft.request` or `kraft.response`, and `kraft.topic_name` has its topics.
 ///
 /// A message also has generated fields such as `kraft.error`, `kraft.topic.name`, `kraft.time` and `kraft.expert.NAME`.
 /// As in tshark without `-2`, these depend only on earlier frames: a topic id has no name until a message has revealed
@@ -53,8 +43,8 @@ use kraft_state::net::PduKind;
 /// - `kraft.record.offset` in a Produce request, because only the response has the offsets.
 /// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](kraft_report::Report)
 ///   has these, and what `kraft.problem`, `kraft.warning` and `kraft.diagnosis` show.
-/// - `kraft.avro`, `kraft.avro.field` and the notes about Avro. Records have the decoded keys and values.
-/// - `kraft.request`. Use [`is_request`](Message::is_request).
+/// - `kraft.avro`, `kraft.avro.field`, the notes about Avro, and the `.text` and `.schema_id` of keys and values. Records
+///   have the decoded keys and values.
 /// - `kraft` itself, `kraft.expert.internal_error`, and the names of other dissectors, such as `kafka.topic_name` and
 ///   `tcp.port`.
 ///
@@ -100,27 +90,21 @@ impl Message {
     /// [wanted](Pdu::wanted_records).
     #[doc(hidden)]
     pub fn from_pdu(summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> Message {
-        let mut collector = FieldCollector {
-            summary,
-            pdu,
-            tape,
-            analysis,
-            fields: Vec::new(),
-        };
-        collector.add_wire_fields();
-        collector.add_subjects();
-        collector.add_request_fields();
-        collector.add_timing();
-        if let Some(id) = summary.id {
-            for finding in analysis.engine.log.items_of(id) {
-                collector.add_finding(finding);
-            }
+        let annotated = analysis.annotate(summary, pdu, tape);
+        let mut collector = FieldCollector::default();
+        collector.add_nodes(tape.nodes(pdu.captured), &annotated);
+        annotated.list_message_fields(&mut collector);
+        for finding in annotated.findings() {
+            let mut text = String::new();
+            annotated.write_finding(finding, &mut text);
+            collector.add_expert(finding.rule, text);
+            annotated.list_finding_fields(finding, &mut collector);
         }
         let aliases_start = collector.fields.len();
-        collector.add_aliases();
+        collector.fields.append(&mut collector.aliases);
 
         let mut info = String::new();
-        summary.write_line(pdu.captured, tape, analysis, &mut info);
+        annotated.write_line(&mut info);
         let endpoints = analysis.state.connection(pdu.connection).endpoints;
         let source = analysis.state.names.socket_address(endpoints[pdu.sender as usize]);
         let destination = analysis
@@ -343,7 +327,8 @@ impl Message {
     }
 
     /// All fields with their filter names, in wire order. Generated fields about the whole message come last. As in
-    /// the packet details, `kraft.response` and `kraft.topic_name` are only listed where they are on the wire.
+    /// the packet details, `kraft.response` and `kraft.topic_name` are only listed where they are on the wire, and
+    /// other aliases such as `kraft.time_ms` never.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &Value)> {
         let listed = &self.content.fields[..self.content.aliases_start];
         listed.iter().map(|(name, value)| (&**name, value))
@@ -389,29 +374,8 @@ impl Debug for Message {
     }
 }
 
-/// The generated fields that are known as soon as a message is decoded. No message has `COPY`, because the reader skips
-/// copies.
-const GENERATED: [&str; 14] = {
-    use generated::*;
-    [
-        NULL,
-        SECRET,
-        UUID,
-        RESPONSE_TO,
-        COPY,
-        RETRY_OF,
-        PREVIOUS_REGISTRATION,
-        EVIDENCE,
-        TIME,
-        QUEUE_TIME,
-        SERVICE_TIME,
-        TIME_MS,
-        ERROR,
-        LAG,
-    ]
-};
 /// The generated fields that depend on later frames.
-const NEEDING_LATER_FRAMES: [&str; 3] = [
+const NEEDING_LATER_FRAMES: [FilterId; 3] = [
     generated::RESPONSE_IN,
     generated::OCCURRENCES,
     generated::LAST_OCCURRENCE,
@@ -420,278 +384,76 @@ const NEEDING_LATER_FRAMES: [&str; 3] = [
 /// Panics if no message can have a filter name.
 #[track_caller]
 fn assert_is_filter_name(name: &str) {
-    let expert = name.strip_prefix(generated::EXPERT);
-    let mut message_rules = expert_rules()
-        .filter(|rule| !rule.is_about_connection)
-        .map(|rule| &rule.info)
-        .chain(&FAULT_EXPERT_INFOS);
-    let is_known = match expert {
-        Some(expert) => message_rules.any(|rule| rule.name == expert),
-        None => GENERATED.contains(&name) || FILTER_NAMES.contains(&name),
-    };
+    let is_among = |filters: &[FilterId]| filters.iter().any(|filter| filter.name() == name);
+    let is_expert = |info: &ExpertInfo| name.strip_prefix(generated::EXPERT) == Some(info.name);
+    assert!(
+        !is_among(&NEEDING_LATER_FRAMES) && !generated::MARK_FIELDS.contains(&name),
+        "No message has {name}, because it needs later frames"
+    );
+    assert!(
+        !is_among(&[generated::AVRO, generated::AVRO_FIELD]) && !AVRO_EXPERT_INFOS.iter().any(is_expert),
+        "No message has {name}. To decode Avro, use Reader::schemas and Reader::records"
+    );
+    assert!(
+        !is_among(&generated::PAYLOAD_FIELDS),
+        "No message has {name}. Use the bytes of the key or value, or Reader::records"
+    );
+    let is_known = FILTER_NAMES.contains(&name)
+        || FAULT_EXPERT_INFOS.iter().any(is_expert)
+        || expert_rules().any(|rule| is_expert(rule) && !rule.is_about_connection);
     if is_known {
         return;
     }
     assert!(
-        !NEEDING_LATER_FRAMES.contains(&name) && !generated::MARK_FIELDS.contains(&name),
-        "No message has {name}, because it needs later frames"
-    );
-    assert!(
-        name != generated::REQUEST,
-        "No message has {name}. Use Message::is_request"
-    );
-    assert!(
-        name != generated::MALFORMED,
-        "No message has {name}. Use the expert item of a fault, such as kraft.expert.truncated"
-    );
-    let is_avro_note = AVRO_EXPERT_INFOS.iter().any(|info| Some(info.name) == expert);
-    assert!(
-        !is_avro_note && name != generated::AVRO && name != generated::AVRO_FIELD,
-        "No message has {name}. To decode Avro, use Reader::schemas and Reader::records"
-    );
-    let is_connection_rule = expert_rules().any(|rule| Some(rule.name) == expert);
-    assert!(
-        !is_connection_rule,
+        !expert_rules().any(|rule| is_expert(rule)),
         "No message has {name}, because it is about a connection. Look for it in the report"
     );
     panic!("{name:?} is no filter name of a message. docs/fields.md and docs/rules.md list all names");
 }
 
 /// Collects the fields of a message.
-struct FieldCollector<'a> {
-    summary: &'a Summary,
-    pdu: &'a Pdu<'a>,
-    tape: &'a Tape,
-    analysis: &'a Analysis,
+#[derive(Default)]
+struct FieldCollector {
     fields: Vec<(Cow<'static, str>, Value)>,
+    aliases: Vec<(Cow<'static, str>, Value)>,
 }
 
-impl FieldCollector<'_> {
-    /// Adds a value, if it is known.
-    fn add(&mut self, name: &'static str, value: impl Into<Option<Value>>) {
-        if let Some(value) = value.into() {
-            self.fields.push((name.into(), value));
-        }
-    }
-
-    /// Adds a value under the filter name of a field, if that has one.
-    fn add_as(&mut self, id: FieldId, value: impl FnOnce(&FieldSpec) -> Value) {
-        if let Some((field, name)) = field_with_filter_name(id) {
-            self.add(name, value(field));
+impl FieldCollector {
+    /// Adds the fields on the tape with the generated fields that go with them, and the faults.
+    fn add_nodes(&mut self, nodes: TapeNodes, pdu: &AnnotatedPdu) {
+        for node in nodes {
+            match node {
+                TapeNode::Field(field) => {
+                    if let Some(filter) = field.filter() {
+                        self.add(filter, Visibility::Shown, field.filter_value());
+                    }
+                    pdu.list_value_fields(&field, self);
+                    self.add_nodes(field.children(), pdu);
+                }
+                TapeNode::Fault(LocatedFault { field, fault, .. }) => {
+                    self.add_expert(fault.expert_info(), format!("{}: {fault}", spec_of(field).title()));
+                }
+                TapeNode::Buffer(_) => {}
+            }
         }
     }
 
     fn add_expert(&mut self, rule: &ExpertInfo, text: String) {
-        self.fields
-            .push(([generated::EXPERT, rule.name].concat().into(), Value::Finding(text)));
-    }
-
-    /// Adds the fields on the tape, and the faults that decoding has found.
-    fn add_wire_fields(&mut self) {
-        // Offsets refer to the PDU, or to a buffer until the end of its node.
-        let mut bytes = self.pdu.captured;
-        let mut enclosing_bytes = Vec::new();
-        let events = self.tape.events();
-        for (index, event) in events.iter().enumerate() {
-            match *event {
-                TapeEvent::Open {
-                    field,
-                    at,
-                    len,
-                    prefix,
-                    count,
-                    ..
-                } => {
-                    enclosing_bytes.push(bytes);
-                    self.add_as(field, |field| match field.kind {
-                        FieldType::Struct(_) => Value::Struct,
-                        FieldType::Bytes | FieldType::Records if contains_hidden(&events[index..]) => Value::Hidden,
-                        FieldType::Bytes | FieldType::Records => Value::Bytes(payload(bytes, at, len, prefix).to_vec()),
-                        _ => int(count),
-                    });
-                }
-                TapeEvent::Leaf { field, at, len, value } => {
-                    self.add_leaf(field, value, payload(bytes, at, len, value.prefix()));
-                    if field == HIGH_WATERMARK {
-                        let lag = self
-                            .summary
-                            .id
-                            .and_then(|response| self.analysis.state.partitions.lags.get(response, at));
-                        self.add(generated::LAG, lag.map(int));
-                    }
-                }
-                TapeEvent::Fault { field, fault, .. } => {
-                    let title = schema::field(field).map_or("", FieldSpec::title);
-                    self.add_expert(fault.expert_info(), format!("{title}: {fault}"));
-                }
-                TapeEvent::Buffer { number, .. } => bytes = self.tape.buffer(number),
-                TapeEvent::Close => bytes = enclosing_bytes.pop().expect("a tape is balanced"),
-            }
-        }
-    }
-
-    /// Adds a value, and the generated fields that explain it.
-    fn add_leaf(&mut self, id: FieldId, value: FieldValue, bytes: &[u8]) {
-        let Some((field, name)) = field_with_filter_name(id) else {
-            return;
-        };
-        match value {
-            FieldValue::Int(bits) if matches!(field.kind, FieldType::Float64) => {
-                self.add(name, Value::Float(f64::from_bits(bits as u64)));
-            }
-            FieldValue::Int(number) => self.add(name, named_int(number, field.names)),
-            FieldValue::Bool(byte) => self.add(name, Value::Bool(byte != 0)),
-            FieldValue::Uuid => self.add_uuid(name, field, to_uuid(bytes)),
-            FieldValue::Text { .. } => self.add(name, lossy_text(bytes)),
-            FieldValue::Bytes { .. } => {
-                self.add(name, Value::Bytes(bytes.to_vec()));
-                if let Some(alias) = current_format_field(id) {
-                    self.add_as(alias, |_| Value::Bytes(bytes.to_vec()));
-                }
-            }
-            _ if generated::is_secret_text(field, value) => self.add(generated::SECRET, Value::Hidden),
-            FieldValue::Hidden { .. } => self.add(name, Value::Hidden),
-            FieldValue::Null => self.add(generated::NULL, Value::Null),
-        }
-        if self.summary.sasl_token_field() == Some(id) {
-            if let Some((id, token_text)) = sasl::token_info(bytes).map(sasl::TokenInfo::field) {
-                self.add_as(id, |_| lossy_text(token_text));
-            }
-        }
-    }
-
-    fn add_uuid(&mut self, name: &'static str, field: &FieldSpec, id: [u8; 16]) {
-        self.add(name, Value::Uuid(id));
-        self.add(generated::UUID, Value::Text(text::kafka_uuid(id).to_string()));
-        if field.names == ValueNames::TopicIds {
-            self.add(FieldSubject::TOPIC_NAME, self.analysis.read_topic_name(id, lossy_text));
-            self.add(generated::EVIDENCE, self.analysis.frame_of_topic_name(id).map(int));
-        }
-    }
-
-    /// Adds topics, groups, errors and the like under the filter names that all messages share.
-    fn add_subjects(&mut self) {
-        let mut errors = ErrorCodeSet::default();
-        for (id, at, len, value) in subject::values_outside_records(self.tape.events()) {
-            let Some(field) = schema::field(id) else {
-                continue;
-            };
-            let Some(subject) = subject_of(field) else {
-                continue;
-            };
-            let name = subject.filter_name();
-            if field.filter_name() == Some(name) {
-                continue;
-            }
-            match value {
-                FieldValue::Int(number) => {
-                    // Each error code is added only once.
-                    let is_new = subject != FieldSubject::Error || errors.insert(number);
-                    if is_new {
-                        self.add(name, named_int(number, field.names));
-                    }
-                }
-                FieldValue::Text { prefix } => self.add(name, lossy_text(payload(self.pdu.captured, at, len, prefix))),
-                _ => {}
-            }
-        }
-    }
-
-    /// Adds the values that the plugin has as hidden items, under names that some messages also have on the wire.
-    fn add_aliases(&mut self) {
-        if self.summary.direction == Direction::Response && self.summary.kind == PduKind::Message {
-            self.add(generated::RESPONSE, Value::Struct);
-        }
-        for (id, at, len, value) in subject::values_outside_records(self.tape.events()) {
-            let Some((field, name)) = field_with_filter_name(id) else {
-                continue;
-            };
-            if subject_of(field) != Some(FieldSubject::Topic) || name == generated::TOPIC_ALIAS {
-                continue;
-            }
-            let bytes = payload(self.pdu.captured, at, len, value.prefix());
-            let topic = match value {
-                FieldValue::Text { .. } => Some(lossy_text(bytes)),
-                FieldValue::Uuid => self.analysis.read_topic_name(to_uuid(bytes), lossy_text),
-                _ => None,
-            };
-            self.add(generated::TOPIC_ALIAS, topic);
-        }
-    }
-
-    /// Adds the fields that a response inherits from its request.
-    fn add_request_fields(&mut self) {
-        let summary = self.summary;
-        let analysis = self.analysis;
-        for (id, number) in summary.api_of_request().into_iter().flatten() {
-            self.add_as(id, |field| named_int(number.into(), field.names));
-        }
-        if let Some((id, broker)) = analysis.broker_of_request(summary) {
-            self.add_as(id, |field| named_int(broker.into(), field.names));
-        }
-        if let Some(client) = analysis.client_of_request(summary, self.pdu.connection) {
-            self.add_as(header::CLIENT_ID, |_| lossy_text(&analysis.state.names.bytes(client)));
-        }
-        for (subject, id) in analysis.implied_ids(summary) {
-            self.add(subject.filter_name(), lossy_text(&analysis.state.names.bytes(id)));
-        }
-        if summary.direction == Direction::Response {
-            self.add(
-                generated::RESPONSE_TO,
-                summary.counterpart.map(|request| int(request.frame)),
-            );
-        }
-    }
-
-    /// Adds the response time and its parts.
-    fn add_timing(&mut self) {
-        if let Some(time) = self.summary.response_time {
-            self.add(generated::TIME, Value::Float(time.as_secs_f64()));
-            self.add(generated::TIME_MS, int(time.rounded_millis()));
-        }
-        let timing = self.analysis.timing_of(self.summary);
-        if let Some((queue, service)) = timing.and_then(|timing| timing.queue_and_service) {
-            self.add(generated::QUEUE_TIME, Value::Float(queue.as_secs_f64()));
-            self.add(generated::SERVICE_TIME, Value::Float(service.as_secs_f64()));
-        }
-    }
-
-    fn add_finding(&mut self, finding: &ExpertItem) {
-        let mut text = String::new();
-        self.analysis.write_finding(finding, &mut text);
-        self.add_expert(finding.rule, text);
-        self.add(
-            finding.rule.evidence.filter_name(),
-            self.analysis.evidence_frame(finding).map(int),
-        );
+        let name = [generated::EXPERT, rule.name].concat();
+        self.fields.push((name.into(), Value::Finding(text)));
     }
 }
 
-/// The definition and the filter name of a field. Returns `None` for a message itself, which has no filter name.
-fn field_with_filter_name(id: FieldId) -> Option<(&'static FieldSpec, &'static str)> {
-    let field = schema::field(id)?;
-    Some((field, field.filter_name()?))
-}
-
-fn int(number: impl Into<i64>) -> Value {
-    Value::Int {
-        number: number.into(),
-        name: None,
+impl FieldSink for FieldCollector {
+    fn wants(&self, filter: FilterId, _: Visibility) -> bool {
+        !NEEDING_LATER_FRAMES.contains(&filter)
     }
-}
 
-fn named_int(number: i64, names: ValueNames) -> Value {
-    Value::Int {
-        number,
-        name: names.name_of(number),
+    fn add(&mut self, filter: FilterId, visibility: Visibility, value: FilterValue) {
+        let field = (filter.name().into(), Value::new(value, filter.spec().names));
+        match visibility {
+            Visibility::Alias => self.aliases.push(field),
+            _ => self.fields.push(field),
+        }
     }
-}
-
-fn lossy_text(bytes: &[u8]) -> Value {
-    Value::Text(String::from_utf8_lossy(bytes).into_owned())
-}
-
-/// Converts the bytes of a UUID on a tape.
-pub(crate) fn to_uuid(bytes: &[u8]) -> [u8; 16] {
-    bytes.try_into().expect("a UUID on a tape has 16 bytes")
 }

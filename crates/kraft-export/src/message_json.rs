@@ -7,12 +7,12 @@ use std::io::{self, Write};
 
 use data_encoding::BASE64;
 use kraft_analysis::{Analysis, Pdu, Summary};
-use kraft_protocol::bytes::{ExpertGroup, FieldId, FieldValue, Severity, Tape, TapeEvent, node_events, payload};
+use kraft_protocol::bytes::{ExpertGroup, FieldId, FieldNode, FieldValue, Severity, Tape, TapeEvent};
 use kraft_protocol::object_tree::{field_name, spec_of};
 use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::schema::subject::{self, subject_of};
 use kraft_protocol::schema::values::ValueNames;
-use kraft_protocol::schema::{self, APIS, Api, ErrorCodeSet, FieldSubject, FieldType, header};
+use kraft_protocol::schema::{self, APIS, Api, ErrorCodeSet, FieldSubject, FieldType, FilterValue, header};
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Direction, PduId};
 use kraft_report::not_read::describe_oversized_messages;
@@ -23,7 +23,6 @@ use kraft_state::{CopyStatus, OriginalsOnly, State, count_with_example};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use super::escape::write_json_line;
-use super::message::to_uuid;
 
 /// Looks up an API that the user has named: `Metadata` in any case, or an API key in decimal.
 ///
@@ -230,13 +229,10 @@ impl MessageLine<'_> {
     }
 
     /// The top-level field of the PDU whose message type passes a test.
-    fn part(&self, is_wanted: impl Fn(u16) -> bool) -> Option<FieldNode<'_>> {
-        let mut parts = ChildNodes {
-            events: self.tape.events(),
-            bytes: self.pdu.captured,
-            line: self,
-        };
-        parts.find(|part| part.id.is_root() && is_wanted(part.id.message))
+    fn part(&self, is_wanted: impl Fn(u16) -> bool) -> Option<FieldJson<'_>> {
+        let mut parts = self.tape.nodes(self.pdu.captured).fields();
+        let node = parts.find(|part| part.id.is_root() && is_wanted(part.id.message))?;
+        Some(FieldJson { node, line: self })
     }
 
     /// The client id of the request, also for its response.
@@ -314,133 +310,92 @@ impl Serialize for MessageLine<'_> {
     }
 }
 
-/// A field on the tape.
-#[derive(Clone, Copy)]
-struct FieldNode<'a> {
-    id: FieldId,
-    /// The leaf, or the events from an `Open` to its `Close`.
-    events: &'a [TapeEvent],
-    /// The bytes that their offsets refer to.
-    bytes: &'a [u8],
+/// A field as JSON.
+struct FieldJson<'a> {
+    node: FieldNode<'a>,
     line: &'a MessageLine<'a>,
 }
 
-/// An iterator over neighboring fields.
-#[derive(Clone)]
-struct ChildNodes<'a> {
-    events: &'a [TapeEvent],
-    bytes: &'a [u8],
-    line: &'a MessageLine<'a>,
-}
-
-impl<'a> Iterator for ChildNodes<'a> {
-    type Item = FieldNode<'a>;
-
-    /// Tagged fields count as fields of the struct around them.
-    fn next(&mut self) -> Option<FieldNode<'a>> {
-        loop {
-            match *self.events.first()? {
-                TapeEvent::Open { field, .. } | TapeEvent::Leaf { field, .. } if field != header::TAGGED_FIELDS => {
-                    let (events, rest) = self.events.split_at(node_events(self.events).len());
-                    self.events = rest;
-                    return Some(FieldNode {
-                        id: field,
-                        events,
-                        bytes: self.bytes,
-                        line: self.line,
-                    });
-                }
-                TapeEvent::Buffer { number, .. } => self.bytes = self.line.tape.buffer(number),
-                _ => {}
-            }
-            self.events = &self.events[1..];
-        }
-    }
-}
-
-impl<'a> FieldNode<'a> {
-    fn children(&self) -> ChildNodes<'a> {
-        ChildNodes {
-            events: &self.events[1..],
-            bytes: self.bytes,
-            line: self.line,
-        }
+impl<'a> FieldJson<'a> {
+    fn children(&self) -> impl Iterator<Item = FieldJson<'a>> {
+        let line = self.line;
+        self.node.children().fields().map(move |node| FieldJson { node, line })
     }
 
-    /// The value of a leaf with its bytes; `None` for a field with children.
-    fn leaf(&self) -> Option<(FieldValue, &'a [u8])> {
-        let TapeEvent::Leaf { at, len, value, .. } = self.events[0] else {
-            return None;
-        };
-        Some((value, payload(self.bytes, at, len, value.prefix())))
-    }
-
-    /// Whether a struct may have several fields of this kind: unknown tagged fields, or the messages in a compressed one.
-    fn may_repeat(&self) -> bool {
-        const RECORD_SET: FieldId = schema::messages::MESSAGE_SETS.id_of("RecordSet");
-        self.id == header::TAGGED_FIELD || self.id == RECORD_SET
+    fn name(&self) -> Cow<'static, str> {
+        field_name(self.node.id, self.node.spec())
     }
 
     /// Adds the field to an object. As for records, the key has a suffix if the value is a secret or is not text.
     fn serialize_entry<M: SerializeMap>(&self, object: &mut M) -> Result<(), M::Error> {
-        let spec = spec_of(self.id);
-        let name = field_name(self.id, spec);
-        match self.leaf() {
-            Some((FieldValue::Hidden { .. }, _)) => object.serialize_entry(&format_args!("{name}_hidden"), &true),
-            Some((FieldValue::Bytes { .. }, bytes)) => match std::str::from_utf8(bytes) {
+        let name = self.name();
+        if self.node.value.is_none() {
+            return object.serialize_entry(&name, self);
+        }
+        match self.node.filter_value() {
+            FilterValue::Hidden => object.serialize_entry(&format_args!("{name}_hidden"), &true),
+            FilterValue::Bytes(bytes) => match std::str::from_utf8(bytes) {
                 Ok(text) => object.serialize_entry(&name, text),
-                Err(_) => object.serialize_entry(&format_args!("{name}_base64"), &BASE64.encode(bytes)),
+                Err(_) => object.serialize_entry(&format_args!("{name}_base64"), self),
             },
-            Some((FieldValue::Uuid, bytes)) if spec.names == ValueNames::TopicIds => {
+            FilterValue::Uuid(id) if self.node.spec().names == ValueNames::TopicIds => {
                 object.serialize_entry(&name, self)?;
                 let read = |name: &[u8]| String::from_utf8_lossy(name).into_owned();
-                object.serialize_entry("topic_name", &self.line.analysis.read_topic_name(to_uuid(bytes), read))
+                object.serialize_entry("topic_name", &self.line.analysis.read_topic_name(id, read))
             }
             _ => object.serialize_entry(&name, self),
         }
     }
 
+    /// Adds the children to an object. Those of which it may have several go to `repeated`: unknown tagged fields, or the
+    /// messages in a compressed one.
+    fn serialize_entries<M: SerializeMap>(&self, object: &mut M, repeated: &mut Vec<Self>) -> Result<(), M::Error> {
+        const RECORD_SET: FieldId = schema::messages::MESSAGE_SETS.id_of("RecordSet");
+        for child in self.children() {
+            match child.node.id {
+                // Tagged fields count as fields of the struct around them, and a known one is shown by its name alone.
+                header::TAGGED_FIELDS => child.serialize_entries(object, repeated)?,
+                header::TAG | header::TAG_SIZE if self.node.id != header::TAGGED_FIELD => {}
+                header::TAGGED_FIELD | RECORD_SET => repeated.push(child),
+                _ => child.serialize_entry(object)?,
+            }
+        }
+        Ok(())
+    }
+
     fn serialize_struct<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut object = serializer.serialize_map(None)?;
         let mut repeated = Vec::new();
-        for child in self.children() {
-            if child.may_repeat() {
-                repeated.push(child);
-            } else if self.id == header::TAGGED_FIELD || ![header::TAG, header::TAG_SIZE].contains(&child.id) {
-                // A known tagged field is shown by its name alone.
-                child.serialize_entry(&mut object)?;
-            }
-        }
+        self.serialize_entries(&mut object, &mut repeated)?;
         if let Some(first) = repeated.first() {
-            object.serialize_entry(&field_name(first.id, spec_of(first.id)), &repeated)?;
+            object.serialize_entry(&first.name(), &repeated)?;
         }
         object.end()
     }
 }
 
-impl Serialize for FieldNode<'_> {
+impl Serialize for FieldJson<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let kind = spec_of(self.id).kind;
-        let Some((value, bytes)) = self.leaf() else {
+        if self.node.value.is_none() {
             // The other children of an array or of records are bytes that were not decoded.
-            return match kind {
+            return match self.node.spec().kind {
                 FieldType::Array(element) => {
-                    serializer.collect_seq(self.children().filter(|child| spec_of(child.id).name == element.name))
+                    serializer.collect_seq(self.children().filter(|child| child.node.spec().name == element.name))
                 }
-                FieldType::Records => serializer.collect_seq(self.children().filter(|child| child.leaf().is_none())),
+                FieldType::Records => {
+                    serializer.collect_seq(self.children().filter(|child| child.node.value.is_none()))
+                }
                 _ => self.serialize_struct(serializer),
             };
-        };
-        match value {
-            FieldValue::Int(bits) if matches!(kind, FieldType::Float64) => {
-                serializer.serialize_f64(f64::from_bits(bits as u64))
-            }
-            FieldValue::Int(number) => serializer.serialize_i64(number),
-            FieldValue::Bool(byte) => serializer.serialize_bool(byte != 0),
-            FieldValue::Uuid => serializer.serialize_str(&kafka_uuid(to_uuid(bytes))),
-            FieldValue::Text { .. } => serializer.serialize_str(&String::from_utf8_lossy(bytes)),
-            FieldValue::Bytes { .. } => serializer.serialize_str(&BASE64.encode(bytes)),
-            FieldValue::Hidden { .. } | FieldValue::Null => serializer.serialize_none(),
+        }
+        match self.node.filter_value() {
+            FilterValue::Float(number) => serializer.serialize_f64(number),
+            FilterValue::Int(number) => serializer.serialize_i64(number),
+            FilterValue::Bool(byte) => serializer.serialize_bool(byte != 0),
+            FilterValue::Uuid(id) => serializer.serialize_str(&kafka_uuid(id)),
+            FilterValue::Text(bytes) => serializer.serialize_str(&String::from_utf8_lossy(bytes)),
+            FilterValue::Bytes(bytes) => serializer.serialize_str(&BASE64.encode(bytes)),
+            _ => serializer.serialize_none(),
         }
     }
 }

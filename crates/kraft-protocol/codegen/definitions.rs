@@ -98,6 +98,31 @@ pub fn parse(text: &str, file: &str) -> Vec<MessageDef> {
     messages
 }
 
+/// A filter that is not in any message.
+pub struct GeneratedDef {
+    /// The filter name without `kraft.`.
+    pub filter: String,
+    /// The name in the protocol tree.
+    pub title: String,
+    /// A variant of `FilterType`, or `ErrorCode`.
+    pub kind: String,
+    /// The text for the status bar.
+    pub description: String,
+}
+
+/// Parses `generated.json`.
+pub fn parse_generated(text: &str) -> Vec<GeneratedDef> {
+    const FILE: &str = "generated.json";
+    let list: Vec<Map<String, Value>> = serde_json::from_str(text).unwrap_or_else(|error| panic!("{FILE}: {error}"));
+    let parse = |object| GeneratedDef {
+        filter: required_string(object, "filter", FILE),
+        title: required_string(object, "title", FILE),
+        kind: required_string(object, "type", FILE),
+        description: required_string(object, "description", FILE),
+    };
+    list.iter().map(parse).collect()
+}
+
 /// The JSON keys that a message may have.
 const MESSAGE_KEYS: &[&str] = &[
     "type",

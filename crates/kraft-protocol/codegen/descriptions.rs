@@ -47,7 +47,6 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         ],
         "The server's description of the error",
     ),
-    (&["sasl.error"], "Why SASL authentication failed"),
     // Records of the internal topics.
     (&["consumer_offsets_record"], "Key of a record in __consumer_offsets"),
     (&["transaction_state_record"], "Key of a record in __transaction_state"),
@@ -470,14 +469,6 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         &["record.timestamp", "record_set.timestamp"],
         "When the record was produced or stored",
     ),
-    (
-        &["schema_id"],
-        "Id of the schema in a Schema Registry, from the first five bytes",
-    ),
-    (
-        &["key.text", "value.text"],
-        "The same bytes as text, if they are printable UTF-8",
-    ),
     (&["record_batch.compressed"], "Records that could not be decompressed"),
     (&["metadata_record.type"], "What the record changes in the cluster"),
     (
@@ -581,7 +572,6 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         "After this time, the client must re-authenticate; 0 means never",
     ),
     (&["iterations"], "How often the password is hashed"),
-    (&["sasl.user"], "The user that authenticates"),
     (&["principal"], "Who gets or loses the permission, such as User:alice"),
     (&["operation"], "What is allowed or denied"),
     (&["permission_type"], "Whether the operation is allowed or denied"),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write;
 
-use super::definitions::{FieldDef, MessageDef, VersionRange, is_primitive};
+use super::definitions::{FieldDef, GeneratedDef, MessageDef, VersionRange, is_primitive};
 use super::{descriptions, naming, overlay};
 
 /// A list of overlay rules, see [`overlay::rule_matches`].
@@ -24,7 +24,7 @@ pub fn sort(messages: &mut [MessageDef]) {
 }
 
 /// Generates the tables. The index of a message is its id.
-pub fn tables(messages: &[MessageDef]) -> String {
+pub fn tables(messages: &[MessageDef], generated: Vec<GeneratedDef>) -> String {
     naming::check_for_conflicts(messages);
 
     let mut emitter = Emitter::default();
@@ -32,7 +32,7 @@ pub fn tables(messages: &[MessageDef]) -> String {
         emitter.emit_message(id, message);
     }
     emitter.check_all_rules_used();
-    emitter.finish(messages)
+    emitter.finish(messages, generated)
 }
 
 fn rank(message: &MessageDef) -> u8 {
@@ -266,7 +266,7 @@ impl Emitter {
         format!(
             "FieldSpec {{ name: {name:?}, kind: {kind}, versions: {versions}, nullable: {nullable}, tag: {tag:?}, \
              default: {default}, names: {value_names}, style: FieldStyle::{style}, \
-             content: FieldContent::{content}, classic: {classic}, filter: Some({filter}), span: {span} }}"
+             content: FieldContent::{content}, classic: {classic}, filter: Some(FilterId({filter})), span: {span} }}"
         )
     }
 
@@ -418,9 +418,9 @@ impl Emitter {
         }
     }
 
-    fn finish(self, messages: &[MessageDef]) -> String {
+    fn finish(self, messages: &[MessageDef], generated: Vec<GeneratedDef>) -> String {
         let message_rows: Vec<String> = messages.iter().map(message_reference).collect();
-        let filter_rows: Vec<String> = self.filters.iter().map(FilterEntry::code).collect();
+        let mut filter_rows: Vec<String> = self.filters.iter().map(FilterEntry::code).collect();
 
         let mut out = String::from("/// The messages by their names.\n");
         let _ = write!(out, "pub mod messages {{\n    use super::*;\n\n{}}}\n\n", self.messages);
@@ -439,6 +439,7 @@ impl Emitter {
             "&FieldSpec",
             &self.fields,
         );
+        write_generated_filters(&mut out, generated, &mut filter_rows);
         write_table(&mut out, "All filters.", "FILTERS", "FilterSpec", &filter_rows);
         write_table(&mut out, "All APIs, by their keys.", "APIS", "Api", &api_rows(messages));
         write_table(
@@ -470,7 +471,7 @@ impl FilterEntry {
             None => String::new(),
         };
         let unit = match unit {
-            Some((singular, plural)) => format!("Some((c{singular:?}, c{plural:?}))"),
+            Some((singular, plural)) => format!("Some(({singular:?}, {plural:?}))"),
             None => "None".to_owned(),
         };
         format!(
@@ -478,6 +479,34 @@ impl FilterEntry {
              filter_type: FilterType::{filter_type}, names: {value_names}, unit: {unit} }}"
         )
     }
+}
+
+/// Appends the generated fields to the rows of `FILTERS`, and writes a constant for each.
+fn write_generated_filters(out: &mut String, generated: Vec<GeneratedDef>, rows: &mut Vec<String>) {
+    out.push_str("pub mod generated_filters {\n    use super::FilterId;\n");
+    for GeneratedDef {
+        filter,
+        title,
+        kind,
+        description,
+    } in generated
+    {
+        let constant = filter.to_uppercase().replace('.', "_");
+        let index = rows.len();
+        let _ = writeln!(
+            out,
+            "/// {description}.\npub const {constant}: FilterId = FilterId({index});"
+        );
+        let (filter_type, names) = match kind.as_str() {
+            "ErrorCode" => ("Int16", "ErrorCodes"),
+            kind => (kind, "None"),
+        };
+        rows.push(format!(
+            "FilterSpec {{ name: c\"kraft.{filter}\", title: c{title:?}, description: c{description:?}, \
+             filter_type: FilterType::{filter_type}, names: ValueNames::{names}, unit: None }}"
+        ));
+    }
+    out.push_str("}\n\n");
 }
 
 /// Writes a documented static array.

@@ -8,16 +8,17 @@ mod naming;
 mod overlay;
 mod views;
 
-/// Returns the name and the code of each file. The arguments are the contents of `around.json` and `messages.json`.
+/// Returns the name and the code of each file. `read` returns the content of a file in `src/schema`.
 ///
 /// # Panics
 /// If the definitions contradict themselves or the overlay. That fails the build.
-pub fn files(framing_json: &str, messages_json: &str) -> [(&'static str, String); 2] {
-    let mut messages = definitions::parse(framing_json, "around.json");
-    messages.extend(definitions::parse(messages_json, "messages.json"));
+pub fn files(read: fn(&str) -> String) -> [(&'static str, String); 2] {
+    let mut messages = definitions::parse(&read("around.json"), "around.json");
+    messages.extend(definitions::parse(&read("messages.json"), "messages.json"));
+    let generated = definitions::parse_generated(&read("generated.json"));
     emit::sort(&mut messages);
     [
-        ("tables.rs", emit::tables(&messages)),
+        ("tables.rs", emit::tables(&messages, generated)),
         ("views.rs", views::views(&messages)),
     ]
 }

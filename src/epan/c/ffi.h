@@ -279,10 +279,7 @@ proto_item *kraft_add_time(proto_tree *tree, int hf, tvbuff_t *tvb, int start, i
 proto_item *kraft_add_guid(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const e_guid_t *value);
 proto_item *kraft_add_bytes(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const guint8 *value,
     int value_length);
-proto_item *kraft_add_count(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, guint32 count,
-    const char *unit);
 proto_item *kraft_add_none(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *label);
-proto_item *kraft_add_null(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *title);
 proto_item *kraft_add_protocol(proto_tree *tree, tvbuff_t *tvb, int length, const char *label);
 void kraft_append_text(proto_item *item, const char *text);
 void kraft_set_origin(proto_item *item, tvbuff_t *tvb, guint32 start, guint32 length);

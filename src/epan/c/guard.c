@@ -140,25 +140,11 @@ kraft_add_bytes(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, 
     RETURN_GUARDED(proto_tree_add_bytes_with_length(tree, hf, tvb, start, length, value, value_length));
 }
 
-/* Adds a number with a unit in its label. */
-proto_item *
-kraft_add_count(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, guint32 count, const char *unit)
-{
-    RETURN_GUARDED(proto_tree_add_uint_format_value(tree, hf, tvb, start, length, count, "%u %s", count, unit));
-}
-
 /* Adds an item without a value. */
 proto_item *
 kraft_add_none(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *label)
 {
     RETURN_GUARDED(proto_tree_add_none_format(tree, hf, tvb, start, length, "%s", label));
-}
-
-/* Adds an item that says that the field with this title is null. */
-proto_item *
-kraft_add_null(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *title)
-{
-    RETURN_GUARDED(proto_tree_add_none_format(tree, hf, tvb, start, length, "%s: null", title));
 }
 
 /* Adds an item of the protocol for the first `length` bytes. */

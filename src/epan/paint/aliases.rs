@@ -1,142 +1,87 @@
 //! Adds the hidden items of the [aliases](crate::epan::aliases) that are referenced.
 
-use std::ffi::c_int;
+use kraft_analysis::{FieldSink, Visibility};
+use kraft_protocol::bytes::{ByteRange, TapeNodes};
+use kraft_protocol::schema::{FieldType, FilterId, FilterValue};
 
-use kraft_analysis::Summary;
-use kraft_protocol::bytes::{FieldId, FieldValue, TapeEvent, node_events, payload};
-use kraft_protocol::schema;
-use kraft_state::net::PduKind;
-
-use super::item::set_generated;
 use super::painter::Painter;
 use crate::epan::aliases::{Alias, AliasSource, referenced_aliases};
-use crate::epan::registry::HeaderField;
-use crate::epan::sys;
 
-impl<'p> Painter<'p> {
+impl Painter<'_> {
     /// Adds all values of each alias that a filter, column or output option needs.
-    pub(super) unsafe fn add_aliases(&mut self, summary: &Summary) {
+    pub(super) fn add_aliases(&mut self) {
+        let pdu = self.pdu;
         for alias in referenced_aliases(self.packet) {
-            // SAFETY: as the caller promises.
-            unsafe {
-                for source in alias.sources {
-                    if let Some(item) = self.add_message_alias(alias.hf, *source, summary) {
-                        hide(item);
-                    }
-                }
-                if alias.has_fields() {
-                    self.add_field_aliases(alias, self.tape.events(), self.bytes, false);
-                }
+            if let [AliasSource::AnyPdu] = *alias.sources {
+                let range = ByteRange {
+                    at: 0,
+                    len: self.packet.captured_length,
+                };
+                self.root
+                    .add_field(alias.hf, range, FilterValue::Present)
+                    .generated()
+                    .hide();
+                continue;
             }
-        }
-    }
-
-    /// Adds an item for a source that is no field. Returns `None` if the message has no such value.
-    unsafe fn add_message_alias(
-        &self,
-        hf: HeaderField,
-        source: AliasSource,
-        summary: &Summary,
-    ) -> Option<*mut sys::proto_item> {
-        let packet = self.packet;
-        // SAFETY: as the caller promises.
-        let add_bytes =
-            |length: u32| unsafe { sys::kraft_add_item(self.root, hf.id(), packet.tvb, 0, length as c_int) };
-        let number = match (source, summary.api_of_request()) {
-            (AliasSource::AnyPdu, _) => return Some(add_bytes(packet.captured_length)),
-            (AliasSource::Message(direction), _)
-                if direction == summary.direction && summary.kind == PduKind::Message =>
-            {
-                return Some(add_bytes(0));
-            }
-            (AliasSource::Malformed, _) if summary.is_malformed => return Some(add_bytes(0)),
-            (AliasSource::Counterpart(direction), _) if direction == summary.direction => {
-                packet.link_to(summary.counterpart?.frame, self.frames)?.into()
-            }
-            (AliasSource::ResponseApiKey, Some([(_, key), _])) => key.into(),
-            (AliasSource::ResponseApiVersion, Some([_, (_, version)])) => version.into(),
-            _ => return None,
-        };
-        // SAFETY: as the caller promises.
-        Some(unsafe { self.add_root_number(hf, number) })
-    }
-
-    /// Repeats the values in `events`, whose offsets refer to `bytes`, under an alias.
-    unsafe fn add_field_aliases(
-        &mut self,
-        alias: &Alias,
-        mut events: &[TapeEvent],
-        mut bytes: &'p [u8],
-        is_in_records: bool,
-    ) {
-        while let Some(event) = events.first() {
-            let mut done = 1;
-            match *event {
-                TapeEvent::Open { field, count, .. } => {
-                    let node = node_events(events);
-                    done = node.len();
-                    let has_records = is_in_records || schema::holds_records(field);
-                    // SAFETY: as the caller promises.
-                    unsafe {
-                        self.add_alias_value(alias, field, is_in_records, FieldValue::Int(count.into()), &[]);
-                        if !has_records || alias.needs_records() {
-                            self.add_field_aliases(alias, &node[1..], bytes, has_records);
-                        }
-                    }
-                }
-                TapeEvent::Leaf { field, at, len, value } => {
-                    let content = payload(bytes, at, len, value.prefix());
-                    // SAFETY: as the caller promises.
-                    unsafe { self.add_alias_value(alias, field, is_in_records, value, content) };
-                }
-                TapeEvent::Buffer { number, .. } => bytes = self.tape.buffer(number),
-                TapeEvent::Fault { .. } | TapeEvent::Close => {}
-            }
-            events = &events[done..];
-        }
-    }
-
-    /// Adds a value with its bytes, if the alias repeats its field and has its type. Secrets have none of these types.
-    unsafe fn add_alias_value(
-        &mut self,
-        alias: &Alias,
-        id: FieldId,
-        is_in_records: bool,
-        value: FieldValue,
-        bytes: &[u8],
-    ) {
-        let hf = alias.hf;
-        let Some(field) = schema::field(id) else { return };
-        if !alias.repeats(field, is_in_records) || self.registry.hf(field) == Some(hf) {
-            return;
-        }
-        if self.item_count >= self.max_items {
-            self.has_omitted_items = true;
-            return;
-        }
-        self.item_count += 1;
-
-        let tvb = self.packet.tvb;
-        // SAFETY: as the caller promises. Each function fits the type of the field, and epan copies the value.
-        unsafe {
-            let item = match (value, hf.kind()) {
-                (FieldValue::Int(number), _) => self.add_root_number(hf, number),
-                (FieldValue::Bytes { .. }, sys::FT_BYTES) => {
-                    sys::kraft_add_bytes(self.root, hf.id(), tvb, 0, 0, bytes.as_ptr(), bytes.len() as c_int)
-                }
-                (_, sys::FT_STRING) if self.load_text(value, bytes) => self.add_root_string(hf),
-                _ => return,
-            };
-            hide(item);
+            let mut items = AliasItems { painter: self, alias };
+            items.add_fields(pdu.tape.nodes(pdu.pdu.captured), false);
+            pdu.list_message_fields(&mut items);
         }
     }
 }
 
-/// Marks an item, which may be null, as generated and hidden.
-unsafe fn hide(item: *mut sys::proto_item) {
-    // SAFETY: as the caller promises.
-    unsafe {
-        set_generated(item);
-        sys::kraft_set_hidden(item);
+/// Repeats the decoded and generated fields of a PDU that are sources of one alias.
+struct AliasItems<'a, 'p> {
+    painter: &'a mut Painter<'p>,
+    alias: &'a Alias,
+}
+
+impl AliasItems<'_, '_> {
+    fn add_fields(&mut self, nodes: TapeNodes, is_in_records: bool) {
+        let pdu = self.painter.pdu;
+        for node in nodes.fields() {
+            if self.alias.repeats(&node, is_in_records) {
+                match node.filter_value() {
+                    FilterValue::Null | FilterValue::Hidden => {}
+                    topic_id @ FilterValue::Uuid(_) => {
+                        pdu.read_name(topic_id, |name| self.add_value(FilterValue::Text(name)));
+                    }
+                    value => self.add_value(value),
+                }
+            }
+            if node.value.is_some() {
+                pdu.list_value_fields(&node, self);
+            } else {
+                let has_records = matches!(node.spec().kind, FieldType::Records);
+                self.add_fields(node.children(), is_in_records || has_records);
+            }
+        }
+    }
+
+    fn add_value(&mut self, value: FilterValue) {
+        let painter = &mut *self.painter;
+        // The built-in dissector has other types for some fields.
+        if !self.alias.hf.accepts(value) {
+            return;
+        }
+        if painter.is_full() {
+            painter.has_omitted_items = true;
+            return;
+        }
+        painter.item_count += 1;
+        let item = painter.root.add_field(self.alias.hf, ByteRange::WHOLE_PDU, value);
+        item.generated().hide();
+    }
+}
+
+impl FieldSink for AliasItems<'_, '_> {
+    fn wants(&self, filter: FilterId, _: Visibility) -> bool {
+        self.alias.repeats_generated(filter)
+    }
+
+    fn add(&mut self, _: FilterId, _: Visibility, value: FilterValue) {
+        if let Some(value) = self.painter.packet.renumber(value, self.painter.frames) {
+            self.add_value(value);
+        }
     }
 }

@@ -1,39 +1,54 @@
-//! Shows the problems and warnings of the report on the frames that are their evidence.
+//! Shows what is about a whole frame: findings about its connection, and marks for the problems and warnings of which it
+//! is evidence.
 //!
 //! A mark is about a frame, which may have no Kafka message or several. So it stands beside the protocols in the tree,
 //! and does not make the filter `kraft` match.
 
-use std::ffi::{CString, c_int};
+use std::ffi::c_int;
 use std::fmt::Write;
 
 use kraft_analysis::Analysis;
+use kraft_protocol::bytes::ByteRange;
+use kraft_protocol::schema::{FilterValue, generated};
 use kraft_protocol::util::text::truncate_utf8;
-use kraft_report::{Mark, MarkKind, MarkedFrame, sanitize};
+use kraft_report::{Mark, MarkKind, MarkedFrame, Marks, sanitize};
 
-use super::item::{MAX_LABEL_LEN, set_generated};
-use crate::epan::plugin::Plugin;
-use crate::epan::registry::{Registry, registry};
-use crate::epan::sys;
+use super::generated::GeneratedItems;
+use super::pdu::PROTOCOL_LABEL;
+use crate::epan::frames::FrameNumbers;
+use crate::epan::proto_tree::{MAX_LABEL_LEN, Packet};
+use crate::epan::registry::Registry;
 
 /// The number of marks that the Info column names. Further ones are counted.
 const MAX_MARKS_IN_INFO: usize = 2;
 
+/// Shows the findings of a frame about its connection. Each gets a protocol item with an expert item, and a short text
+/// in the Info column.
+pub(in crate::epan) fn paint_connection(packet: &Packet, analysis: &Analysis, frames: &FrameNumbers) {
+    for finding in analysis.engine.log.items_in(packet.frame) {
+        let Some(expert) = packet.registry.expert(finding.rule) else {
+            continue;
+        };
+        let summary = finding.rule.summary;
+        let item = packet.add_protocol(0, Some(&[PROTOCOL_LABEL, summary].concat()));
+        item.add_expert(expert, |out| analysis.write_finding(finding, out));
+        let mut generated = GeneratedItems::below(item, packet, frames);
+        // The shim does not work out what is needed of such a frame.
+        generated.is_visible = true;
+        analysis.list_finding_fields(finding, &mut generated);
+        packet.append_info(|out| out.extend([" [", summary, "]"]));
+    }
+}
+
 /// Adds a field and an expert item for each mark of a frame, and names the marks at the start of Info.
-///
-/// # Safety
-/// As for [`paint`](super::paint).
-pub(in crate::epan) unsafe fn paint_marks(packet: &sys::kraft_pdu, plugin: &Plugin) {
-    let Some(registry) = registry() else { return };
-    let marks: Vec<(&Mark, &MarkedFrame)> = plugin.marks.in_frame(packet.frame).collect();
+pub(in crate::epan) fn paint_marks(packet: &Packet, analysis: &Analysis, marks: &Marks) {
+    let marks: Vec<(&Mark, &MarkedFrame)> = marks.in_frame(packet.frame).collect();
     if marks.is_empty() {
         return;
     }
-    // SAFETY: as the caller promises; epan copies the text.
-    unsafe {
-        sys::kraft_prepend_info(packet.columns, label(&info_prefix(&marks)).as_ptr());
-        for (mark, frame) in marks {
-            paint_mark(packet, registry, &plugin.analysis, mark, &frame.reason());
-        }
+    packet.prepend_info(&label(info_prefix(&marks)));
+    for (mark, frame) in marks {
+        paint_mark(packet, analysis, mark, &frame.reason());
     }
 }
 
@@ -56,34 +71,33 @@ fn info_prefix(marks: &[(&Mark, &MarkedFrame)]) -> String {
     format!("[{list}] ")
 }
 
-unsafe fn paint_mark(packet: &sys::kraft_pdu, registry: &Registry, analysis: &Analysis, mark: &Mark, reason: &str) {
-    let hf = match mark.kind {
-        MarkKind::Problem => registry.problem,
-        MarkKind::Warning => registry.warning,
+fn paint_mark(packet: &Packet, analysis: &Analysis, mark: &Mark, reason: &str) {
+    let registry = packet.registry;
+    let filter = match mark.kind {
+        MarkKind::Problem => generated::PROBLEM,
+        MarkKind::Warning => generated::WARNING,
     };
     let Some(expert) = registry.expert(mark.kind.expert_info()) else {
         return;
     };
     let sentences = mark.entry.sentences();
-    let headline = label(&format!("{}: {}", mark.name(), sentences[0]));
-    let title = label(&format!("{}: {}", mark.name(), sanitize(reason)));
+    let headline = label(format!("{}: {}", mark.name(), sentences[0]));
+    let title = label(format!("{}: {}", mark.name(), sanitize(reason)));
 
-    // SAFETY: as the caller promises. The texts end with NUL, and epan copies them.
-    unsafe {
-        let item = sys::kraft_add_uint(packet.tree, hf.id(), packet.tvb, 0, 0, mark.number());
-        sys::kraft_set_label(item, title.as_ptr(), title.count_bytes() as u32, 0);
-        set_generated(item);
-        let subtree = sys::proto_item_add_subtree(item, registry.mark_subtree);
-        for sentence in sentences {
-            let sentence = CString::new(sentence).unwrap_or_default();
-            let hf = registry.diagnosis.id();
-            set_generated(sys::kraft_add_string(subtree, hf, packet.tvb, 0, 0, sentence.as_ptr()));
-        }
-        if severity_of_rule(&mark.entry.rule, packet.frame, analysis, registry) < Some(expert.severity()) {
-            let row = registry.mark_rows[mark.kind as usize].get(mark.number() as usize - 1);
-            let expert = row.map_or(expert, |row| row.relabel(&headline, expert.severity()));
-            sys::kraft_add_expert(packet.pinfo, item, expert.field(), headline.as_ptr());
-        }
+    let number = FilterValue::Int(mark.number().into());
+    let item = packet.root().add(filter, ByteRange::WHOLE_PDU, number);
+    item.set_label(|out| out.push_str(&title));
+    let subtree = item.generated().subtree(filter);
+    for sentence in sentences {
+        let sentence = FilterValue::Text(sentence.as_bytes());
+        subtree
+            .add(generated::DIAGNOSIS, ByteRange::WHOLE_PDU, sentence)
+            .generated();
+    }
+    if severity_of_rule(&mark.entry.rule, packet.frame, analysis, registry) < Some(expert.severity()) {
+        let row = registry.mark_rows[mark.kind as usize].get(mark.number() as usize - 1);
+        let expert = row.map_or(expert, |row| row.relabel(&headline, expert.severity()));
+        item.add_expert(expert, |out| out.push_str(&headline));
     }
 }
 
@@ -101,10 +115,12 @@ fn severity_of_rule(rule: &str, frame: u32, analysis: &Analysis, registry: &Regi
 }
 
 /// As much of a text as fits into a label. epan itself would cut it in the middle of a character.
-fn label(text: &str) -> CString {
+fn label(mut text: String) -> String {
     /// The room for what epan puts before the text: `Expert Info (Warning/Sequence): `.
     const PREFIX_LEN: usize = 40;
-    let kept = truncate_utf8(text.as_bytes(), MAX_LABEL_LEN - PREFIX_LEN);
-    let ellipsis: &[u8] = if kept.len() < text.len() { b"..." } else { b"" };
-    CString::new([kept, ellipsis].concat()).unwrap_or_default()
+    let kept = truncate_utf8(text.as_bytes(), MAX_LABEL_LEN - PREFIX_LEN).len();
+    if kept < text.len() {
+        text.replace_range(kept.., "...");
+    }
+    text
 }

@@ -1,23 +1,22 @@
 //! Shows a tape in Wireshark, as items in the protocol tree, columns and expert items.
 //!
-//! Items are added through the wrappers of `guard.c`, which catch epan's exceptions. After one, painting goes on without
-//! effect, and all new items and buffers are null. Texts are written to one buffer, to avoid allocations.
-//!
-//! All unsafe functions in this folder have the same safety requirements as [`paint`].
+//! `pdu.rs` has the steps for a message, `tree.rs` walks its fields, and `values.rs` has the item of each type. What the
+//! rest of the capture adds comes from an [`AnnotatedPdu`](kraft_analysis::AnnotatedPdu). Only `marks.rs`, which is about
+//! whole frames, reads the analysis.
+
+#![forbid(unsafe_code)]
 
 mod aliases;
 mod avro;
-mod conversation;
 mod experts;
-mod item;
+mod generated;
 mod marks;
 mod painter;
 mod payloads;
 mod pdu;
-mod subjects;
 mod tree;
 mod values;
 
-pub(super) use self::experts::paint_connection;
-pub(super) use self::marks::paint_marks;
+pub(super) use self::marks::{paint_connection, paint_marks};
+pub(super) use self::painter::PaintState;
 pub(super) use self::pdu::{paint, paint_failure};

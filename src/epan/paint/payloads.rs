@@ -1,21 +1,16 @@
 //! Shows the payloads of records: keys, values, and values of headers. Below each are its schema id, its text, its Avro
 //! fields, and the items of a subdissector.
 
-use std::ffi::{CStr, c_int};
-
-use kraft_analysis::current_format_field;
-use kraft_protocol::bytes::{ByteRange, FieldId, payload};
+use kraft_protocol::bytes::{ByteRange, FieldNode, FieldValue};
 use kraft_protocol::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use kraft_protocol::decode::{JsonShape, schema_registry};
-use kraft_protocol::schema::messages::GENERATED;
-use kraft_protocol::schema::{self, FieldSpec};
+use kraft_protocol::schema::{FilterId, FilterValue, generated};
 use kraft_protocol::summary::records::{as_printable_text, printable_prefix};
 use kraft_protocol::util::text;
 
-use super::item::{set_generated, set_label, set_text};
-use super::painter::Painter;
-use crate::epan::registry::{HeaderField, Registry};
-use crate::epan::sys;
+use super::painter::{Painter, TreeLevel};
+use crate::epan::proto_tree::{Item, Packet, Subdissector};
+use crate::epan::registry::HeaderField;
 
 /// Wireshark's JSON dissector gives up at 100 levels of its parser, and needs up to seven for each object.
 const MAX_JSON_DEPTH: usize = 12;
@@ -37,9 +32,12 @@ pub(super) enum PayloadRole {
 }
 
 impl PayloadRole {
-    /// The role of a field, or `None` if it is not a payload.
-    pub(super) fn of(id: FieldId) -> Option<PayloadRole> {
-        match id {
+    /// The role of a field, or `None` if it is not a payload, or is null, secret or decoded.
+    pub(super) fn of(node: &FieldNode) -> Option<PayloadRole> {
+        let FieldValue::Bytes { .. } = node.value? else {
+            return None;
+        };
+        match node.id {
             RECORD_KEY | SET_KEY => Some(PayloadRole::Key),
             RECORD_VALUE | SET_VALUE => Some(PayloadRole::Value),
             RECORD_HEADER_VALUE => Some(PayloadRole::Header),
@@ -48,30 +46,27 @@ impl PayloadRole {
     }
 
     /// The field that has the payload as text.
-    fn text_field(self, registry: &Registry) -> Option<HeaderField> {
-        let id = match self {
-            PayloadRole::Key => const { GENERATED.id_of("KeyText") },
-            PayloadRole::Value => const { GENERATED.id_of("ValueText") },
-            PayloadRole::Header => const { GENERATED.id_of("HeaderText") },
-        };
-        registry.hf_by_id(id)
+    fn text_field(self) -> FilterId {
+        match self {
+            PayloadRole::Key => generated::RECORD_KEY_TEXT,
+            PayloadRole::Value => generated::RECORD_VALUE_TEXT,
+            PayloadRole::Header => generated::RECORD_HEADER_VALUE_TEXT,
+        }
     }
 
     /// The field that has the schema id of the payload. Headers have none.
-    fn schema_id_field(self, registry: &Registry) -> Option<HeaderField> {
-        let id = match self {
-            PayloadRole::Key => const { GENERATED.id_of("KeySchemaId") },
-            PayloadRole::Value => const { GENERATED.id_of("ValueSchemaId") },
-            PayloadRole::Header => return None,
-        };
-        registry.hf_by_id(id)
+    fn schema_id_field(self) -> Option<FilterId> {
+        match self {
+            PayloadRole::Key => Some(generated::RECORD_KEY_SCHEMA_ID),
+            PayloadRole::Value => Some(generated::RECORD_VALUE_SCHEMA_ID),
+            PayloadRole::Header => None,
+        }
     }
 }
 
-/// Whether a schema id is referenced. If so, topic names must be tracked, because internal topics have no schema ids.
-pub(super) fn needs_schema_ids(registry: &Registry) -> bool {
-    let is_referenced = |role: PayloadRole| role.schema_id_field(registry).is_some_and(HeaderField::is_referenced);
-    is_referenced(PayloadRole::Key) || is_referenced(PayloadRole::Value)
+/// Whether a schema id is needed. If so, topic names must be tracked, because internal topics have no schema ids.
+pub(super) fn needs_schema_ids(packet: &Packet) -> bool {
+    packet.needs(generated::RECORD_KEY_SCHEMA_ID) || packet.needs(generated::RECORD_VALUE_SCHEMA_ID)
 }
 
 /// The memory that the JSON dissector needs for a document, as a number of tree items.
@@ -83,73 +78,45 @@ fn json_items(shape: JsonShape) -> u32 {
 }
 
 impl Painter<'_> {
-    /// Adds the items that are needed of a payload that is not secret.
+    /// Adds what is needed below a payload. In a visible tree, the parent in `level` is the item of the payload.
     #[inline(never)]
-    pub(super) unsafe fn add_payload(&mut self, role: PayloadRole, id: FieldId, range: ByteRange, prefix: u8) {
-        let registry = self.registry;
-        let Some(field) = schema::field(id) else { return };
-        let Some(hf) = registry.hf(field) else { return };
-        let bytes = payload(self.bytes, range.at, range.len, prefix);
-        let start = range.at + u32::from(prefix);
-        let mut tree = self.tree();
-
-        // SAFETY: as the caller promises.
-        unsafe {
-            if self.needs(hf) {
-                let item = self.add_bytes(field, hf.id(), range, prefix);
-                if self.is_visible {
-                    self.set_text_label(field, item, schema_registry::json_payload(bytes));
-                }
-                tree = sys::proto_item_add_subtree(item, registry.subtree(field));
+    pub(super) fn add_payload(&mut self, role: PayloadRole, node: &FieldNode, level: &TreeLevel) {
+        let packet = self.packet;
+        if packet.is_visible() {
+            set_text_label(level.parent, node);
+        }
+        if let Some(filter) = role.schema_id_field() {
+            let needs_avro = self.avro.is_some() && packet.needs_payloads != 0;
+            if needs_avro || packet.needs(filter) {
+                self.add_schema_items(filter, node, level);
+            }
+        }
+        // A visible tree alone does not need this field, because the label of the payload has the text already.
+        if packet.registry.is_referenced(role.text_field()) {
+            if let Some(text) = as_printable_text(schema_registry::json_payload(node.payload())) {
+                let start = ByteRange {
+                    len: 0,
+                    ..node.payload_range()
+                };
+                let text = FilterValue::Text(text.as_bytes());
+                level.parent.add(role.text_field(), start, text).hide();
                 self.item_count += 1;
-                self.finish_item(id, range, item);
             }
-            if let Some(alias) = current_format_field(id).and_then(|alias| self.needed_hf(alias)) {
-                self.item_count += 1;
-                sys::kraft_set_hidden(self.add_bytes(field, alias.id(), range, prefix));
-            }
-            if let Some(hf) = role.schema_id_field(registry) {
-                let needs_avro = self.avro.is_some() && self.packet.needs_payloads != 0;
-                if needs_avro || self.needs(hf) {
-                    self.add_schema_items(hf, tree, start, bytes);
-                }
-            }
-            // A visible tree alone does not need this field, because the label of the payload has the text already.
-            if let Some(hf) = role.text_field(registry).filter(|hf| hf.is_referenced()) {
-                self.add_payload_text(hf, tree, start, bytes);
-            }
-            if let Some(handle) = self.selected_subdissector(role) {
-                self.queue_subdissector(handle, tree, start, bytes);
-            } else if role == PayloadRole::Value && !self.packet.json.is_null() {
-                self.queue_json(tree, start, bytes);
-            }
+        }
+        if let Some(dissector) = self.selected_subdissector(role, level) {
+            queue_subdissector(dissector, node, level.parent);
+        } else if let (PayloadRole::Value, Some(json)) = (role, packet.json()) {
+            self.queue_json(json, node, level.parent);
         }
     }
 
-    /// Labels a payload with its text, if it is printable. For filters and exports, it is still bytes.
-    unsafe fn set_text_label(&mut self, field: &FieldSpec, item: *mut sys::proto_item, bytes: &[u8]) {
-        let Some(printable) = printable_prefix(bytes) else {
-            return;
-        };
-        self.text.clear();
-        self.text.extend([field.title(), ": "]);
-        text::write_text(printable.as_bytes(), self.text);
-        if printable.len() < bytes.len() {
-            self.text.push_str("...");
-        }
-        self.terminate_text();
-        // SAFETY: as the caller promises.
-        unsafe { set_label(item, self.text) };
-    }
-
-    /// Adds the schema id of the bytes at `start`, if they have one, and then their Avro fields or a note. `hf` is the
-    /// field of the id.
-    unsafe fn add_schema_items(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
+    /// Adds the schema id of a payload as `filter`, if it has one, and then its Avro fields or a note.
+    fn add_schema_items(&mut self, filter: FilterId, node: &FieldNode, level: &TreeLevel) {
+        let bytes = node.payload();
         let Some((id, _)) = schema_registry::split_prefix(bytes) else {
             return;
         };
-        let is_topic_known = self.load_topic_name();
-        if is_topic_known && schema_registry::is_internal_topic(self.text.as_bytes()) {
+        if self.read_topic_name(level, schema_registry::is_internal_topic) == Some(true) {
             return;
         }
 
@@ -158,57 +125,32 @@ impl Painter<'_> {
         let decoded = decoder.as_mut().map_or(Ok(None), |decoder| decoder.decode(bytes));
         // The decoder knows more: bytes that match their schema have a prefix, even if they look like numbers.
         let has_id = !matches!(decoded, Ok(None)) || schema_registry::schema_id(bytes).is_some();
-        let range = ByteRange {
-            at: start,
-            len: bytes.len() as u32,
-        };
-        // SAFETY: as the caller promises.
-        unsafe {
-            if has_id && self.needs(hf) {
-                self.item_count += 1;
-                set_generated(sys::kraft_add_uint(tree, hf.id(), self.tvb, start as c_int, 0, id));
-            }
-            match decoded {
-                Ok(Some(datum)) => self.add_avro_datum(tree, range, datum),
-                Ok(None) => {}
-                Err(problem) => self.add_avro_problem(tree, range, &problem),
-            }
+        let range = node.payload_range();
+        if has_id && self.packet.needs(filter) {
+            let start = ByteRange { len: 0, ..range };
+            level.parent.add(filter, start, FilterValue::Int(id.into())).generated();
+            self.item_count += 1;
+        }
+        match decoded {
+            Ok(Some(datum)) => self.add_avro_datum(level.parent, range, datum),
+            Ok(None) => {}
+            Err(problem) => self.add_avro_problem(level.parent, range, &problem),
         }
         self.count_avro_values(decoder.as_ref().map_or(0, |decoder| decoder.values_read()));
         self.avro = decoder;
     }
 
-    /// Adds the bytes at `start` as a hidden string for filters and exports, if they are printable.
-    unsafe fn add_payload_text(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        let Some(printable) = as_printable_text(schema_registry::json_payload(bytes)) else {
-            return;
-        };
-        self.text.clear();
-        self.text.extend([printable, "\0"]);
-        self.item_count += 1;
-        // SAFETY: as the caller promises; epan copies the text.
-        unsafe {
-            let item = sys::kraft_add_string(tree, hf.id(), self.tvb, start as c_int, 0, self.text.as_ptr().cast());
-            sys::kraft_set_hidden(item);
-        }
-    }
-
     /// The dissector that Decode As or a script has selected for this part of the surrounding topic's records, if any.
-    unsafe fn selected_subdissector(&mut self, role: PayloadRole) -> Option<sys::dissector_handle_t> {
-        if self.packet.has_subdissectors == 0 || role == PayloadRole::Header || !self.load_topic_name() {
+    fn selected_subdissector(&self, role: PayloadRole, level: &TreeLevel) -> Option<Subdissector> {
+        if self.packet.has_subdissectors == 0 || role == PayloadRole::Header {
             return None;
         }
-        self.terminate_text();
-
-        let is_key = role == PayloadRole::Key;
-        // SAFETY: as the caller promises. The topic is only used for a lookup.
-        let handle = unsafe { sys::kraft_find_subdissector(self.packet, self.text.as_ptr().cast(), is_key.into()) };
-        if handle.is_null() { None } else { Some(handle) }
+        self.read_topic_name(level, |topic| self.packet.subdissector(topic, role == PayloadRole::Key))?
     }
 
-    /// Queues the value at `start` for the JSON dissector, if it is JSON and the tree has room for its items.
-    unsafe fn queue_json(&mut self, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        let Some(shape) = JsonShape::of(schema_registry::json_payload(bytes)) else {
+    /// Queues a value for the JSON dissector, if it is JSON and the tree has room for its items.
+    fn queue_json(&mut self, json: Subdissector, node: &FieldNode, parent: Item) {
+        let Some(shape) = JsonShape::of(schema_registry::json_payload(node.payload())) else {
             return;
         };
         let items = json_items(shape);
@@ -216,54 +158,52 @@ impl Painter<'_> {
         let room_in_message = self.max_items.saturating_sub(self.item_count);
         if shape.depth > MAX_JSON_DEPTH || items > room_in_frame.min(room_in_message) {
             self.has_omitted_items |= HeaderField::by_name("json").is_some_and(HeaderField::is_referenced);
-            if self.is_visible {
-                // SAFETY: as the caller promises. In a visible tree, `tree` is the item of the value.
-                unsafe { sys::kraft_append_text(tree, c" (not shown as JSON: too large or too deep)".as_ptr()) };
+            if self.packet.is_visible() {
+                parent.append_label(|out| out.push_str(" (not shown as JSON: too large or too deep)"));
             }
             return;
         }
         *self.json_items += items;
         self.max_items -= items;
-        // SAFETY: as the caller promises.
-        unsafe { self.queue_subdissector(self.packet.json, tree, start, bytes) };
+        queue_subdissector(json, node, parent);
     }
 
-    /// Queues the key or value at `start` for a subdissector. The shim calls it after Rust has returned.
-    unsafe fn queue_subdissector(
-        &self,
-        handle: sys::dissector_handle_t,
-        tree: *mut sys::proto_tree,
-        start: u32,
-        bytes: &[u8],
-    ) {
-        // SAFETY: the handle comes from epan. The name of a dissector is null, or ends with NUL.
-        let name = unsafe {
-            let name = sys::dissector_handle_get_dissector_name(handle);
-            if name.is_null() { c"" } else { CStr::from_ptr(name) }
-        };
-        let data = match name.to_bytes() {
-            b"json" => schema_registry::json_payload(bytes),
-            b"protobuf" => schema_registry::protobuf_payload(bytes),
-            // Other formats can start with 0, and a dissector in Lua may want the schema id.
-            _ => bytes,
-        };
-        if data.is_empty() {
-            return;
+    /// Calls `read` with the name of the surrounding topic. Returns `None` if that is unknown.
+    fn read_topic_name<T>(&self, level: &TreeLevel, read: impl FnOnce(&[u8]) -> T) -> Option<T> {
+        let topic = level.topic?;
+        match topic.uuid() {
+            Some(id) => self.pdu.read_name(FilterValue::Uuid(id), read),
+            None => topic.text().map(read),
         }
-
-        let data_start = start + (bytes.len() - data.len()) as u32;
-        // SAFETY: as the caller promises.
-        unsafe { sys::kraft_queue_subdissector(self.packet, handle, self.tvb, data_start, data.len() as u32, tree) };
     }
+}
 
-    /// Replaces the current text with the name of the surrounding topic. Returns false if that is unknown.
-    fn load_topic_name(&mut self) -> bool {
-        let Some(topic) = self.struct_name() else { return false };
-        if let Some(name) = topic.text() {
-            set_text(name, self.text);
-            return true;
+/// Labels a payload with its text, if it is printable. For filters and exports, it is still bytes.
+fn set_text_label(item: Item, node: &FieldNode) {
+    let bytes = schema_registry::json_payload(node.payload());
+    let Some(printable) = printable_prefix(bytes) else {
+        return;
+    };
+    item.set_label(|out| {
+        out.extend([node.spec().title(), ": "]);
+        text::write_text(printable.as_bytes(), out);
+        if printable.len() < bytes.len() {
+            out.push_str("...");
         }
-        let Some(topic_id) = topic.uuid() else { return false };
-        self.write_topic_name(topic_id, set_text)
+    });
+}
+
+fn queue_subdissector(dissector: Subdissector, node: &FieldNode, parent: Item) {
+    let bytes = node.payload();
+    let data = match dissector.name().to_bytes() {
+        b"json" => schema_registry::json_payload(bytes),
+        b"protobuf" => schema_registry::protobuf_payload(bytes),
+        // Other formats can start with 0, and a dissector in Lua may want the schema id.
+        _ => bytes,
+    };
+    if !data.is_empty() {
+        let at = node.payload_range().at + (bytes.len() - data.len()) as u32;
+        let len = data.len() as u32;
+        parent.queue(dissector, ByteRange { at, len });
     }
 }

@@ -1,6 +1,6 @@
 //! Registers an expert item for each fault and each rule.
 
-use std::ffi::{c_char, c_int};
+use std::ffi::{CString, c_char, c_int};
 use std::mem;
 
 use foldhash::HashMap;
@@ -10,7 +10,6 @@ use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
 use kraft_protocol::schema::generated;
 use kraft_report::MARK_EXPERT_INFOS;
 
-use super::fields::leak_c_string;
 use crate::epan::registry::{ExpertRow, INTERNAL_ERROR, RegisteredExpert};
 use crate::epan::sys;
 
@@ -67,6 +66,11 @@ pub(super) unsafe fn register_mark_rows(info: &ExpertInfo) -> Vec<ExpertRow> {
         rows.push(ExpertRow { expert, summary });
     }
     rows
+}
+
+/// Copies a text to a C string that is never freed.
+fn leak_c_string(text: &str) -> *const c_char {
+    CString::new(text).unwrap_or_default().into_raw()
 }
 
 /// The registration data of an expert item. Its name is leaked.

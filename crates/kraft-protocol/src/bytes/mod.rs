@@ -4,12 +4,14 @@
 mod budget;
 mod expert;
 mod fault;
+mod node;
 mod reader;
 mod tape;
 
 pub use budget::WorkBudget;
 pub use expert::{ExpertGroup, ExpertInfo, Severity};
 pub use fault::{BatchDefect, BatchPart, FAULT_EXPERT_INFOS, Fault, RecordMismatch, StopReason};
+pub use node::{FieldNode, TapeNode, TapeNodes};
 pub use reader::ByteReader;
 pub use tape::{
     BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, ByteRange, BytesField, DecodeStop, FieldId, FieldIndex, FieldValue,

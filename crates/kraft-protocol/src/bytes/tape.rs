@@ -1077,6 +1077,7 @@ pub fn is_sound(events: &[TapeEvent]) -> bool {
 }
 
 /// The events of the node at the start of `events`, including both ends.
+#[inline]
 pub fn node_events(events: &[TapeEvent]) -> &[TapeEvent] {
     let event_count = match events.first() {
         Some(TapeEvent::Open { events, .. }) => *events as usize,

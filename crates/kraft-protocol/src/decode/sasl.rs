@@ -5,8 +5,7 @@
 
 use data_encoding::BASE64URL_NOPAD;
 
-use crate::bytes::FieldId;
-use crate::schema::messages::GENERATED;
+use crate::schema::{FilterId, generated};
 
 /// The part of a SASL token that may be shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,10 +18,10 @@ pub enum TokenInfo<'a> {
 
 impl<'a> TokenInfo<'a> {
     /// Returns the generated field that shows this information, and its text.
-    pub fn field(self) -> (FieldId, &'a [u8]) {
+    pub fn field(self) -> (FilterId, &'a [u8]) {
         match self {
-            TokenInfo::User(name) => (const { GENERATED.id_of("User") }, name),
-            TokenInfo::Error(error) => (const { GENERATED.id_of("Error") }, error),
+            TokenInfo::User(name) => (generated::SASL_USER, name),
+            TokenInfo::Error(error) => (generated::SASL_ERROR, error),
         }
     }
 }

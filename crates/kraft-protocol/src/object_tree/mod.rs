@@ -16,7 +16,7 @@ use std::ops::Index;
 use data_encoding::HEXLOWER;
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
-use crate::bytes::{ByteRange, FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
+use crate::bytes::{FieldId, FieldNode, Tape, TapeNodes};
 use crate::decode::ForwardedMessage;
 use crate::schema::messages::{BATCHES, FRAME, REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::values::{self, ValueNames};
@@ -235,14 +235,6 @@ pub fn is_field_name(name: &str) -> bool {
     })
 }
 
-/// The bytes that offsets refer to.
-#[derive(Clone, Copy)]
-struct OffsetBase<'a> {
-    bytes: &'a [u8],
-    /// Whether the bytes are a buffer of the tape, as opposed to the PDU.
-    is_buffer: bool,
-}
-
 /// Builds the object tree of one PDU.
 pub struct ObjectTreeBuilder<'a> {
     tape: &'a Tape,
@@ -285,11 +277,11 @@ impl<'a> ObjectTreeBuilder<'a> {
         if self.tape.stop().is_some() {
             return Err("is cut or malformed");
         }
-        let base = OffsetBase {
-            bytes: pdu,
-            is_buffer: false,
-        };
-        let body = self.container(node_events(self.tape.body()), base, false);
+        let mut parts = self.tape.nodes(pdu).fields();
+        let body = parts
+            .find(|part| !header::is_framing(part.id.message))
+            .ok_or("was not decoded")?;
+        let body = self.container(&body, false);
         if self.is_cut {
             Err("has too many fields")
         } else {
@@ -299,52 +291,32 @@ impl<'a> ObjectTreeBuilder<'a> {
 
     /// Returns the top-level fields: size prefix, header, body, and any bytes after it.
     pub fn build(&mut self, pdu: &'a [u8]) -> Vec<DecodedField> {
-        let mut events = self.tape.events();
-        let starts_with_frame =
-            matches!(events.first(), Some(TapeEvent::Open { field, .. }) if field.message == FRAME.id);
+        let mut parts = self.tape.nodes(pdu);
+        let starts_with_frame = parts.fields().next().is_some_and(|part| part.id == FRAME.field_id(0));
         if self.added_prefix > 0 && starts_with_frame {
-            events = &events[node_events(events).len()..];
+            parts.next();
         }
-        let base = OffsetBase {
-            bytes: pdu,
-            is_buffer: false,
-        };
-        self.siblings(events, base, None)
+        self.siblings(parts, None)
     }
 
     /// Converts the children of the field `parent`, or the top-level fields.
-    fn siblings(
-        &mut self,
-        mut events: &[TapeEvent],
-        mut base: OffsetBase<'a>,
-        parent: Option<&FieldSpec>,
-    ) -> Vec<DecodedField> {
+    fn siblings(&mut self, nodes: TapeNodes, parent: Option<&FieldSpec>) -> Vec<DecodedField> {
         let element = match parent.map(|parent| parent.kind) {
             Some(FieldType::Array(element)) => Some(element),
             _ => None,
         };
         let mut fields = Vec::new();
-        while !events.is_empty() {
-            let (node, rest) = events.split_at(node_events(events).len());
-            events = rest;
-            let (id, mut field) = match node[0] {
-                TapeEvent::Buffer { number, .. } => {
-                    base.bytes = self.tape.buffer(number);
-                    base.is_buffer = true;
-                    continue;
-                }
-                TapeEvent::Fault { .. } | TapeEvent::Close => continue,
-                _ if self.budget == 0 => {
-                    self.is_cut = true;
-                    break;
-                }
-                TapeEvent::Leaf { field, at, len, value } => {
-                    (field, self.leaf(field, ByteRange { at, len }, value, base))
-                }
-                TapeEvent::Open { field, .. } => (field, self.container(node, base, parent.is_some())),
+        for node in nodes.fields() {
+            if self.budget == 0 {
+                self.is_cut = true;
+                break;
+            }
+            let mut field = match node.value {
+                Some(_) => self.leaf(&node),
+                None => self.container(&node, parent.is_some()),
             };
             // Undecoded bytes are among the elements of an array, too.
-            let is_element = element.is_some_and(|element| element.name == spec_of(id).name);
+            let is_element = element.is_some_and(|element| element.name == node.spec().name);
             if is_element {
                 number_element(&mut field, fields.len());
             }
@@ -354,49 +326,43 @@ impl<'a> ObjectTreeBuilder<'a> {
     }
 
     /// Creates a field without a value, and deducts it from the budget. Without an `id`, it is the length of an array.
-    fn new_field(&mut self, id: Option<FieldId>, type_name: &str, range: ByteRange, base: OffsetBase) -> DecodedField {
+    fn new_field(&mut self, id: Option<FieldId>, type_name: &str, node: &FieldNode) -> DecodedField {
         self.budget = self.budget.saturating_sub(FIELD_COST);
-        let shift = if base.is_buffer { 0 } else { self.added_prefix };
-        let offset = range.at.saturating_sub(shift);
+        let shift = if node.is_in_buffer() { 0 } else { self.added_prefix };
+        let len = if id.is_some() {
+            node.range.len
+        } else {
+            node.prefix.into()
+        };
+        let offset = node.range.at.saturating_sub(shift);
         DecodedField {
             id,
             name: id.map_or_else(|| "length".to_owned(), |id| field_name(id, spec_of(id)).into_owned()),
             type_name: type_name.to_owned(),
             offset,
-            size: (range.at + range.len).saturating_sub(shift) - offset,
+            size: (node.range.at + len).saturating_sub(shift) - offset,
             value: Value::Struct,
-            is_decompressed: base.is_buffer,
+            is_decompressed: node.is_in_buffer(),
             children: Vec::new(),
             details: type_name.to_owned(),
         }
     }
 
-    /// Converts the events from an `Open` to its `Close`.
-    fn container(&mut self, node: &[TapeEvent], base: OffsetBase<'a>, is_nested: bool) -> DecodedField {
-        let TapeEvent::Open {
-            field: id,
-            at,
-            len,
-            prefix,
-            count,
-            ..
-        } = node[0]
-        else {
-            unreachable!("the caller has matched the event");
-        };
-        let spec = spec_of(id);
+    /// Converts a field with children.
+    fn container(&mut self, node: &FieldNode, is_nested: bool) -> DecodedField {
+        let FieldNode { id, count, .. } = *node;
+        let spec = node.spec();
         let type_name = match spec.kind {
             FieldType::Array(element) if matches!(element.kind, FieldType::Struct(_)) => format!("[]{}", element.name),
             FieldType::Array(element) => format!("[]{}", kind_name(element.kind)),
             kind => kind_name(kind).to_owned(),
         };
-        let mut field = self.new_field(Some(id), &type_name, ByteRange { at, len }, base);
+        let mut field = self.new_field(Some(id), &type_name, node);
 
         if matches!(spec.kind, FieldType::Array(_)) {
             let plural = if count == 1 { "" } else { "s" };
             field = field.with_value(unnamed_int(count), &format!("{count} element{plural}"));
-            let range = ByteRange { at, len: prefix.into() };
-            field.children.push(self.array_length(id, range, count, base));
+            field.children.push(self.array_length(node));
         } else if id == header::TAGGED_FIELDS {
             field = field.with_value(unnamed_int(count), &count.to_string());
         } else if id == FRAME.field_id(0) {
@@ -404,7 +370,7 @@ impl<'a> ObjectTreeBuilder<'a> {
         } else if let Some(version) = self.header_version(id, is_nested) {
             field.details = format!("v{version}");
         }
-        let children = self.siblings(&node[1..node.len() - 1], base, Some(spec));
+        let children = self.siblings(node.children(), Some(spec));
         field.children.extend(children);
         field
     }
@@ -427,57 +393,43 @@ impl<'a> ObjectTreeBuilder<'a> {
     }
 
     /// The field for the bytes that encode the number of elements of an array.
-    fn array_length(&mut self, array: FieldId, range: ByteRange, count: u32, base: OffsetBase) -> DecodedField {
+    fn array_length(&mut self, array: &FieldNode) -> DecodedField {
         const RECORDS: FieldId = BATCHES.id_of("RecordBatch.Records");
-        let is_int32 = array == RECORDS || is_fixed_width(payload(base.bytes, range.at, range.len, 0));
+        let count = array.count;
+        let is_int32 = array.id == RECORDS || is_fixed_width(array.prefix_bytes());
         let (type_name, number, note) = if is_int32 {
             ("int32", i64::from(count as i32), "")
-        } else if array.message == BATCHES.id {
+        } else if array.id.message == BATCHES.id {
             ("varint", i64::from(count), "")
         } else {
             ("uvarint", i64::from(count) + 1, " (compact, n+1)")
         };
-        let field = self.new_field(None, type_name, range, base);
+        let field = self.new_field(None, type_name, array);
         field.with_value(unnamed_int(number), &format!("{number}{note}"))
     }
 
-    fn leaf(&mut self, id: FieldId, range: ByteRange, value: FieldValue, base: OffsetBase) -> DecodedField {
-        let spec = spec_of(id);
+    fn leaf(&mut self, node: &FieldNode) -> DecodedField {
+        let spec = node.spec();
         let type_name = if spec.classic {
             "nullable_string"
         } else {
             kind_name(spec.kind)
         };
-        let field = self.new_field(Some(id), type_name, range, base);
-        let encoded = payload(base.bytes, range.at, range.len, 0);
-        let (prefix, content) = encoded.split_at_checked(value.prefix().into()).unwrap_or_default();
-        self.budget = self.budget.saturating_sub(content.len());
+        let field = self.new_field(Some(node.id), type_name, node);
+        let length = node.payload().len();
+        self.budget = self.budget.saturating_sub(length);
 
-        match value {
-            FieldValue::Int(bits) if matches!(spec.kind, FieldType::Float64) => {
-                let number = f64::from_bits(bits as u64);
-                field.with_value(Value::Float(number), &number.to_string())
-            }
-            FieldValue::Int(number) => {
-                let name = spec.names.name_of(number);
-                field.with_value(Value::Int { number, name }, &int_text(id, number, name))
-            }
-            FieldValue::Bool(byte) => field.with_value(Value::Bool(byte != 0), &(byte != 0).to_string()),
-            FieldValue::Uuid => {
-                let uuid = content.try_into().expect("a UUID on a tape has 16 bytes");
-                field.with_value(Value::Uuid(uuid), &uuid_text(spec, uuid))
-            }
-            FieldValue::Text { .. } => {
-                let text = String::from_utf8_lossy(content).into_owned();
-                let shown = format!("{text:?} ({})", length_text(id, prefix, content.len()));
-                field.with_value(Value::Text(text), &shown)
-            }
-            FieldValue::Bytes { .. } => field.with_value(Value::Bytes(content.to_vec()), &bytes_text(content)),
-            FieldValue::Hidden { .. } => {
-                field.with_value(Value::Hidden, &format!("{} bytes, not shown", content.len()))
-            }
-            FieldValue::Null => field.with_value(Value::Null, null_text(encoded)),
-        }
+        let value = Value::new(node.filter_value(), spec.names);
+        let shown = match &value {
+            Value::Int { number, name } => int_text(node.id, *number, *name),
+            Value::Uuid(uuid) => uuid_text(spec, *uuid),
+            Value::Text(text) => format!("{text:?} ({})", length_text(node.id, node.prefix_bytes(), length)),
+            Value::Bytes(bytes) => bytes_text(bytes),
+            Value::Hidden => format!("{length} bytes, not shown"),
+            Value::Null => null_text(node.prefix_bytes()).to_owned(),
+            other => other.to_string(),
+        };
+        field.with_value(value, &shown)
     }
 }
 

@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 
 use foldhash::HashSet;
 
-use crate::schema::MESSAGES;
 use crate::schema::values::ValueNames;
+use crate::schema::{FilterValue, MESSAGES};
 use crate::util::text;
 
 /// The value of a field.
@@ -51,6 +51,27 @@ pub enum Value {
 }
 
 impl Value {
+    /// Copies a value. `names` has the names of its field's numbers.
+    #[doc(hidden)]
+    pub fn new(value: FilterValue, names: ValueNames) -> Value {
+        match value {
+            FilterValue::Present => Value::Struct,
+            FilterValue::Null => Value::Null,
+            FilterValue::Hidden => Value::Hidden,
+            FilterValue::Int(number) => Value::Int {
+                number,
+                name: names.name_of(number),
+            },
+            FilterValue::Frame(number) => Value::new(FilterValue::Int(number.into()), names),
+            FilterValue::Float(number) => Value::Float(number),
+            FilterValue::Duration(time) => Value::Float(time.as_secs_f64()),
+            FilterValue::Bool(byte) => Value::Bool(byte != 0),
+            FilterValue::Uuid(id) => Value::Uuid(id),
+            FilterValue::Text(bytes) => Value::Text(String::from_utf8_lossy(bytes).into_owned()),
+            FilterValue::Bytes(bytes) => Value::Bytes(bytes.to_vec()),
+        }
+    }
+
     /// The number, if the value is an integer.
     pub fn as_int(&self) -> Option<i64> {
         if let Value::Int { number, .. } = self {

@@ -1,9 +1,9 @@
 //! The definitions of Kafka's messages.
 //!
 //! `messages.json` contains Kafka's own definitions. `around.json` describes the framing around messages, such as the
-//! size prefix and record batches. `codegen/overlay.rs` adds what the definitions do not say: names of values, secrets,
-//! times. From these, `build.rs` generates const tables, which drive the decoder, Wireshark's fields and the filter
-//! reference.
+//! size prefix and record batches, and `generated.json` the fields that are not on the wire. `codegen/overlay.rs` adds
+//! what the definitions do not say: names of values, secrets, times. From these, `build.rs` generates const tables, which
+//! drive the decoder, Wireshark's fields and the filter reference.
 
 mod acl;
 pub mod configs;
@@ -11,6 +11,7 @@ mod coordinator;
 pub mod error_codes;
 pub mod errors;
 mod feature;
+mod filter;
 pub mod generated;
 pub mod header;
 mod model;
@@ -19,9 +20,10 @@ pub mod values;
 
 pub use acl::AclFields;
 pub use feature::METADATA_VERSION;
+pub use filter::FilterValue;
 pub use model::{
     Api, CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldStyle, FieldType,
-    FilterSpec, FilterType, MessageSpec, Versions,
+    FilterId, FilterSpec, FilterType, MessageSpec, Versions,
 };
 pub use subject::{ErrorCodeSet, FieldSubject};
 pub use tables::{APIS, COORDINATOR_RECORDS, FIELDS, FILTERS, MESSAGES, METADATA_RECORDS, messages};

@@ -161,8 +161,8 @@ pub struct FieldSpec {
     pub content: FieldContent,
     /// True for strings that keep their int16 length in flexible versions.
     pub classic: bool,
-    /// The index of its filter in [`super::FILTERS`]; `None` for the message itself.
-    pub filter: Option<u16>,
+    /// The display filter field; `None` for the message itself.
+    pub filter: Option<FilterId>,
     /// The number of fields in its subtree, including itself. The next field starts that many `ord`s later.
     pub span: u16,
 }
@@ -190,20 +190,24 @@ impl FieldSpec {
     /// The display filter field; `None` for the message itself.
     #[inline]
     pub fn filter(&self) -> Option<&'static FilterSpec> {
-        super::FILTERS.get(usize::from(self.filter?))
+        self.filter.map(FilterId::spec)
     }
 
     /// The filter name, such as `kraft.broker_id`; `None` for the message itself.
     pub fn filter_name(&self) -> Option<&'static str> {
-        super::FILTER_NAMES.get(usize::from(self.filter?)).copied()
+        self.filter.map(FilterId::name)
     }
 
     /// The name that Wireshark shows, such as `Broker ID`. For the message itself, this is Kafka's name.
+    #[inline]
     pub fn title(&self) -> &'static str {
-        let title = self.filter.and_then(|index| super::TITLES.get(usize::from(index)));
-        title.copied().unwrap_or(self.name)
+        self.filter.map_or(self.name, FilterId::title)
     }
 }
+
+/// Identifies one of the [`FILTERS`](super::FILTERS).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FilterId(pub(super) u16);
 
 /// A display filter field. All message fields with the same name and type share one.
 #[derive(Debug)]
@@ -219,7 +223,7 @@ pub struct FilterSpec {
     /// Names of its values.
     pub names: ValueNames,
     /// Singular and plural of what an array counts, if its name does not say so.
-    pub unit: Option<(&'static CStr, &'static CStr)>,
+    pub unit: Option<(&'static str, &'static str)>,
 }
 
 /// The kind of values that a filter compares, which determines Wireshark's field type.
@@ -251,6 +255,10 @@ pub enum FilterType {
     String,
     /// A byte string, also for record batches.
     Bytes,
+    /// A link to a frame.
+    Frame,
+    /// A relative time.
+    Duration,
 }
 
 /// A message, or a structure that surrounds messages ([`super::messages::FRAME`] and similar).

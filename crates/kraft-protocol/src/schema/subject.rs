@@ -7,7 +7,7 @@
 use std::iter;
 
 use super::generated;
-use super::model::{FieldSpec, FilterSpec, FilterType};
+use super::model::{FieldSpec, FilterId, FilterSpec, FilterType};
 use super::tables::FILTERS;
 use super::values::ValueNames;
 use crate::bytes::{FieldId, FieldValue, TapeEvent};
@@ -29,17 +29,24 @@ pub enum FieldSubject {
 }
 
 impl FieldSubject {
-    /// The filter name of every topic.
-    pub const TOPIC_NAME: &str = "kraft.topic.name";
+    /// All subjects.
+    pub const ALL: [FieldSubject; 5] = [
+        Self::Error,
+        Self::Topic,
+        Self::Partition,
+        Self::Group,
+        Self::Transaction,
+    ];
 
-    /// The filter name that the subject has in all messages.
-    pub const fn filter_name(self) -> &'static str {
+    /// The filter that the subject has in all messages.
+    #[inline]
+    pub const fn filter(self) -> FilterId {
         match self {
             FieldSubject::Error => generated::ERROR,
-            FieldSubject::Topic => FieldSubject::TOPIC_NAME,
-            FieldSubject::Partition => "kraft.partition_id",
-            FieldSubject::Group => "kraft.group_id",
-            FieldSubject::Transaction => "kraft.transactional_id",
+            FieldSubject::Topic => const { FilterId::named("kraft.topic.name") },
+            FieldSubject::Partition => const { FilterId::named("kraft.partition_id") },
+            FieldSubject::Group => const { FilterId::named("kraft.group_id") },
+            FieldSubject::Transaction => const { FilterId::named("kraft.transactional_id") },
         }
     }
 }
@@ -101,7 +108,7 @@ const BY_LAST_PART: &[(FilterType, &str, FieldSubject)] = &[
 
 /// The subjects of other filters, by their full name.
 const BY_FULL_NAME: &[(&str, FieldSubject)] = &[
-    (FieldSubject::TOPIC_NAME, FieldSubject::Topic),
+    ("kraft.topic.name", FieldSubject::Topic),
     ("kraft.topic_produce_data.name", FieldSubject::Topic),
     ("kraft.response.name", FieldSubject::Topic),
     ("kraft.result.name", FieldSubject::Topic),
@@ -165,7 +172,7 @@ const fn last_part(name: &[u8]) -> &[u8] {
 /// The subject of a field, or `None` if it has none.
 #[inline]
 pub fn subject_of(field: &FieldSpec) -> Option<FieldSubject> {
-    *SUBJECTS.get(usize::from(field.filter?))?
+    SUBJECTS[field.filter?.index()]
 }
 
 #[cfg(test)]
