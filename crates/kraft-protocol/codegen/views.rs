@@ -244,6 +244,15 @@ impl ViewEmitter {
             if first.fields.is_empty() {
                 write_method("_field", "Option<FoundValue<'a>>", &format!("self.0.find({ord})"));
             }
+            if first.base_type().ends_with("bytes") {
+                write_method(
+                    "_bytes",
+                    "Option<BytesField<'a>>",
+                    &format!("self.0.bytes_field({ord})"),
+                );
+                let body = format!("self.0.nested_struct({ord})");
+                write_method("_content", "Option<StructView<'a>>", &body);
+            }
         }
         Some(Method {
             name,

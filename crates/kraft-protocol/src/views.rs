@@ -16,12 +16,15 @@
 //!
 //! A method returns `None` if the version lacks the field, if decoding has stopped before it, or if the value is null or
 //! a secret. Its twin, such as `port_field`, also finds null and secrets, and has the position in the PDU.
+//!
+//! A bytes field whose content was decoded is not a value. Then `assignment_content` has that content, while
+//! `assignment_bytes` has the bytes in either case.
 
 use std::marker::PhantomData;
 use std::ops::Deref;
 
 use self::sealed::Element;
-use crate::bytes::{ArrayElements, ByteRange, BytesField, FieldId, FoundValue, StructView, TapeEvent};
+use crate::bytes::{ArrayElements, ByteRange, BytesField, FieldId, FoundValue, StructView, TapeEvent, node_events};
 
 include!(concat!(env!("OUT_DIR"), "/views.rs"));
 
@@ -47,6 +50,21 @@ pub trait View<'a>: Element<'a> {
     fn cast<T: View<'a>>(self) -> Option<T> {
         let view = self.untyped();
         if T::accepts(view.id()) { T::read(view) } else { None }
+    }
+
+    /// The first `T` at any depth, such as a message in a bytes field.
+    fn find_nested<T: View<'a>>(self) -> Option<T> {
+        let view = self.untyped();
+        for (position, event) in view.events().iter().enumerate() {
+            match *event {
+                TapeEvent::Open { field, .. } if T::accepts(field) => {
+                    let events = node_events(&view.events()[position..]);
+                    return T::read(StructView::new(events, view.pdu(), field.message));
+                }
+                _ => {}
+            }
+        }
+        None
     }
 }
 
@@ -108,6 +126,11 @@ impl<'a, T> Array<'a, T> {
         self.start.is_some()
     }
 
+    /// Whether the message has the field, and it is null.
+    pub fn is_null(&self) -> bool {
+        matches!(self.start, Some(TapeEvent::Leaf { .. }))
+    }
+
     /// The number of elements according to the count on the wire; `None` if the array is null or absent.
     pub fn declared_len(&self) -> Option<u32> {
         match self.start? {
@@ -121,6 +144,15 @@ impl<'a, T> Array<'a, T> {
         match *self.start? {
             TapeEvent::Open { at, len, .. } => Some(ByteRange { at, len }),
             _ => None,
+        }
+    }
+
+    /// The same array, with a common view of its structs.
+    pub fn into_common<U: View<'a> + From<T>>(self) -> Array<'a, U> {
+        Array {
+            start: self.start,
+            elements: self.elements,
+            element_type: PhantomData,
         }
     }
 

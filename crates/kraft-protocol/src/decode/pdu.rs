@@ -6,6 +6,7 @@ use crate::bytes::{ByteReader, Fault, FieldValue, StopReason, StructView, Tape, 
 use crate::schema::messages::{FRAME, REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::{self, Api, MessageSpec, error_codes, header};
 use crate::util::Direction;
+use crate::views::AnyMessage;
 
 const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 
@@ -133,7 +134,7 @@ fn try_decode_version_error(api: &'static Api, requested: i16, reader: &mut Byte
     let result = decode(message, message.versions.first, reader, tape);
     let events = &tape.events()[tape_start..];
     let view = StructView::new(events, reader.captured(), message.id);
-    let error = schema::error_code_ord(message).and_then(|ord| view.int(ord));
+    let error = AnyMessage::from(view).error_code().map(i64::from);
     if result.is_ok() && error == Some(UNSUPPORTED_VERSION) {
         let count = reader.remaining();
         if count == 0 {

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use crate::bytes::FieldId;
 use crate::schema::values::ValueNames;
-use crate::schema::{self, FieldContent, FieldSpec, FieldStyle, FieldType, MESSAGES, MessageSpec, Versions, field};
+use crate::schema::{FieldContent, FieldSpec, FieldStyle, FieldType, MESSAGES, MessageSpec, Versions, field};
 
 /// How to decode one value.
 #[derive(Debug)]
@@ -104,8 +104,6 @@ struct Planner {
     message: u16,
     version: i16,
     flexible: bool,
-    /// The ordinal of the top-level field `ThrottleTimeMs`.
-    throttle_time: Option<u16>,
 }
 
 impl Planner {
@@ -114,7 +112,6 @@ impl Planner {
             message: message.id,
             version,
             flexible: message.flexible.contains(version),
-            throttle_time: schema::throttle_time_ord(message),
         }
     }
 
@@ -164,7 +161,7 @@ impl Planner {
                 message: self.message,
                 ord,
             },
-            encoding: self.encoding(field, ord, nullable),
+            encoding: self.encoding(field, nullable),
             nullable,
             has_content: field.content != FieldContent::Nothing,
             tag: field.tag,
@@ -172,7 +169,7 @@ impl Planner {
         }
     }
 
-    fn encoding(&self, field: &FieldSpec, ord: u16, nullable: bool) -> Encoding {
+    fn encoding(&self, field: &FieldSpec, nullable: bool) -> Encoding {
         let length = |classic| {
             if self.flexible && !field.classic {
                 LengthEncoding::Compact
@@ -186,7 +183,7 @@ impl Planner {
             FieldType::Int16 if field.names == ValueNames::ErrorCodes => Encoding::ErrorCode,
             FieldType::Int16 => Encoding::Int16,
             FieldType::Uint16 => Encoding::Uint16,
-            FieldType::Int32 if self.throttle_time == Some(ord) => Encoding::ThrottleTime,
+            FieldType::Int32 if field.name == "ThrottleTimeMs" => Encoding::ThrottleTime,
             FieldType::Int32 => Encoding::Int32,
             FieldType::Uint32 | FieldType::Crc => Encoding::Uint32,
             FieldType::Int64 | FieldType::Float64 => Encoding::Int64,

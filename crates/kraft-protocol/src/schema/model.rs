@@ -1,7 +1,7 @@
 //! The data model of a message: fields in wire order, each with the versions that have it.
 //!
 //! `build.rs` generates the tables; do not edit them. The compiler checks paths in code, such as
-//! `FETCH_RESPONSE.ord("ErrorCode")`.
+//! `FETCH_RESPONSE.id_of("ErrorCode")`.
 //!
 //! Source of the model: Kafka's message definitions (`clients/src/main/resources/common/message/README.md`).
 

@@ -2,12 +2,13 @@
 
 use super::phrases::write_count;
 use crate::bytes::{Fault, FieldId, FieldValue, StructView, TapeEvent, node_events};
-use crate::decode::records::{CHECKSUM_UNVERIFIED, OffsetRange, RECORD_BATCH, RECORD_OFFSET, RecordTally};
-use crate::schema::messages::{BATCHES, MESSAGE_SETS};
+use crate::decode::records::{CHECKSUM_UNVERIFIED, OffsetRange, RecordTally};
+use crate::schema::messages::MESSAGE_SETS;
 use crate::util::text::write_number;
+use crate::views::View;
+use crate::views::batches::RecordBatch;
+use crate::views::message_sets::RecordSet;
 
-/// A message of magic 0 or 1.
-pub(super) const LEGACY_MESSAGE: FieldId = MESSAGE_SETS.id_of("RecordSet");
 const LEGACY_OFFSET: FieldId = MESSAGE_SETS.id_of("RecordSet.RecordOffset");
 
 /// Writes `offset 5` or `offsets 5 to 7`.
@@ -98,53 +99,46 @@ pub(super) struct EntryContent {
 
 impl EntryContent {
     /// Reads the node of the field `id`. Returns `None` if it is cut off, or its number of records is not known.
-    pub(super) fn read(id: FieldId, node: &[TapeEvent], is_produced: bool) -> Option<EntryContent> {
+    fn read(id: FieldId, node: &[TapeEvent], is_produced: bool) -> Option<EntryContent> {
         // Only numbers are read, so the view needs no bytes.
         let view = StructView::new(node, &[], id.message);
         match id {
-            RECORD_BATCH => EntryContent::of_batch(&view, is_produced),
-            LEGACY_MESSAGE => EntryContent::of_legacy_message(&view),
+            RecordBatch::ID => EntryContent::of_batch(view.cast()?, is_produced),
+            RecordSet::ID => EntryContent::of_legacy_message(view.cast()?),
             _ => None,
         }
     }
 
-    fn of_batch(batch: &StructView, is_produced: bool) -> Option<EntryContent> {
-        const CRC_STATUS: u16 = BATCHES.ord("RecordBatch.CrcStatus");
-        const IS_CONTROL: u16 = BATCHES.ord("RecordBatch.IsControlBatch");
-        const RECORDS: u16 = BATCHES.ord("RecordBatch.Records");
-
-        if !is_complete(batch.int(CRC_STATUS)) {
+    fn of_batch(batch: RecordBatch, is_produced: bool) -> Option<EntryContent> {
+        if !is_complete(batch.crc_status()) {
             return None;
         }
-        let (records, _) = batch.count(RECORDS)?;
+        let records = batch.records().declared_len()?;
         Some(EntryContent {
             records: records.into(),
             offsets: batch_offsets(batch, is_produced),
-            is_control: batch.boolean(IS_CONTROL)?,
+            is_control: batch.is_control_batch()?,
             is_batch: true,
         })
     }
 
-    fn of_legacy_message(message: &StructView) -> Option<EntryContent> {
-        const CRC_STATUS: u16 = MESSAGE_SETS.ord("RecordSet.CrcStatus");
-        const COMPRESSION: u16 = MESSAGE_SETS.ord("RecordSet.Compression");
-        const UNCOMPRESSED_SIZE: u16 = MESSAGE_SETS.ord("RecordSet.UncompressedSize");
-
-        if !is_complete(message.int(CRC_STATUS)) {
+    /// Reads a message of magic 0 or 1, like [`EntryContent::read`].
+    pub(super) fn of_legacy_message(message: RecordSet) -> Option<EntryContent> {
+        if !is_complete(message.crc_status()) {
             return None;
         }
-        let is_wrapper = message.int(COMPRESSION)? != 0;
+        let is_wrapper = message.compression()? != 0;
         if is_wrapper {
             // Without a size, not all of the messages were decompressed.
-            message.int(UNCOMPRESSED_SIZE)?;
+            message.uncompressed_size()?;
         }
 
         let mut inner_messages = 0;
         let mut tally = RecordTally::default();
-        for event in &message.events()[1..] {
+        for event in &message.untyped().events()[1..] {
             match *event {
                 TapeEvent::Open {
-                    field: LEGACY_MESSAGE, ..
+                    field: RecordSet::ID, ..
                 } => inner_messages += 1,
                 TapeEvent::Leaf {
                     field: LEGACY_OFFSET,
@@ -170,20 +164,17 @@ impl EntryContent {
 }
 
 /// Whether a batch or message is complete, given the status of its checksum: only then was that verified.
-fn is_complete(crc_status: Option<i64>) -> bool {
-    crc_status.is_some_and(|status| status != CHECKSUM_UNVERIFIED)
+fn is_complete(crc_status: Option<i8>) -> bool {
+    crc_status.is_some_and(|status| i64::from(status) != CHECKSUM_UNVERIFIED)
 }
 
 /// The offsets that a batch of magic 2 covers. A producer's batch has only those that the broker has assigned, if any.
-pub(super) fn batch_offsets(batch: &StructView, is_produced: bool) -> Option<OffsetRange> {
-    const BASE_OFFSET: u16 = BATCHES.ord("RecordBatch.BaseOffset");
-    const LAST_DELTA: u16 = BATCHES.ord("RecordBatch.LastOffsetDelta");
-    const RECORDS: u16 = BATCHES.ord("RecordBatch.Records");
-
+pub(super) fn batch_offsets(batch: RecordBatch, is_produced: bool) -> Option<OffsetRange> {
     if !is_produced {
-        return Some(OffsetRange::new(batch.int(BASE_OFFSET)?, batch.int(LAST_DELTA)?));
+        let last_delta = batch.last_offset_delta()?;
+        return Some(OffsetRange::new(batch.base_offset()?, last_delta.into()));
     }
-    let (records, _) = batch.count(RECORDS)?;
-    let first = batch.structs(RECORDS).next()?.int(RECORD_OFFSET.ord)?;
+    let records = batch.records().declared_len()?;
+    let first = batch.records().next()?.offset()?;
     Some(OffsetRange::new(first, i64::from(records) - 1))
 }

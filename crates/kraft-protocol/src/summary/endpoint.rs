@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::phrases::write_short;
 use crate::schema::values::{SECURITY_PROTOCOLS, ValueNames};
 use crate::util::text::write_number;
+use crate::views::ControllerListener;
 
 /// Writes a listener as in `advertised.listeners`: `EXTERNAL://host:9092 (SASL_SSL)`.
 pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, out: &mut String) {
@@ -21,9 +22,18 @@ pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, 
     }
 }
 
+/// Writes `, CONTROLLER://host:9093`. Writes nothing if the listener is cut off.
+pub(crate) fn write_controller_listener(listener: ControllerListener, out: &mut String) {
+    if let (Some(name), Some(host), Some(port)) = (listener.name(), listener.host(), listener.port()) {
+        let protocol = listener.security_protocol().map(i64::from);
+        out.push_str(", ");
+        write(name, host, port.into(), protocol, out);
+    }
+}
+
 /// Writes a node id with its address: `2 (host:9093)`. A missing or negative id is omitted.
-pub(crate) fn write_node(node: Option<i64>, host: &[u8], port: i64, out: &mut String) {
-    match node.filter(|node| *node >= 0) {
+pub(crate) fn write_node(node: Option<impl Into<i64>>, host: &[u8], port: i64, out: &mut String) {
+    match node.map(Into::<i64>::into).filter(|node| *node >= 0) {
         Some(node) => {
             write_number(node, out);
             out.push_str(" (");

@@ -6,8 +6,9 @@ use super::phrases::write_short;
 use crate::bytes::{FieldValue, StructView, TapeEvent};
 use crate::schema::errors::{ErrorCodeField, error_codes};
 use crate::schema::values::ValueNames;
-use crate::schema::{self, FieldSpec, FieldType, MessageSpec};
+use crate::schema::{FieldSpec, FieldType, MESSAGES, MessageSpec};
 use crate::util::text::write_number;
+use crate::views::AnyMessage;
 
 /// The maximum number of different error code fields that are counted in a message.
 const MAX_ERROR_FIELDS: usize = 6;
@@ -26,12 +27,12 @@ const RESULT_NOUNS: &[(&str, &str)] = &[
 
 /// Writes an error code after a comma, unless it is 0 or missing: `, DUPLICATE_BROKER_REGISTRATION (101)`. Returns
 /// whether there is an error.
-pub(crate) fn write_error(code: Option<i64>, out: &mut String) -> bool {
+pub(crate) fn write_error(code: Option<i16>, out: &mut String) -> bool {
     match code {
         Some(0) | None => false,
         Some(code) => {
             out.push_str(", ");
-            write_error_name(code, out);
+            write_error_name(code.into(), out);
             true
         }
     }
@@ -63,11 +64,12 @@ struct ErrorCount {
 /// Writes the first error at any depth, and how many elements of its array have failed:
 /// `, 2 of 3 partitions: NOT_LEADER_OR_FOLLOWER (6)`. With different errors: `, 2 of 3 partitions failed, first with
 /// INVALID_RECORD (87)`. Returns whether there is an error.
-pub(crate) fn write_errors(message: &'static MessageSpec, view: &StructView, out: &mut String) -> bool {
+pub(crate) fn write_errors(view: StructView, out: &mut String) -> bool {
+    let message = MESSAGES[usize::from(view.message())];
     let mut counts = [ErrorCount::default(); MAX_ERROR_FIELDS];
     let mut first_error = None;
     let mut has_other_errors = false;
-    for ErrorCodeField { ord, code, .. } in error_codes(message, view) {
+    for ErrorCodeField { ord, code, .. } in error_codes(message, &view) {
         if let Some(count) = counts.iter_mut().find(|count| count.ord == ord || count.total == 0) {
             count.ord = ord;
             count.total += 1;
@@ -92,7 +94,7 @@ pub(crate) fn write_errors(message: &'static MessageSpec, view: &StructView, out
         out.push_str(if has_other_errors { " failed, first with " } else { ": " });
     }
     write_error_name(code, out);
-    if let Some(text) = error_message(message, view) {
+    if let Some(text) = error_message(message, &view) {
         out.push_str(": ");
         write_short(text, out);
     }
@@ -128,7 +130,7 @@ fn write_element_noun(message: &MessageSpec, array: &FieldSpec, out: &mut String
 
 /// The server's error message for the whole response, or else the one for its first error.
 fn error_message<'a>(message: &'static MessageSpec, view: &StructView<'a>) -> Option<&'a [u8]> {
-    match schema::error_message_ord(message).and_then(|ord| view.text(ord)) {
+    match AnyMessage::from(*view).error_message() {
         Some(text) if !text.is_empty() => Some(text),
         _ => message_of_first_error(message, view),
     }

@@ -5,8 +5,8 @@ use crate::util::text::{write_number, write_text};
 
 /// Writes a feature with its level or range of levels: `group.version 1`. For `metadata.version`, the Kafka releases
 /// are added: `metadata.version 1-25 (3.0-IV1 to 4.0-IV3)`. Writes nothing if an argument is `None`.
-pub(crate) fn write_range(name: Option<&[u8]>, min: Option<i64>, max: Option<i64>, out: &mut String) {
-    let (Some(name), Some(min), Some(max)) = (name, min, max) else {
+pub(crate) fn write_range<T: Into<i64>>(name: Option<&[u8]>, min: Option<T>, max: Option<T>, out: &mut String) {
+    let (Some(name), Some(min), Some(max)) = (name, min.map(T::into), max.map(T::into)) else {
         return;
     };
     write_text(name, out);

@@ -67,20 +67,16 @@ static IDENTIFYING_INDEX: [u8; schema::FIELDS.len()] = {
 /// Summarizes any message by its identifying fields, followed by its first error or else by its first array:
 /// `, group orders, member m-1, orders and 2 more topics`.
 pub(crate) fn write_message(message: &'static MessageSpec, view: &StructView, names: &NameTable, out: &mut String) {
-    write_identifying_fields(message, view, names, out);
-    let failed = write_errors(message, view, out);
+    write_identifying_fields(*view, names, out);
+    let failed = write_errors(*view, out);
     if !failed {
         write_first_array(message, view, names, out);
     }
 }
 
 /// Writes the top-level fields that identify a message: `, group orders, generation 3, member m-1`.
-pub(crate) fn write_identifying_fields(
-    message: &'static MessageSpec,
-    view: &StructView,
-    names: &NameTable,
-    out: &mut String,
-) {
+pub(crate) fn write_identifying_fields(view: StructView, names: &NameTable, out: &mut String) {
+    let message = schema::MESSAGES[usize::from(view.message())];
     let mut shown = 0;
     for (ord, value) in view.leaves() {
         let index = IDENTIFYING_INDEX[schema::field_index(message.field_id(ord))];

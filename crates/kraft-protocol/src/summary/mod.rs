@@ -16,6 +16,7 @@ pub mod generic;
 mod group_heartbeats;
 mod groups;
 mod heartbeat;
+mod metadata_records;
 mod offsets;
 mod partition_sets;
 mod partitions;
@@ -37,189 +38,11 @@ pub use phrases::METADATA_TOPIC;
 use std::fmt::Write;
 
 use crate::bytes::{FieldId, FoundValue, StructView};
-use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
-use crate::schema::{self, FieldSpec, FieldStyle, MessageSpec};
+use crate::schema::{FieldSpec, FieldStyle, MessageSpec};
 use crate::util::NameTable;
 use crate::util::text::write_number;
-
-/// Appends a short summary of a message or struct to a string.
-pub(crate) type SummaryFn = fn(&StructView<'_>, &mut String);
-
-/// Appends the summary of a message to a string, with data from other messages.
-type ContextSummaryFn = fn(&StructView<'_>, &SummaryContext<'_>, &mut String);
-
-/// The messages that have a specific summary.
-const MESSAGE_SUMMARIES: &[(&MessageSpec, SummaryFn)] = &[
-    (&API_VERSIONS_REQUEST, versions::request),
-    (&API_VERSIONS_RESPONSE, versions::response),
-    (&BROKER_HEARTBEAT_REQUEST, heartbeat::request),
-    (&BROKER_HEARTBEAT_RESPONSE, heartbeat::response),
-    (&BROKER_REGISTRATION_REQUEST, registration::request),
-    (&BROKER_REGISTRATION_RESPONSE, registration::response),
-    (&VOTE_REQUEST, quorum::vote_request),
-    (&VOTE_RESPONSE, quorum::vote_response),
-    (&BEGIN_QUORUM_EPOCH_REQUEST, quorum::begin_epoch_request),
-    (&BEGIN_QUORUM_EPOCH_RESPONSE, quorum::begin_epoch_response),
-    (&END_QUORUM_EPOCH_REQUEST, quorum::end_epoch_request),
-    (&END_QUORUM_EPOCH_RESPONSE, quorum::end_epoch_response),
-    (&DESCRIBE_QUORUM_RESPONSE, quorum::describe_response),
-    (&ADD_RAFT_VOTER_REQUEST, quorum::add_voter_request),
-    (&REMOVE_RAFT_VOTER_REQUEST, quorum::remove_voter_request),
-    (&UPDATE_RAFT_VOTER_REQUEST, quorum::update_voter_request),
-    (&UPDATE_RAFT_VOTER_RESPONSE, quorum::update_voter_response),
-    (
-        &CONTROLLER_REGISTRATION_REQUEST,
-        cluster::controller_registration_request,
-    ),
-    (&ALLOCATE_PRODUCER_IDS_REQUEST, cluster::allocate_producer_ids_request),
-    (&ALLOCATE_PRODUCER_IDS_RESPONSE, cluster::allocate_producer_ids_response),
-    (&UPDATE_FEATURES_REQUEST, cluster::update_features_request),
-    (&UPDATE_FEATURES_RESPONSE, cluster::update_features_response),
-    (&CREATE_TOPICS_REQUEST, topics::create_request),
-    (&INCREMENTAL_ALTER_CONFIGS_REQUEST, configs::alter_request),
-    (&INCREMENTAL_ALTER_CONFIGS_RESPONSE, configs::alter_response),
-    (&FIND_COORDINATOR_REQUEST, groups::find_coordinator_request),
-    (&FIND_COORDINATOR_RESPONSE, groups::find_coordinator_response),
-    (&JOIN_GROUP_RESPONSE, groups::join_response),
-    (&SHARE_GROUP_HEARTBEAT_REQUEST, group_heartbeats::share_request),
-    (&STREAMS_GROUP_HEARTBEAT_REQUEST, group_heartbeats::streams_request),
-    (&STREAMS_GROUP_HEARTBEAT_RESPONSE, group_heartbeats::streams_response),
-    (&SASL_HANDSHAKE_REQUEST, sasl::handshake_request),
-    (&SASL_HANDSHAKE_RESPONSE, sasl::handshake_response),
-    (&SASL_AUTHENTICATE_REQUEST, sasl::authenticate_request),
-    (&SASL_AUTHENTICATE_RESPONSE, sasl::authenticate_response),
-];
-
-/// The messages whose specific summary needs other messages, mostly for the names of topic ids.
-const SUMMARIES_IN_CONTEXT: &[(&MessageSpec, ContextSummaryFn)] = &[
-    (&FETCH_REQUEST, fetch::request),
-    (&FETCH_RESPONSE, fetch::response),
-    (&FETCH_SNAPSHOT_REQUEST, fetch::snapshot_request),
-    (&FETCH_SNAPSHOT_RESPONSE, fetch::snapshot_response),
-    (&DESCRIBE_QUORUM_REQUEST, quorum::describe_request),
-    (&ALTER_PARTITION_REQUEST, cluster::alter_partition_request),
-    (&ALTER_PARTITION_RESPONSE, cluster::alter_partition_response),
-    (&CREATE_TOPICS_RESPONSE, topics::create_response),
-    (&DELETE_TOPICS_REQUEST, topics::delete_request),
-    (&DELETE_TOPICS_RESPONSE, topics::delete_response),
-    (&METADATA_REQUEST, topics::metadata_request),
-    (&METADATA_RESPONSE, topics::metadata_response),
-    (&DESCRIBE_ACLS_REQUEST, describe_acls_request),
-    (&PRODUCE_REQUEST, produce::request),
-    (&PRODUCE_RESPONSE, produce::response),
-    (&SHARE_FETCH_REQUEST, share::fetch_request),
-    (&SHARE_FETCH_RESPONSE, share::fetch_response),
-    (&SHARE_ACKNOWLEDGE_REQUEST, share::acknowledge_request),
-    (&JOIN_GROUP_REQUEST, groups::join_request),
-    (&SYNC_GROUP_REQUEST, groups::sync_request),
-    (&SYNC_GROUP_RESPONSE, groups::sync_response),
-    (&LEAVE_GROUP_REQUEST, groups::leave_request),
-    (&CONSUMER_GROUP_HEARTBEAT_REQUEST, group_heartbeats::consumer_request),
-    (&CONSUMER_GROUP_HEARTBEAT_RESPONSE, group_heartbeats::consumer_response),
-    (&SHARE_GROUP_HEARTBEAT_RESPONSE, group_heartbeats::share_response),
-    (&OFFSET_COMMIT_REQUEST, offsets::commit_request),
-    (&TXN_OFFSET_COMMIT_REQUEST, offsets::transactional_commit_request),
-    (&OFFSET_FETCH_REQUEST, offsets::fetch_request),
-    (&OFFSET_FETCH_RESPONSE, offsets::fetch_response),
-    (&LIST_OFFSETS_REQUEST, offsets::list_request),
-    (&LIST_OFFSETS_RESPONSE, offsets::list_response),
-    (&END_TXN_REQUEST, transactions::end_request),
-];
-
-/// The structs that have a specific label.
-const STRUCT_LABELS: &[(FieldId, SummaryFn)] = &[
-    (
-        API_VERSIONS_RESPONSE.id_of("ApiKeys.SupportedApi"),
-        versions::supported_api,
-    ),
-    (
-        API_VERSIONS_RESPONSE.id_of("SupportedFeatures.SupportedFeature"),
-        versions::supported_feature,
-    ),
-    (
-        API_VERSIONS_RESPONSE.id_of("FinalizedFeatures.FinalizedFeature"),
-        versions::finalized_feature,
-    ),
-    (
-        BROKER_REGISTRATION_REQUEST.id_of("Listeners.Listener"),
-        registration::listener,
-    ),
-    (
-        BROKER_REGISTRATION_REQUEST.id_of("Features.Feature"),
-        registration::supported_feature,
-    ),
-    (DESCRIBE_QUORUM_RESPONSE.id_of("Nodes.Node"), quorum::node),
-    (
-        DESCRIBE_QUORUM_RESPONSE.id_of("Topics.Topic.Partitions.Partition.CurrentVoters.CurrentVoter"),
-        quorum::voter_state,
-    ),
-    (
-        DESCRIBE_QUORUM_RESPONSE.id_of("Topics.Topic.Partitions.Partition.Observers.Observer"),
-        quorum::observer_state,
-    ),
-    (VOTERS_RECORD.id_of("Voters.Voter"), quorum::voter_of_record),
-    (WRITE_TXN_MARKERS_REQUEST.id_of("Markers.Marker"), transactions::marker),
-    (CREATE_TOPICS_REQUEST.id_of("Topics.Topic"), topics::topic_to_create),
-    (CREATE_TOPICS_RESPONSE.id_of("Topics.Topic"), topics::created_topic),
-    (
-        DESCRIBE_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"),
-        quotas::describe_response_entry,
-    ),
-    (
-        ALTER_CLIENT_QUOTAS_REQUEST.id_of("Entries.Entry"),
-        quotas::alter_request_entry,
-    ),
-    (
-        ALTER_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"),
-        quotas::alter_response_entry,
-    ),
-];
-
-/// Summarizes a DescribeAcls request, whose top-level fields are an ACL filter: `, TOPIC orders LITERAL User:alice ANY
-/// ANY`.
-fn describe_acls_request(request: &StructView, context: &SummaryContext, out: &mut String) {
-    out.push_str(", ");
-    generic::write_struct(DESCRIBE_ACLS_REQUEST.field_id(0), request, None, context.names, out);
-}
-
-/// The way in which a message is summarized.
-#[derive(Clone, Copy)]
-enum Summarizer {
-    Generic,
-    Plain(SummaryFn),
-    InContext(ContextSummaryFn),
-}
-
-/// The functions in `MESSAGE_SUMMARIES` and `SUMMARIES_IN_CONTEXT`, by message id.
-static SUMMARY_BY_MESSAGE: [Summarizer; schema::MESSAGES.len()] = {
-    let mut table = [Summarizer::Generic; schema::MESSAGES.len()];
-    let mut index = 0;
-    while index < MESSAGE_SUMMARIES.len() {
-        let (message, summarize) = MESSAGE_SUMMARIES[index];
-        table[message.id as usize] = Summarizer::Plain(summarize);
-        index += 1;
-    }
-    index = 0;
-    while index < SUMMARIES_IN_CONTEXT.len() {
-        let (message, summarize) = SUMMARIES_IN_CONTEXT[index];
-        table[message.id as usize] = Summarizer::InContext(summarize);
-        index += 1;
-    }
-    table
-};
-
-/// The functions in `STRUCT_LABELS`, by field index.
-static LABEL_BY_FIELD: [Option<SummaryFn>; schema::FIELDS.len()] = {
-    let mut table = [None; schema::FIELDS.len()];
-    let mut index = 0;
-    while index < STRUCT_LABELS.len() {
-        let (id, label) = STRUCT_LABELS[index];
-        table[schema::field_index(id)] = Some(label);
-        index += 1;
-    }
-    table
-};
+use crate::views::{self, AnyMessage, Body, View};
 
 /// Writes the fields that identify a message, or its result. In the Info column, this follows the API, version and
 /// direction.
@@ -229,22 +52,95 @@ pub fn write_message_summary(
     context: &SummaryContext,
     out: &mut String,
 ) {
-    match SUMMARY_BY_MESSAGE[usize::from(message.id)] {
-        Summarizer::Plain(summarize) => summarize(view, out),
-        Summarizer::InContext(summarize) => summarize(view, context, out),
-        Summarizer::Generic => generic::write_message(message, view, context.names, out),
+    match Body::new(*view) {
+        Body::ProduceRequest(request) => produce::request(request, context, out),
+        Body::ProduceResponse(response) => produce::response(response, context, out),
+        Body::FetchRequest(request) => fetch::request(request, context, out),
+        Body::FetchResponse(response) => fetch::response(response, context, out),
+        Body::FetchSnapshotRequest(request) => fetch::snapshot_request(request, context, out),
+        Body::FetchSnapshotResponse(response) => fetch::snapshot_response(response, context, out),
+        Body::ShareFetchRequest(request) => share::request(request.into(), context, out),
+        Body::ShareFetchResponse(response) => share::fetch_response(response, context, out),
+        Body::ShareAcknowledgeRequest(request) => share::request(request.into(), context, out),
+        Body::OffsetCommitRequest(request) => offsets::commit_request(request.into(), context, out),
+        Body::TxnOffsetCommitRequest(request) => offsets::commit_request(request.into(), context, out),
+        Body::OffsetFetchRequest(request) => offsets::fetch_request(request, context, out),
+        Body::OffsetFetchResponse(response) => offsets::fetch_response(response, context, out),
+        Body::ListOffsetsRequest(request) => offsets::list_request(request, context, out),
+        Body::ListOffsetsResponse(response) => offsets::list_response(response, context, out),
+        Body::EndTxnRequest(request) => transactions::end_request(request, context, out),
+        Body::FindCoordinatorRequest(request) => groups::find_coordinator_request(request, out),
+        Body::FindCoordinatorResponse(response) => groups::find_coordinator_response(response, out),
+        Body::JoinGroupResponse(response) => groups::join_response(response, out),
+        Body::JoinGroupRequest(request) => groups::join_request(request, context, out),
+        Body::SyncGroupRequest(request) => groups::sync_request(request, context, out),
+        Body::SyncGroupResponse(response) => groups::sync_response(response, context, out),
+        Body::LeaveGroupRequest(request) => groups::leave_request(request, context, out),
+        Body::ShareGroupHeartbeatRequest(request) => group_heartbeats::share_request(request, out),
+        Body::StreamsGroupHeartbeatRequest(request) => group_heartbeats::streams_request(request, out),
+        Body::StreamsGroupHeartbeatResponse(response) => group_heartbeats::streams_response(response, out),
+        Body::ConsumerGroupHeartbeatRequest(request) => group_heartbeats::consumer_request(request, context, out),
+        Body::ConsumerGroupHeartbeatResponse(response) => group_heartbeats::consumer_response(response, context, out),
+        Body::ShareGroupHeartbeatResponse(response) => group_heartbeats::share_response(response, context, out),
+        Body::ApiVersionsRequest(request) => versions::request(request, out),
+        Body::ApiVersionsResponse(response) => versions::response(response, out),
+        Body::SaslHandshakeRequest(request) => sasl::handshake_request(request, out),
+        Body::SaslHandshakeResponse(response) => sasl::handshake_response(response, out),
+        Body::SaslAuthenticateRequest(request) => sasl::authenticate_request(request, out),
+        Body::SaslAuthenticateResponse(response) => sasl::authenticate_response(response, out),
+        _ => write_cluster_summary(message, view, context, out),
+    }
+}
+
+/// Continues [`write_message_summary`] for the messages that describe and manage the cluster, and for all others.
+fn write_cluster_summary(message: &'static MessageSpec, view: &StructView, context: &SummaryContext, out: &mut String) {
+    match Body::new(*view) {
+        Body::CreateTopicsRequest(request) => topics::create_request(request, out),
+        Body::CreateTopicsResponse(response) => topics::create_response(response, context, out),
+        Body::DeleteTopicsRequest(request) => topics::delete_request(request, context, out),
+        Body::DeleteTopicsResponse(response) => topics::delete_response(response, context, out),
+        Body::MetadataRequest(request) => topics::metadata_request(request, context, out),
+        Body::MetadataResponse(response) => topics::metadata_response(response, context, out),
+        Body::IncrementalAlterConfigsRequest(request) => configs::alter_request(request, out),
+        Body::IncrementalAlterConfigsResponse(response) => configs::alter_response(response, out),
+        Body::BrokerHeartbeatRequest(request) => heartbeat::request(request, out),
+        Body::BrokerHeartbeatResponse(response) => heartbeat::response(response, out),
+        Body::BrokerRegistrationRequest(request) => registration::request(request, out),
+        Body::BrokerRegistrationResponse(response) => registration::response(response, out),
+        Body::VoteRequest(request) => quorum::vote_request(request, out),
+        Body::VoteResponse(response) => quorum::vote_response(response, out),
+        Body::BeginQuorumEpochRequest(request) => quorum::begin_epoch_request(request, out),
+        Body::BeginQuorumEpochResponse(response) => quorum::begin_epoch_response(response, out),
+        Body::EndQuorumEpochRequest(request) => quorum::end_epoch_request(request, out),
+        Body::EndQuorumEpochResponse(response) => quorum::end_epoch_response(response, out),
+        Body::DescribeQuorumResponse(response) => quorum::describe_response(response, out),
+        Body::AddRaftVoterRequest(request) => quorum::add_voter_request(request, out),
+        Body::RemoveRaftVoterRequest(request) => quorum::remove_voter_request(request, out),
+        Body::UpdateRaftVoterRequest(request) => quorum::update_voter_request(request, out),
+        Body::UpdateRaftVoterResponse(response) => quorum::update_voter_response(response, out),
+        Body::DescribeQuorumRequest(request) => quorum::describe_request(request, context, out),
+        Body::ControllerRegistrationRequest(request) => cluster::controller_registration_request(request, out),
+        Body::AllocateProducerIdsRequest(request) => cluster::allocate_producer_ids_request(request, out),
+        Body::AllocateProducerIdsResponse(response) => cluster::allocate_producer_ids_response(response, out),
+        Body::UpdateFeaturesRequest(request) => cluster::update_features_request(request, out),
+        Body::UpdateFeaturesResponse(response) => cluster::update_features_response(response, out),
+        Body::AlterPartitionRequest(request) => cluster::alter_partition_request(request, context, out),
+        Body::AlterPartitionResponse(response) => cluster::alter_partition_response(response, context, out),
+        // The top-level fields are an ACL filter: `, TOPIC orders LITERAL User:alice ANY ANY`.
+        Body::DescribeAclsRequest(_) => {
+            out.push_str(", ");
+            generic::write_struct(view.id(), view, None, context.names, out);
+        }
+        _ => generic::write_message(message, view, context.names, out),
     }
 }
 
 /// Writes `, throttled for 1072 ms` if the broker asks the client to pause because of a quota.
-pub fn write_throttle(message: &MessageSpec, view: &StructView, out: &mut String) {
-    let Some(ord) = schema::throttle_time_ord(message) else {
-        return;
-    };
+pub fn write_throttle(_message: &MessageSpec, view: &StructView, out: &mut String) {
     if !view.has_error_or_throttle() {
         return;
     }
-    if let Some(ms @ 1..) = view.int(ord) {
+    if let Some(ms @ 1..) = AnyMessage::from(*view).throttle_time_ms() {
         out.push_str(", throttled for ");
         write_number(ms, out);
         out.push_str(" ms");
@@ -271,14 +167,32 @@ pub(crate) fn write_struct_summary(
     names: &NameTable,
     out: &mut String,
 ) {
-    const JOINED_MEMBER: FieldId = JOIN_GROUP_RESPONSE.id_of("Members.Member");
-    const MEMBER_ASSIGNMENT: FieldId = SYNC_GROUP_REQUEST.id_of("Assignments.Assignment");
-
-    match LABEL_BY_FIELD.get(schema::field_index(id)).copied().flatten() {
-        Some(label) => label(view, out),
-        None if id == JOINED_MEMBER => groups::joined_member(view, names, out),
-        None if id == MEMBER_ASSIGNMENT => groups::member_assignment(view, names, out),
-        None => generic::write_struct(id, view, topic, names, out),
+    if let Some(api) = view.cast::<views::api_versions_response::SupportedApi>() {
+        versions::supported_api(api, out);
+    } else if let Some(feature) = view.cast::<views::api_versions_response::SupportedFeature>() {
+        versions::supported_feature(feature, out);
+    } else if let Some(feature) = view.cast::<views::api_versions_response::FinalizedFeature>() {
+        versions::finalized_feature(feature, out);
+    } else if let Some(listener) = view.cast::<views::broker_registration_request::Listener>() {
+        registration::listener(listener, out);
+    } else if let Some(feature) = view.cast::<views::broker_registration_request::Feature>() {
+        registration::supported_feature(feature, out);
+    } else if let Some(node) = view.cast::<views::QuorumNode>() {
+        quorum::node(node, out);
+    } else if let Some(replica) = view.cast::<views::ReplicaProgress>() {
+        quorum::replica(replica, out);
+    } else if let Some(marker) = view.cast::<views::write_txn_markers_request::Marker>() {
+        transactions::marker(marker, out);
+    } else if let Some(topic) = view.cast::<views::TopicCreation>() {
+        topics::creation(topic, out);
+    } else if let Some(entry) = view.cast::<views::ClientQuotaEntry>() {
+        quotas::entry(entry, out);
+    } else if let Some(member) = view.cast::<views::join_group_response::Member>() {
+        groups::joined_member(member, names, out);
+    } else if let Some(member) = view.cast::<views::sync_group_request::Assignment>() {
+        groups::member_assignment(member, names, out);
+    } else {
+        generic::write_struct(id, view, topic, names, out);
     }
 }
 
@@ -333,6 +247,8 @@ fn write_time(ms: i64, out: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schema;
+    use crate::schema::messages::*;
 
     fn explanation(id: FieldId, number: i64) -> String {
         let field = schema::field(id).expect("a field of the schema");

@@ -2,12 +2,13 @@
 
 use smallvec::SmallVec;
 
-use super::phrases::{write_and_more, write_short, write_topic};
+use super::phrases::{array_length, write_and_more, write_short, write_topic};
 use crate::bytes::{FieldId, StructView, TapeEvent};
 use crate::schema::subject::subject_of;
 use crate::schema::{self, FieldSubject};
 use crate::util::NameTable;
 use crate::util::text::write_number;
+use crate::views::{Array, PartitionSetEntry};
 
 /// The maximum number of ranges that are listed for one topic.
 const MAX_RANGES: usize = 8;
@@ -65,30 +66,31 @@ pub(crate) fn write_partitions_of(view: &StructView, out: &mut String) {
     }
 }
 
-/// The ordinals of an array of topics with their partitions, as in an assignment.
-pub(crate) struct PartitionSet {
-    /// The array of topics.
-    pub(crate) topics: u16,
-    /// The name or id of a topic.
-    pub(crate) name: u16,
-    /// The array of partition indexes in a topic.
-    pub(crate) partitions: u16,
+/// An array of topics with their partitions, as in an assignment.
+pub(crate) struct PartitionSet<'a> {
+    topics: Array<'a, PartitionSetEntry<'a>>,
 }
 
-impl PartitionSet {
-    /// The number of partitions in the set that is a field of `view`. Returns `None` if that is null or absent.
-    pub(crate) fn count(&self, view: &StructView) -> Option<u64> {
-        view.count(self.topics)?;
-        let counts = view
-            .structs(self.topics)
-            .filter_map(|topic| topic.count(self.partitions));
-        Some(counts.map(|(count, _)| u64::from(count)).sum())
+impl<'a> PartitionSet<'a> {
+    pub(crate) fn new<T>(topics: Array<'a, T>) -> Self
+    where
+        PartitionSetEntry<'a>: From<T>,
+    {
+        PartitionSet {
+            topics: topics.into_common(),
+        }
+    }
+
+    /// The number of partitions. Returns `None` if the array is null or absent.
+    pub(crate) fn count(&self) -> Option<u64> {
+        self.topics.declared_len()?;
+        Some(self.topics.clone().map(|topic| array_length(topic.partitions())).sum())
     }
 
     /// Writes `orders [0-2], payments [1] and 3 more topics`, or `no partitions`.
-    pub(crate) fn write(&self, view: &StructView, names: &NameTable, out: &mut String) {
-        let count = self.write_first_topics(view, out, |topic, out| {
-            if let Some(name) = topic.find(self.name) {
+    pub(crate) fn write(&self, names: &NameTable, out: &mut String) {
+        let count = self.write_first_topics(out, |topic, out| {
+            if let Some(name) = topic.topic_field().or(topic.topic_id_field()) {
                 write_topic(&name, names, out);
             }
             out.push(' ');
@@ -100,9 +102,9 @@ impl PartitionSet {
     }
 
     /// Writes the tasks of Kafka Streams, which are named after subtopology and partition: `0_[0-2], 1_[1]`.
-    pub(crate) fn write_tasks(&self, view: &StructView, out: &mut String) {
-        let count = self.write_first_topics(view, out, |subtopology, out| {
-            write_short(subtopology.text(self.name).unwrap_or_default(), out);
+    pub(crate) fn write_tasks(&self, out: &mut String) {
+        let count = self.write_first_topics(out, |subtopology, out| {
+            write_short(subtopology.subtopology_id().unwrap_or_default(), out);
             out.push('_');
         });
         let more = (count + 1).saturating_sub(MAX_TOPICS) as u64;
@@ -110,21 +112,14 @@ impl PartitionSet {
     }
 
     /// Writes the first topics that have partitions. Returns the number of all that do.
-    fn write_first_topics(
-        &self,
-        view: &StructView,
-        out: &mut String,
-        write_name: impl Fn(&StructView, &mut String),
-    ) -> usize {
-        let topics = view
-            .structs(self.topics)
-            .filter(|topic| topic.values(self.partitions).next().is_some());
+    fn write_first_topics(&self, out: &mut String, write_name: impl Fn(PartitionSetEntry, &mut String)) -> usize {
+        let topics = self.topics.clone().filter(|topic| topic.partitions().next().is_some());
         for (position, topic) in topics.clone().take(MAX_TOPICS).enumerate() {
             if position > 0 {
                 out.push_str(", ");
             }
-            write_name(&topic, out);
-            write_indexes(topic.values(self.partitions).filter_map(|index| index.int()), out);
+            write_name(topic, out);
+            write_indexes(topic.partitions().map(i64::from), out);
         }
         topics.count()
     }

@@ -1,8 +1,9 @@
 //! Phrases that many summaries share.
 
-use crate::bytes::{FoundValue, StructView};
+use crate::bytes::FoundValue;
 use crate::util::NameTable;
 use crate::util::text::{self, kafka_uuid, write_text};
+use crate::views::Array;
 
 /// The name of the metadata log's topic.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -95,17 +96,17 @@ pub(crate) fn write_id(id: [u8; 16], out: &mut String) {
     }
 }
 
-/// Writes `, subscribes to orders, payments and 3 more topics` for the array of names with this ordinal, unless it is empty.
-pub(crate) fn write_subscribed_topics(view: &StructView, topics: u16, out: &mut String) {
+/// Writes `, subscribes to orders, payments and 3 more topics` for an array of names, unless it is empty.
+pub(crate) fn write_subscribed_topics(topics: Array<&[u8]>, out: &mut String) {
     const MAX_TOPICS: u64 = 3;
 
     let mut separator = ", subscribes to ";
-    for topic in view.values(topics).take(MAX_TOPICS as usize) {
+    for topic in topics.clone().fields().take(MAX_TOPICS as usize) {
         out.push_str(separator);
         write_short(topic.text().unwrap_or_default(), out);
         separator = ", ";
     }
-    let with_last_shown = (array_length(view, topics) + 1).saturating_sub(MAX_TOPICS);
+    let with_last_shown = (array_length(topics) + 1).saturating_sub(MAX_TOPICS);
     write_and_more(with_last_shown, "topic", "topics", out);
 }
 
@@ -124,15 +125,15 @@ pub(crate) fn write_bytes(bytes: u64, out: &mut String) {
 }
 
 /// Writes a labeled number: `, broker 3`. Writes nothing if it is missing or negative, which means "none" in Kafka.
-pub(crate) fn write_number(label: &str, number: Option<i64>, out: &mut String) {
-    if let Some(number @ 0..) = number {
+pub(crate) fn write_number(label: &str, number: Option<impl Into<i64>>, out: &mut String) {
+    if let Some(number @ 0..) = number.map(Into::<i64>::into) {
         out.extend([", ", label, " "]);
         text::write_number(number, out);
     }
 }
 
 /// Writes `, leader 1 in epoch 7` or `, no leader in epoch 7`. Writes nothing if `leader` is `None`.
-pub(crate) fn write_leader(leader: Option<i64>, epoch: Option<i64>, out: &mut String) {
+pub(crate) fn write_leader(leader: Option<i32>, epoch: Option<i32>, out: &mut String) {
     match leader {
         Some(0..) => write_number("leader", leader, out),
         Some(_) => out.push_str(", no leader"),
@@ -173,13 +174,8 @@ pub(crate) fn write_and_more_titles(total: u64, singular: &str, plural: &str, ou
     out[start..].make_ascii_lowercase();
 }
 
-/// Writes up to ten numbers of the array with this ordinal: `1, 2, 3`.
-pub(crate) fn write_numbers(view: &StructView, array: u16, out: &mut String) {
-    write_list(view.values(array).filter_map(|value| value.int()), out);
-}
-
 /// Writes up to ten numbers: `1, 2, 3`. Three dots stand for the rest.
-pub(crate) fn write_list(numbers: impl Iterator<Item = i64>, out: &mut String) {
+pub(crate) fn write_list(numbers: impl Iterator<Item = i32>, out: &mut String) {
     for (index, number) in numbers.enumerate() {
         if index > 0 {
             out.push_str(", ");
@@ -192,26 +188,16 @@ pub(crate) fn write_list(numbers: impl Iterator<Item = i64>, out: &mut String) {
     }
 }
 
-/// Writes a label such as `, validate only` if the boolean field with this ordinal is true.
-pub(crate) fn write_flag(view: &StructView, ord: u16, label: &str, out: &mut String) {
-    if view.boolean(ord) == Some(true) {
+/// Writes a label such as `, validate only` if the flag is true.
+pub(crate) fn write_flag(flag: Option<bool>, label: &str, out: &mut String) {
+    if flag == Some(true) {
         out.extend([", ", label]);
     }
 }
 
-/// The number of elements in an array field. Returns 0 if it is null or missing.
-pub(crate) fn array_length(view: &StructView, ord: u16) -> u64 {
-    view.count(ord).map_or(0, |(count, _)| count.into())
-}
-
-/// Whether an array field is there and has no elements.
-pub(crate) fn is_empty_array(view: &StructView, ord: u16) -> bool {
-    matches!(view.count(ord), Some((0, _)))
-}
-
-/// The length of a bytes field without its length prefix. Returns 0 if it is null or missing.
-pub(crate) fn bytes_length(view: &StructView, ord: u16) -> u64 {
-    view.bytes_field(ord).unwrap_or_default().length.into()
+/// The declared number of elements in an array. Returns 0 if it is null or missing.
+pub(crate) fn array_length<T>(array: Array<T>) -> u64 {
+    array.declared_len().map_or(0, u64::from)
 }
 
 #[cfg(test)]

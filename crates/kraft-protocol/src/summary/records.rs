@@ -2,21 +2,21 @@
 
 use std::fmt::Write;
 
-use super::batches::{EntryContent, LEGACY_MESSAGE, batch_offsets, write_offsets};
+use super::batches::{EntryContent, batch_offsets, write_offsets};
 use super::phrases::{self, write_short};
-use super::{coordinator, feature, generic};
-use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent, node_events};
-use crate::decode::records::{CONTROL_RECORD, METADATA_RECORD, OFFSET_DELTA, RECORD_BATCH};
-use crate::schema::messages::*;
+use super::{coordinator, metadata_records};
+use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
+use crate::schema::messages::{BATCHES, CONTROL_RECORDS, METADATA_RECORDS};
 use crate::schema::values::{self, ValueNames};
-use crate::schema::{self, AclFields, CoordinatorTopic, MessageSpec};
+use crate::schema::{self, CoordinatorTopic, MessageSpec};
 use crate::util::NameTable;
-use crate::util::text::{kafka_uuid, write_number, write_text};
+use crate::util::text::{write_number, write_text};
+use crate::views::batches::{Record, RecordBatch, RecordHeader};
+use crate::views::control_records::ControlRecord;
+use crate::views::message_sets::RecordSet;
+use crate::views::metadata_records::MetadataRecord;
+use crate::views::{EndTxnMarker, KRaftVersionRecord, LeaderChangeMessage, SnapshotHeaderRecord, View, VotersRecord};
 
-const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
-const HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");
-const KEY: u16 = BATCHES.ord("RecordBatch.Records.Record.Key");
-const VALUE: u16 = BATCHES.ord("RecordBatch.Records.Record.Value");
 const RECORD_TYPE: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Type");
 const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
 
@@ -26,27 +26,29 @@ const MAX_TEXT_LENGTH: usize = 100;
 /// Writes the whole text of a record-related tree item, including its title. Returns false, and writes nothing, for any
 /// other struct. `is_produced` is whether it is in a Produce request. `names` provides the names of topic ids.
 pub fn write_item(id: FieldId, view: &StructView, is_produced: bool, names: &NameTable, out: &mut String) -> bool {
-    match id {
-        RECORD_BATCH => write_batch(view, is_produced, out),
-        RECORD => write_record(view, names, out),
-        HEADER => write_header(view, out),
-        LEGACY_MESSAGE => write_legacy_message(view, is_produced, out),
-        METADATA_RECORD => write_metadata_record(view, names, out),
-        CONTROL_RECORD => write_control_record(view, out),
-        _ if CoordinatorTopic::of_field(id).is_some() => return coordinator::write_record(view, names, out),
-        _ => return false,
+    if let Some(batch) = view.cast::<RecordBatch>() {
+        write_batch(batch, is_produced, out);
+    } else if let Some(record) = view.cast::<Record>() {
+        write_record(record, names, out);
+    } else if let Some(header) = view.cast::<RecordHeader>() {
+        write_header(header, out);
+    } else if let Some(set) = view.cast::<RecordSet>() {
+        write_legacy_message(set, out);
+    } else if let Some(metadata) = view.cast::<MetadataRecord>() {
+        write_metadata_record(metadata, names, out);
+    } else if let Some(control) = view.cast::<ControlRecord>() {
+        write_control_record(control, out);
+    } else if CoordinatorTopic::of_field(id).is_some() {
+        return coordinator::write_record(view, names, out);
+    } else {
+        return false;
     }
     true
 }
 
 /// Writes `Record Batch: offsets 4000 to 4011, 12 records (RegisterBroker, 11 Partition)`. A compressed batch continues
 /// with `, gzip, 1234 bytes uncompressed`.
-fn write_batch(batch: &StructView, is_produced: bool, out: &mut String) {
-    const COMPRESSION: u16 = BATCHES.ord("RecordBatch.Compression");
-    const UNCOMPRESSED_SIZE: u16 = BATCHES.ord("RecordBatch.UncompressedSize");
-    const TRANSACTIONAL: u16 = BATCHES.ord("RecordBatch.IsTransactional");
-    const RECORDS: u16 = BATCHES.ord("RecordBatch.Records");
-
+fn write_batch(batch: RecordBatch, is_produced: bool, out: &mut String) {
     out.push_str("Record Batch");
     let mut separator = ": ";
     if let Some(offsets) = batch_offsets(batch, is_produced) {
@@ -54,19 +56,21 @@ fn write_batch(batch: &StructView, is_produced: bool, out: &mut String) {
         write_offsets(offsets, out);
         separator = ", ";
     }
-    let Some((count, _)) = batch.count(RECORDS) else { return };
+    let Some(count) = batch.records().declared_len() else {
+        return;
+    };
     out.push_str(separator);
     phrases::write_count(count.into(), "record", "records", out);
-    write_record_types(batch.events(), out);
-    if let Some(codec @ 1..) = batch.int(COMPRESSION) {
-        write_compression(codec, batch.int(UNCOMPRESSED_SIZE), out);
+    write_record_types(batch.untyped().events(), out);
+    if let Some(codec @ 1..) = batch.compression() {
+        write_compression(codec, batch.uncompressed_size(), out);
     }
-    phrases::write_flag(batch, TRANSACTIONAL, "transactional", out);
+    phrases::write_flag(batch.is_transactional(), "transactional", out);
 }
 
 /// Writes `, gzip, 1234 bytes uncompressed`.
-fn write_compression(codec: i64, uncompressed_size: Option<i64>, out: &mut String) {
-    let _ = match ValueNames::Enumeration(values::COMPRESSION_TYPES).name_of(codec) {
+fn write_compression(codec: i8, uncompressed_size: Option<i32>, out: &mut String) {
+    let _ = match ValueNames::Enumeration(values::COMPRESSION_TYPES).name_of(codec.into()) {
         Some(name) => write!(out, ", {name}"),
         None => write!(out, ", codec {codec}"),
     };
@@ -209,53 +213,38 @@ pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> boo
 
 /// Writes `Record: offset 4003, key "k1", 34 bytes`, or the decoded content of a record that Kafka has written. A
 /// produced record whose offset is not known has its offset delta instead.
-fn write_record(record: &StructView, names: &NameTable, out: &mut String) {
-    const OFFSET: u16 = BATCHES.ord("RecordBatch.Records.Record.Offset");
-
+fn write_record(record: Record, names: &NameTable, out: &mut String) {
     out.push_str("Record");
-    let _ = match (record.int(OFFSET), record.int(OFFSET_DELTA.ord)) {
+    let _ = match (record.offset(), record.offset_delta()) {
         (Some(offset), _) => write!(out, ": offset {offset}"),
         (None, Some(delta)) => write!(out, ": offset delta {delta}"),
         (None, None) => return,
     };
 
-    if let Some(metadata) = find_nested(record, METADATA_RECORD) {
+    if let Some(metadata) = record.find_nested::<MetadataRecord>() {
         out.push_str(", ");
-        write_metadata_record(&metadata, names, out);
+        write_metadata_record(metadata, names, out);
         return;
     }
-    if let Some(control) = find_nested(record, CONTROL_RECORD) {
+    if let Some(control) = record.find_nested::<ControlRecord>() {
         out.push_str(", ");
-        write_control_record(&control, out);
+        write_control_record(control, out);
         write_control_value(record, out);
         return;
     }
-    // A key that is not a leaf has been decoded.
-    if record.nested_struct(KEY).is_some() {
+    if record.key_content().is_some() {
         out.push_str(", ");
-        coordinator::write_record(record, names, out);
+        coordinator::write_record(&record.untyped(), names, out);
         return;
     }
-    write_key_and_value(record, KEY, VALUE, out);
-}
-
-/// The first struct with this id inside a record.
-fn find_nested<'a>(record: &StructView<'a>, id: FieldId) -> Option<StructView<'a>> {
-    let events = record.events();
-    let start = events
-        .iter()
-        .position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))?;
-    Some(StructView::new(node_events(&events[start..]), record.pdu(), id.message))
+    write_key_and_value(record.key(), record.value(), out);
 }
 
 /// Writes `Record Header: content-type = application/json`.
-fn write_header(header: &StructView, out: &mut String) {
-    const KEY: u16 = BATCHES.ord("RecordBatch.Records.Record.Headers.RecordHeader.Key");
-    const VALUE: u16 = BATCHES.ord("RecordBatch.Records.Record.Headers.RecordHeader.Value");
-
+fn write_header(header: RecordHeader, out: &mut String) {
     out.push_str("Record Header: ");
-    write_short(header.text(KEY).unwrap_or_default(), out);
-    let Some(value) = header.find(VALUE) else { return };
+    write_short(header.key().unwrap_or_default(), out);
+    let Some(value) = header.value() else { return };
     out.push_str(" = ");
     if value.value == FieldValue::Null {
         out.push_str("null");
@@ -268,8 +257,8 @@ fn write_header(header: &StructView, out: &mut String) {
 }
 
 /// Writes `, key "k1", 34 bytes`.
-fn write_key_and_value(view: &StructView, key: u16, value: u16, out: &mut String) {
-    if let Some(key) = view.find(key).filter(|key| key.value != FieldValue::Null) {
+fn write_key_and_value(key: Option<FoundValue>, value: Option<FoundValue>, out: &mut String) {
+    if let Some(key) = key.filter(|key| key.value != FieldValue::Null) {
         let bytes = key.payload();
         match printable_prefix(bytes) {
             Some(text) => {
@@ -282,7 +271,7 @@ fn write_key_and_value(view: &StructView, key: u16, value: u16, out: &mut String
             }
         }
     }
-    match view.find(value) {
+    match value {
         // A tombstone: in a compacted topic, it deletes the key.
         Some(FoundValue {
             value: FieldValue::Null,
@@ -324,17 +313,11 @@ pub fn printable_prefix(bytes: &[u8]) -> Option<&str> {
 
 /// Writes a message of magic 0 or 1: `Record Set: offset 7, key "k1", 34 bytes`. If it wraps compressed messages: `Record
 /// Set: offsets 5 to 7, 3 records, gzip, 1234 bytes uncompressed`.
-fn write_legacy_message(set: &StructView, is_produced: bool, out: &mut String) {
-    const OFFSET: u16 = MESSAGE_SETS.ord("RecordSet.RecordOffset");
-    const COMPRESSION: u16 = MESSAGE_SETS.ord("RecordSet.Compression");
-    const UNCOMPRESSED_SIZE: u16 = MESSAGE_SETS.ord("RecordSet.UncompressedSize");
-    const KEY: u16 = MESSAGE_SETS.ord("RecordSet.Key");
-    const VALUE: u16 = MESSAGE_SETS.ord("RecordSet.Value");
-
+fn write_legacy_message(set: RecordSet, out: &mut String) {
     out.push_str("Record Set");
     let start = out.len();
-    if let Some(codec @ 1..) = set.int(COMPRESSION) {
-        if let Some(content) = EntryContent::read(LEGACY_MESSAGE, set.events(), is_produced) {
+    if let Some(codec @ 1..) = set.compression() {
+        if let Some(content) = EntryContent::of_legacy_message(set) {
             if let Some(offsets) = content.offsets {
                 out.push_str(", ");
                 write_offsets(offsets, out);
@@ -342,10 +325,10 @@ fn write_legacy_message(set: &StructView, is_produced: bool, out: &mut String) {
             out.push_str(", ");
             phrases::write_count(content.records, "record", "records", out);
         }
-        write_compression(codec, set.int(UNCOMPRESSED_SIZE), out);
+        write_compression(codec, set.uncompressed_size(), out);
     } else {
-        phrases::write_number("offset", set.int(OFFSET), out);
-        write_key_and_value(set, KEY, VALUE, out);
+        phrases::write_number("offset", set.record_offset(), out);
+        write_key_and_value(set.key(), set.value(), out);
     }
     // All parts start with a comma, but a colon follows the title.
     if out.len() > start {
@@ -354,62 +337,39 @@ fn write_legacy_message(set: &StructView, is_produced: bool, out: &mut String) {
 }
 
 /// Writes the type of a control record: `LEADER_CHANGE`.
-fn write_control_record(control: &StructView, out: &mut String) {
-    const TYPE: u16 = CONTROL_RECORDS.ord("ControlRecord.Type");
-
-    match control.int(TYPE) {
-        Some(kind) => RecordKind::Control(kind).write(out),
+fn write_control_record(control: ControlRecord, out: &mut String) {
+    match control.r#type() {
+        Some(kind) => RecordKind::Control(kind.into()).write(out),
         None => out.push_str("Control Record"),
     }
 }
 
 /// Writes the value of a control record: `, leader 1, voters [1, 2, 3]`.
-fn write_control_value(record: &StructView, out: &mut String) {
-    let inside = |message: &MessageSpec| StructView::nested(record.events(), record.pdu(), message.id);
-    if let Some(change) = inside(&LEADER_CHANGE_MESSAGE) {
-        const VOTERS: u16 = LEADER_CHANGE_MESSAGE.ord("Voters");
-        const VOTER_ID: u16 = LEADER_CHANGE_MESSAGE.ord("Voters.Voter.VoterId");
-        phrases::write_number("leader", change.int(LEADER_CHANGE_MESSAGE.ord("LeaderId")), out);
-        write_voters(change.structs(VOTERS).filter_map(|voter| voter.int(VOTER_ID)), out);
-    } else if let Some(header) = inside(&SNAPSHOT_HEADER_RECORD) {
-        let _ = write!(
-            out,
-            ", last timestamp {}",
-            header
-                .int(SNAPSHOT_HEADER_RECORD.ord("LastContainedLogTimestamp"))
-                .unwrap_or(-1)
-        );
-    } else if let Some(version) = inside(&KRAFT_VERSION_RECORD) {
-        phrases::write_number(
-            "kraft.version",
-            version.int(KRAFT_VERSION_RECORD.ord("KRaftVersion")),
-            out,
-        );
-    } else if let Some(set) = inside(&VOTERS_RECORD) {
-        const VOTERS: u16 = VOTERS_RECORD.ord("Voters");
-        const VOTER_ID: u16 = VOTERS_RECORD.ord("Voters.Voter.VoterId");
-        write_voters(set.structs(VOTERS).filter_map(|voter| voter.int(VOTER_ID)), out);
-    } else if let Some(marker) = inside(&END_TXN_MARKER) {
-        phrases::write_number(
-            "coordinator epoch",
-            marker.int(END_TXN_MARKER.ord("CoordinatorEpoch")),
-            out,
-        );
+fn write_control_value(record: Record, out: &mut String) {
+    if let Some(change) = record.find_nested::<LeaderChangeMessage>() {
+        phrases::write_number("leader", change.leader_id(), out);
+        write_voters(change.voters().filter_map(|voter| voter.voter_id()), out);
+    } else if let Some(header) = record.find_nested::<SnapshotHeaderRecord>() {
+        let timestamp = header.last_contained_log_timestamp().unwrap_or(-1);
+        let _ = write!(out, ", last timestamp {timestamp}");
+    } else if let Some(version) = record.find_nested::<KRaftVersionRecord>() {
+        phrases::write_number("kraft.version", version.kraft_version(), out);
+    } else if let Some(set) = record.find_nested::<VotersRecord>() {
+        write_voters(set.voters().filter_map(|voter| voter.voter_id()), out);
+    } else if let Some(marker) = record.find_nested::<EndTxnMarker>() {
+        phrases::write_number("coordinator epoch", marker.coordinator_epoch(), out);
     }
 }
 
-fn write_voters(ids: impl Iterator<Item = i64>, out: &mut String) {
+fn write_voters(ids: impl Iterator<Item = i32>, out: &mut String) {
     out.push_str(", voters [");
     phrases::write_list(ids, out);
     out.push(']');
 }
 
 /// Writes `RegisterBrokerRecord: broker 3, epoch 6001, incarnation ...`.
-fn write_metadata_record(metadata: &StructView, names: &NameTable, out: &mut String) {
-    const TYPE: u16 = METADATA_RECORDS.ord("MetadataRecord.Type");
-    const VERSION: u16 = METADATA_RECORDS.ord("MetadataRecord.Version");
-
-    let Some(kind) = metadata.int(TYPE) else {
+fn write_metadata_record(metadata: MetadataRecord, names: &NameTable, out: &mut String) {
+    let Some(kind) = metadata.r#type() else {
         out.push_str("Metadata Record");
         return;
     };
@@ -419,311 +379,21 @@ fn write_metadata_record(metadata: &StructView, names: &NameTable, out: &mut Str
         return;
     };
     out.push_str(message.name());
-    let Some(view) = StructView::nested(metadata.events(), metadata.pdu(), message.id) else {
-        let _ = write!(out, " of unknown version {}", metadata.int(VERSION).unwrap_or(-1));
+    let frame = metadata.untyped();
+    let Some(view) = StructView::nested(frame.events(), frame.pdu(), message.id) else {
+        let _ = write!(out, " of unknown version {}", metadata.version().map_or(-1, i64::from));
         return;
     };
 
     let original_length = out.len();
     out.push_str(": ");
     let start = out.len();
-    MetadataRecordWriter { view, names, out }.write(message);
+    metadata_records::write(view, names, out);
     // Most parts start with a comma, which is not needed after the colon.
     if out[start..].starts_with(", ") {
         out.replace_range(start..start + 2, "");
     }
     if out.len() == start {
         out.truncate(original_length);
-    }
-}
-
-/// Writes the summary of a metadata record.
-struct MetadataRecordWriter<'v, 'o> {
-    view: StructView<'v>,
-    names: &'o NameTable,
-    out: &'o mut String,
-}
-
-impl MetadataRecordWriter<'_, '_> {
-    fn write(&mut self, message: &'static MessageSpec) {
-        match message.id {
-            id if id == REGISTER_BROKER_RECORD.id => self.write_register_broker(),
-            id if id == REGISTER_CONTROLLER_RECORD.id => self.write_register_controller(),
-            id if id == UNREGISTER_CONTROLLER_RECORD.id => {
-                self.write_number("controller", UNREGISTER_CONTROLLER_RECORD.ord("ControllerId"));
-            }
-            id if id == UNREGISTER_BROKER_RECORD.id => {
-                self.write_number("broker", UNREGISTER_BROKER_RECORD.ord("BrokerId"));
-                self.write_number("epoch", UNREGISTER_BROKER_RECORD.ord("BrokerEpoch"));
-            }
-            id if id == FENCE_BROKER_RECORD.id => {
-                self.write_number("broker", FENCE_BROKER_RECORD.ord("Id"));
-                self.write_number("epoch", FENCE_BROKER_RECORD.ord("Epoch"));
-            }
-            id if id == UNFENCE_BROKER_RECORD.id => {
-                self.write_number("broker", UNFENCE_BROKER_RECORD.ord("Id"));
-                self.write_number("epoch", UNFENCE_BROKER_RECORD.ord("Epoch"));
-            }
-            id if id == BROKER_REGISTRATION_CHANGE_RECORD.id => self.write_registration_change(),
-            id if id == FEATURE_LEVEL_RECORD.id => self.write_feature_level(),
-            id if id == TOPIC_RECORD.id => {
-                self.write_string("", TOPIC_RECORD.ord("Name"));
-                self.write_uuid("id", TOPIC_RECORD.ord("TopicId"));
-            }
-            id if id == REMOVE_TOPIC_RECORD.id => {
-                self.out.push_str(", ");
-                self.write_topic(REMOVE_TOPIC_RECORD.ord("TopicId"));
-            }
-            id if id == CLEAR_ELR_RECORD.id => self.write_string("", CLEAR_ELR_RECORD.ord("TopicName")),
-            id if id == PARTITION_RECORD.id => self.write_partition(),
-            id if id == PARTITION_CHANGE_RECORD.id => self.write_partition_change(),
-            _ => self.write_other(message),
-        }
-    }
-
-    /// Writes the records that are not about nodes, features, topics or partitions.
-    fn write_other(&mut self, message: &'static MessageSpec) {
-        match message.id {
-            id if id == CONFIG_RECORD.id => self.write_config(),
-            id if id == CLIENT_QUOTA_RECORD.id => self.write_quota(),
-            id if id == PRODUCER_IDS_RECORD.id => {
-                self.write_number("broker", PRODUCER_IDS_RECORD.ord("BrokerId"));
-                self.write_number("epoch", PRODUCER_IDS_RECORD.ord("BrokerEpoch"));
-                self.write_number("next producer id", PRODUCER_IDS_RECORD.ord("NextProducerId"));
-            }
-            id if id == ACCESS_CONTROL_ENTRY_RECORD.id => {
-                self.write_acl(&ACCESS_CONTROL_ENTRY_RECORD, AclFields::OF_ENTRY_RECORD);
-            }
-            id if id == ACCESS_CONTROL_RECORD.id => self.write_acl(&ACCESS_CONTROL_RECORD, AclFields::OF_OLD_RECORD),
-            id if id == REMOVE_ACCESS_CONTROL_ENTRY_RECORD.id => {
-                self.write_uuid("id", REMOVE_ACCESS_CONTROL_ENTRY_RECORD.ord("Id"));
-            }
-            id if id == USER_SCRAM_CREDENTIAL_RECORD.id => {
-                self.write_string("user", USER_SCRAM_CREDENTIAL_RECORD.ord("Name"));
-                self.write_enum(USER_SCRAM_CREDENTIAL_RECORD.field_id(USER_SCRAM_CREDENTIAL_RECORD.ord("Mechanism")));
-            }
-            id if id == REMOVE_USER_SCRAM_CREDENTIAL_RECORD.id => {
-                let mechanism = REMOVE_USER_SCRAM_CREDENTIAL_RECORD.ord("Mechanism");
-                self.write_string("user", REMOVE_USER_SCRAM_CREDENTIAL_RECORD.ord("Name"));
-                self.write_enum(REMOVE_USER_SCRAM_CREDENTIAL_RECORD.field_id(mechanism));
-            }
-            id if id == DELEGATION_TOKEN_RECORD.id => {
-                self.write_string("owner", DELEGATION_TOKEN_RECORD.ord("Owner"));
-                self.write_string("token", DELEGATION_TOKEN_RECORD.ord("TokenId"));
-            }
-            id if id == REMOVE_DELEGATION_TOKEN_RECORD.id => {
-                self.write_string("token", REMOVE_DELEGATION_TOKEN_RECORD.ord("TokenId"));
-            }
-            id if id == BEGIN_TRANSACTION_RECORD.id => self.write_string("", BEGIN_TRANSACTION_RECORD.ord("Name")),
-            id if id == ABORT_TRANSACTION_RECORD.id => self.write_string("", ABORT_TRANSACTION_RECORD.ord("Reason")),
-            id if id == ZK_MIGRATION_STATE_RECORD.id => {
-                self.write_enum(ZK_MIGRATION_STATE_RECORD.field_id(ZK_MIGRATION_STATE_RECORD.ord("ZkMigrationState")));
-            }
-            _ => generic::write_struct(message.field_id(0), &self.view, None, self.names, self.out),
-        }
-    }
-
-    fn write_register_broker(&mut self) {
-        const RECORD: &MessageSpec = &REGISTER_BROKER_RECORD;
-        self.write_number("broker", const { RECORD.ord("BrokerId") });
-        self.write_number("epoch", const { RECORD.ord("BrokerEpoch") });
-        self.write_uuid("incarnation", const { RECORD.ord("IncarnationId") });
-        phrases::write_flag(&self.view, const { RECORD.ord("Fenced") }, "fenced", self.out);
-        phrases::write_flag(
-            &self.view,
-            const { RECORD.ord("InControlledShutdown") },
-            "in controlled shutdown",
-            self.out,
-        );
-    }
-
-    fn write_register_controller(&mut self) {
-        self.write_number("controller", REGISTER_CONTROLLER_RECORD.ord("ControllerId"));
-        self.write_uuid("incarnation", REGISTER_CONTROLLER_RECORD.ord("IncarnationId"));
-    }
-
-    /// Writes a BrokerRegistrationChangeRecord. It contains only changes: -1 ends a state, and 1 starts it.
-    fn write_registration_change(&mut self) {
-        const RECORD: &MessageSpec = &BROKER_REGISTRATION_CHANGE_RECORD;
-        self.write_number("broker", const { RECORD.ord("BrokerId") });
-        self.write_number("epoch", const { RECORD.ord("BrokerEpoch") });
-        match self.view.int(const { RECORD.ord("Fenced") }) {
-            Some(1) => self.out.push_str(", fenced"),
-            Some(-1) => self.out.push_str(", unfenced"),
-            _ => {}
-        }
-        if self.view.int(const { RECORD.ord("InControlledShutdown") }) == Some(1) {
-            self.out.push_str(", in controlled shutdown");
-        }
-        if let Some((count, _)) = self.view.count(const { RECORD.ord("LogDirs") }) {
-            self.out.push_str(", ");
-            phrases::write_count(count.into(), "log directory", "log directories", self.out);
-        }
-    }
-
-    fn write_feature_level(&mut self) {
-        const NAME: u16 = FEATURE_LEVEL_RECORD.ord("Name");
-        const LEVEL: u16 = FEATURE_LEVEL_RECORD.ord("FeatureLevel");
-        let level = self.view.int(LEVEL);
-        feature::write_range(self.view.text(NAME), level, level, self.out);
-    }
-
-    /// Writes `orders-3, leader 2 in epoch 7, replicas [2, 3], isr [2, 3]`.
-    fn write_partition(&mut self) {
-        const RECORD: &MessageSpec = &PARTITION_RECORD;
-        self.write_topic(const { RECORD.ord("TopicId") });
-        let _ = write!(
-            self.out,
-            "-{}",
-            self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1)
-        );
-        let leader = self.view.int(const { RECORD.ord("Leader") });
-        phrases::write_leader(leader, self.view.int(const { RECORD.ord("LeaderEpoch") }), self.out);
-        self.write_list("replicas", const { RECORD.ord("Replicas") });
-        self.write_list("isr", const { RECORD.ord("Isr") });
-    }
-
-    /// Writes `orders-3, leader 2, isr [2, 3]`. The record contains only changes.
-    fn write_partition_change(&mut self) {
-        const RECORD: &MessageSpec = &PARTITION_CHANGE_RECORD;
-        self.write_topic(const { RECORD.ord("TopicId") });
-        let _ = write!(
-            self.out,
-            "-{}",
-            self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1)
-        );
-        phrases::write_leader(self.view.int(const { RECORD.ord("Leader") }), None, self.out);
-        self.write_list("isr", const { RECORD.ord("Isr") });
-        self.write_list("replicas", const { RECORD.ord("Replicas") });
-        self.write_list("removing", const { RECORD.ord("RemovingReplicas") });
-        self.write_list("adding", const { RECORD.ord("AddingReplicas") });
-        self.write_list("eligible leaders", const { RECORD.ord("EligibleLeaderReplicas") });
-        self.write_list("last known eligible leaders", const { RECORD.ord("LastKnownElr") });
-        self.write_labeled_enum("recovery", const { RECORD.id_of("LeaderRecoveryState") });
-    }
-
-    /// Writes `TOPIC orders, retention.ms = 1000`. Passwords are not shown. A null value removes the config.
-    fn write_config(&mut self) {
-        const RECORD: &MessageSpec = &CONFIG_RECORD;
-        const VALUE: u16 = RECORD.ord("Value");
-        self.write_enum(const { RECORD.id_of("ResourceType") });
-        match self.view.text(const { RECORD.ord("ResourceName") }) {
-            Some(b"") => self.out.push_str(" (default)"),
-            Some(name) => {
-                self.out.push(' ');
-                write_short(name, self.out);
-            }
-            None => {}
-        }
-        self.write_string("", const { RECORD.ord("Name") });
-        match self.view.find(VALUE).map(|value| (value.value, value.text())) {
-            Some((FieldValue::Null, _)) => self.out.push_str(" removed"),
-            Some((_, Some(value))) => {
-                self.out.push_str(" = ");
-                write_short(value, self.out);
-            }
-            _ => self.out.push_str(", value not shown"),
-        }
-    }
-
-    /// Writes `user alice, producer_byte_rate = 1000`.
-    fn write_quota(&mut self) {
-        const RECORD: &MessageSpec = &CLIENT_QUOTA_RECORD;
-        for entity in self.view.structs(const { RECORD.ord("Entity") }).take(3) {
-            self.out.push_str(", ");
-            write_short(
-                entity
-                    .text(const { RECORD.ord("Entity.EntityData.EntityType") })
-                    .unwrap_or_default(),
-                self.out,
-            );
-            self.out.push(' ');
-            match entity.text(const { RECORD.ord("Entity.EntityData.EntityName") }) {
-                Some(name) => write_short(name, self.out),
-                None => self.out.push_str("(default)"),
-            }
-        }
-        self.write_string("", const { RECORD.ord("Key") });
-        match (
-            self.view.boolean(const { RECORD.ord("Remove") }),
-            self.view.int(const { RECORD.ord("Value") }),
-        ) {
-            (Some(true), _) => self.out.push_str(" removed"),
-            (_, Some(bits)) => {
-                let _ = write!(self.out, " = {}", f64::from_bits(bits as u64));
-            }
-            _ => {}
-        }
-    }
-
-    /// Writes `ALLOW User:alice READ on TOPIC LITERAL orders from *`.
-    fn write_acl(&mut self, message: &'static MessageSpec, fields: AclFields) {
-        self.write_enum(message.field_id(fields.permission));
-        self.write_string_after_space("", fields.principal);
-        self.write_enum_after(message.field_id(fields.operation), " ");
-        self.write_enum_after(message.field_id(fields.resource_type), " on ");
-        self.write_enum_after(message.field_id(fields.pattern_type), " ");
-        self.write_string_after_space("", fields.resource_name);
-        self.write_string_after_space("from ", fields.host);
-    }
-
-    fn write_number(&mut self, label: &str, ord: u16) {
-        phrases::write_number(label, self.view.int(ord), self.out);
-    }
-
-    fn write_string(&mut self, label: &str, ord: u16) {
-        let Some(text) = self.view.text(ord) else { return };
-        self.out.extend([", ", label, if label.is_empty() { "" } else { " " }]);
-        write_short(text, self.out);
-    }
-
-    fn write_string_after_space(&mut self, label: &str, ord: u16) {
-        let Some(text) = self.view.text(ord) else { return };
-        self.out.extend([" ", label]);
-        write_short(text, self.out);
-    }
-
-    fn write_uuid(&mut self, label: &str, ord: u16) {
-        let Some(id) = self.view.uuid(ord) else { return };
-        self.out.extend([", ", label, " "]);
-        self.out.push_str(&kafka_uuid(id));
-    }
-
-    /// Writes a comma and the name of an enumeration value, or its number if it is unknown.
-    fn write_enum(&mut self, id: FieldId) {
-        self.write_enum_after(id, ", ");
-    }
-
-    fn write_enum_after(&mut self, id: FieldId, separator: &str) {
-        let (Some(n), Some(field)) = (self.view.int(id.ord), schema::field(id)) else {
-            return;
-        };
-        self.out.push_str(separator);
-        match field.names.name_of(n) {
-            Some(name) => self.out.push_str(name),
-            None => write_number(n, self.out),
-        }
-    }
-
-    fn write_labeled_enum(&mut self, label: &str, id: FieldId) {
-        if self.view.int(id.ord).is_some() {
-            self.out.extend([", ", label]);
-            self.write_enum_after(id, " ");
-        }
-    }
-
-    fn write_list(&mut self, label: &str, ord: u16) {
-        if self.view.count(ord).is_some() {
-            self.out.extend([", ", label, " ["]);
-            phrases::write_numbers(&self.view, ord, self.out);
-            self.out.push(']');
-        }
-    }
-
-    /// Writes the name of a topic, or its id if the capture has not revealed the name.
-    fn write_topic(&mut self, ord: u16) {
-        if let Some(topic) = self.view.find(ord) {
-            phrases::write_topic(&topic, self.names, self.out);
-        }
     }
 }

@@ -4,20 +4,16 @@ use std::fmt::Write;
 
 use super::errors::write_error;
 use super::feature;
-use crate::bytes::StructView;
-use crate::schema::messages::{API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE};
 use crate::schema::values::ValueNames;
 use crate::util::text::write_text;
+use crate::views::{ApiVersionsRequest, ApiVersionsResponse, api_versions_response};
 
 /// The maximum number of finalized features that are searched.
 const MAX_FEATURES: usize = 64;
 
 /// Summarizes an ApiVersions request: `, apache-kafka-java 4.4.0`.
-pub(crate) fn request(request: &StructView, out: &mut String) {
-    const NAME: u16 = REQUEST.ord("ClientSoftwareName");
-    const VERSION: u16 = REQUEST.ord("ClientSoftwareVersion");
-
-    if let (Some(name), Some(version)) = (request.text(NAME), request.text(VERSION)) {
+pub(crate) fn request(request: ApiVersionsRequest, out: &mut String) {
+    if let (Some(name), Some(version)) = (request.client_software_name(), request.client_software_version()) {
         out.push_str(", ");
         write_text(name, out);
         out.push(' ');
@@ -26,13 +22,9 @@ pub(crate) fn request(request: &StructView, out: &mut String) {
 }
 
 /// Labels an API in an ApiVersions response: `BrokerRegistration v0-v4`.
-pub(crate) fn supported_api(api: &StructView, out: &mut String) {
-    const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
-    const MIN: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
-    const MAX: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MaxVersion");
-
-    if let (Some(key), Some(min), Some(max)) = (api.int(KEY), api.int(MIN), api.int(MAX)) {
-        let _ = match ValueNames::ApiKeys.name_of(key) {
+pub(crate) fn supported_api(api: api_versions_response::SupportedApi, out: &mut String) {
+    if let (Some(key), Some(min), Some(max)) = (api.api_key(), api.min_version(), api.max_version()) {
+        let _ = match ValueNames::ApiKeys.name_of(key.into()) {
             Some(name) => write!(out, "{name} v{min}-v{max}"),
             None => write!(out, "API key {key} v{min}-v{max}"),
         };
@@ -40,36 +32,29 @@ pub(crate) fn supported_api(api: &StructView, out: &mut String) {
 }
 
 /// Labels a supported feature: `group.version 0-1`.
-pub(crate) fn supported_feature(supported: &StructView, out: &mut String) {
-    const NAME: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.Name");
-    const MIN: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.MinVersion");
-    const MAX: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.MaxVersion");
-
-    feature::write_range(supported.text(NAME), supported.int(MIN), supported.int(MAX), out);
+pub(crate) fn supported_feature(supported: api_versions_response::SupportedFeature, out: &mut String) {
+    feature::write_range(supported.name(), supported.min_version(), supported.max_version(), out);
 }
 
 /// Labels a finalized feature: `metadata.version 21 (3.9-IV0)`.
-pub(crate) fn finalized_feature(finalized: &StructView, out: &mut String) {
-    const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
-    const MAX: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MaxVersionLevel");
-    const MIN: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MinVersionLevel");
-
-    feature::write_range(finalized.text(NAME), finalized.int(MIN), finalized.int(MAX), out);
+pub(crate) fn finalized_feature(finalized: api_versions_response::FinalizedFeature, out: &mut String) {
+    feature::write_range(
+        finalized.name(),
+        finalized.min_version_level(),
+        finalized.max_version_level(),
+        out,
+    );
 }
 
 /// Summarizes an ApiVersions response with the finalized `metadata.version`, which decides which brokers may register:
 /// `, metadata.version 21 (3.9-IV0)`.
-pub(crate) fn response(response: &StructView, out: &mut String) {
-    const ERROR_CODE: u16 = RESPONSE.ord("ErrorCode");
-    const FINALIZED: u16 = RESPONSE.ord("FinalizedFeatures");
-    const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
-
-    if write_error(response.int(ERROR_CODE), out) {
+pub(crate) fn response(response: ApiVersionsResponse, out: &mut String) {
+    if write_error(response.error_code(), out) {
         return;
     }
-    let mut features = response.structs(FINALIZED).take(MAX_FEATURES);
-    if let Some(feature) = features.find(|feature| feature.text(NAME) == Some(crate::schema::METADATA_VERSION)) {
+    let mut features = response.finalized_features().take(MAX_FEATURES);
+    if let Some(feature) = features.find(|feature| feature.name() == Some(crate::schema::METADATA_VERSION)) {
         out.push_str(", ");
-        finalized_feature(&feature, out);
+        finalized_feature(feature, out);
     }
 }

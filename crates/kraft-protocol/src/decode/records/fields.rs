@@ -80,7 +80,7 @@ pub(super) const METADATA_TYPE: FieldId = METADATA_RECORDS.id_of("MetadataRecord
 pub(super) const METADATA_VERSION: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Version");
 
 /// The key of a control record, which consists of a version and a type.
-pub(crate) const CONTROL_RECORD: FieldId = CONTROL_RECORDS.id_of("ControlRecord");
+pub(super) const CONTROL_RECORD: FieldId = CONTROL_RECORDS.id_of("ControlRecord");
 pub(super) const CONTROL_KEY_VERSION: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Version");
 pub(super) const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
 /// The version at the start of the value of a transaction marker.
