@@ -431,7 +431,8 @@ fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
     if let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) {
         items.push(item("kraft.api_key", 0, 0, key.to_string()));
         items.push(item("kraft.api_version", 0, 0, version.to_string()));
-        let names_broker = schema::api(key).is_some_and(|api| api.request.top_level("BrokerId").is_some());
+        let names_broker = schema::api(key)
+            .is_some_and(|api| api.request.root.children().iter().any(|field| field.name == "BrokerId"));
         let named = match summary.id {
             Some(id) if names_broker => analysis.state.capture.pdus.named_broker(id),
             _ => None,

@@ -482,7 +482,7 @@ fn huge_count(registration: &Registration, bytes: Vec<u8>, random: &mut Random) 
 /// Sets a string to null. In a registration, only the rack and the client id are nullable.
 fn null(registration: &Registration, bytes: Vec<u8>, random: &mut Random) -> Option<Vec<u8>> {
     let request = &BROKER_REGISTRATION_REQUEST;
-    let rack = request.field_id(request.ord("Rack"));
+    let rack = request.id_of("Rack");
     let texts = prefixes(registration, |event| match *event {
         TapeEvent::Leaf {
             field,

@@ -11,10 +11,11 @@ use kraft_protocol::decode::ForwardedMessage;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::{self, MessageSpec};
 use kraft_protocol::util::{Direction, PduRef, TimeDelta};
+use kraft_protocol::views::{AnyMessage, Body, FetchRequest, View};
 use kraft_state::facts::{
     ApiVersions, ClientKey, Facts, FetchConfig, FetchedPartition, ForwardedClient, GroupRequest, GroupResponse,
-    HeartbeatRequest, HeartbeatResponse, MessageContent, Registration, RequestInfo, ResponseErrors, SaslStep,
-    TopicIdFields, fetch, group, log, quorum, read_partitions,
+    HeartbeatRequest, HeartbeatResponse, MessageContent, Registration, RequestInfo, ResponseErrors, SaslStep, fetch,
+    group, log, metadata, quorum, read_partitions,
 };
 use kraft_state::net::{Exchange, ForwardedHeader, PduKind, Side, detect_foreign_protocol, expects_no_response};
 use kraft_state::thresholds::STALE;
@@ -47,7 +48,7 @@ pub(crate) fn diagnose(
     let body = body
         .zip(field_index.as_ref())
         .map(|((kind, view), index)| (kind, view.indexed(index)));
-    let partitions = body.map(|(kind, view)| read_partitions(kind.id, &view));
+    let partitions = body.map(|(_, view)| read_partitions(view));
     let partitions = partitions.as_deref().unwrap_or_default();
     let decoded = DecodedPdu {
         summary,
@@ -235,7 +236,7 @@ impl<'a> MessageContext<'a> {
             state
                 .connections
                 .request_ids
-                .on_request(id, self.kind, &self.view, &state.names);
+                .on_request(id, self.view.into(), &state.names);
             if self.kind.id == PRODUCE_REQUEST.id && expects_response {
                 state.partitions.appends.on_request(id, self.partitions);
             }
@@ -255,8 +256,8 @@ impl<'a> MessageContext<'a> {
 
         OF_SESSION.contains(&self.kind.key)
             || self.summary.inner.is_some()
-            || TopicIdFields::of(self.kind.id).is_some()
-            || schema::broker_id_ord(self.kind).is_some()
+            || metadata::names_topic_ids(self.kind)
+            || AnyMessage::from(self.view).broker_id().is_some()
             || !self.read_log_entries(state).is_empty()
     }
 
@@ -413,7 +414,7 @@ impl<'a> MessageContext<'a> {
         let kind = self.kind;
         let message = self.view;
         if self.summary.direction == Direction::Request {
-            if let Some(broker) = read_broker_id(kind, &message) {
+            if let Some(broker) = AnyMessage::from(message).broker_id() {
                 state.capture.pdus.set_named_broker(self.new_pdu.id, broker);
             }
         }
@@ -428,10 +429,8 @@ impl<'a> MessageContext<'a> {
             None => &RequestInfo::Other,
         };
 
-        let quorum_message = quorum::read(kind.id, &message, request_info.quorum_request().is_some());
-        let content = self
-            .read_content(&message, client, state)
-            .unwrap_or(MessageContent::Other);
+        let quorum_message = quorum::read(message, request_info.quorum_request().is_some());
+        let content = self.read_content(client, state).unwrap_or(MessageContent::Other);
         let log = self.read_log_entries(state);
         let facts = Facts {
             kind,
@@ -453,7 +452,7 @@ impl<'a> MessageContext<'a> {
             request_info,
             is_forwarded: self.forwarded.is_some(),
             length: pdu.length,
-            error: read_error_code(kind, &message),
+            error: read_error_code(message.into()),
             errors,
             correlation_id: self.new_pdu.correlation_id,
             content: &content,
@@ -467,35 +466,32 @@ impl<'a> MessageContext<'a> {
     }
 
     /// Reads the content that both the checks and the state need. Returns `None` if the message has none.
-    fn read_content<'v>(
-        &'v self,
-        view: &StructView<'v>,
-        client: ClientKey,
-        state: &State,
-    ) -> Option<MessageContent<'v>> {
-        let content = match self.kind.id {
-            id if id == FETCH_RESPONSE.id => MessageContent::Fetched(self.read_fetched_partitions(state)?),
+    fn read_content(&self, client: ClientKey, state: &State) -> Option<MessageContent<'a>> {
+        let content = match Body::new(self.view) {
+            Body::FetchResponse(_) => MessageContent::Fetched(self.read_fetched_partitions(state)?),
             // This is a shortcut for very common messages.
-            id if [FETCH_REQUEST.id, PRODUCE_REQUEST.id, PRODUCE_RESPONSE.id].contains(&id) => return None,
-            id if id == BROKER_HEARTBEAT_REQUEST.id => {
+            Body::FetchRequest(_) | Body::ProduceRequest(_) | Body::ProduceResponse(_) => return None,
+            Body::BrokerHeartbeatRequest(request) => {
                 let cluster = state.cluster_of_heartbeats(self.pdu.connection);
-                MessageContent::Heartbeat(HeartbeatRequest::read(view, cluster)?)
+                MessageContent::Heartbeat(HeartbeatRequest::read(request, cluster)?)
             }
-            id if id == BROKER_HEARTBEAT_RESPONSE.id => {
-                MessageContent::HeartbeatResponse(HeartbeatResponse::read(view))
+            Body::BrokerHeartbeatResponse(response) => {
+                MessageContent::HeartbeatResponse(HeartbeatResponse::read(response))
             }
-            id if id == BROKER_REGISTRATION_REQUEST.id => {
+            Body::BrokerRegistrationRequest(request) => {
                 let is_complete = self.tape.stop().is_none();
-                MessageContent::Registration(Registration::read(view, client.host, is_complete, &state.names)?)
+                MessageContent::Registration(Registration::read(request, client.host, is_complete, &state.names)?)
             }
-            id if id == API_VERSIONS_RESPONSE.id => {
-                MessageContent::ApiVersions(ApiVersions::read(view, self.new_pdu.id))
+            Body::ApiVersionsResponse(response) => {
+                MessageContent::ApiVersions(ApiVersions::read(response, self.new_pdu.id))
             }
-            id if group::REQUESTS.contains(&id) => MessageContent::GroupRequest(GroupRequest::read(self.kind, view)?),
-            id if group::RESPONSES.contains(&id) => {
-                MessageContent::GroupResponse(GroupResponse::read(self.kind, view, self.tape.stop().is_none())?)
+            _ if group::REQUESTS.contains(&self.kind.id) => {
+                MessageContent::GroupRequest(GroupRequest::read(self.view)?)
             }
-            id => MessageContent::Sasl(SaslStep::read(id, view, &state.names)?),
+            _ if group::RESPONSES.contains(&self.kind.id) => {
+                MessageContent::GroupResponse(GroupResponse::read(self.view, self.tape.stop().is_none())?)
+            }
+            _ => MessageContent::Sasl(SaslStep::read(self.view, &state.names)?),
         };
         Some(content)
     }
@@ -535,7 +531,7 @@ impl<'a> MessageContext<'a> {
         if is_data_response && !self.view.has_error_or_throttle() {
             state.cluster_view_mut(self.pdu.connection).has_traffic = true;
         }
-        if let Some(config) = FetchConfig::read(id, &self.view) {
+        if let Some(config) = FetchConfig::read(self.view) {
             let connection = state.connection_mut(self.pdu.connection);
             let previous = std::mem::replace(&mut connection.fetch.config, config);
             // The offsets of a fetch session are out of date if the capture lacks one of their changes.
@@ -548,9 +544,9 @@ impl<'a> MessageContext<'a> {
             }
         }
 
-        if id == FETCH_REQUEST.id {
+        if let Some(request) = self.view.cast::<FetchRequest>() {
             update_latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
-            self.record_fetch_offsets(pending, state);
+            self.record_fetch_offsets(request, pending, state);
         } else if id == FETCH_RESPONSE.id {
             self.record_lags(state);
             update_latency::on_follower_response(self.partitions, self.pdu.connection, state);
@@ -560,12 +556,12 @@ impl<'a> MessageContext<'a> {
     }
 
     /// Applies the offsets of a Fetch request, or keeps them until its response if that is not the next one.
-    fn record_fetch_offsets(&self, pending: &mut PendingRequest, state: &mut State) {
+    fn record_fetch_offsets(&self, request: FetchRequest, pending: &mut PendingRequest, state: &mut State) {
         let requested = self
             .partitions
             .iter()
             .map(|partition| (partition.key(), Some(partition.offset)));
-        let forgotten = fetch::forgotten_partitions(&self.view).map(|key| (key, None));
+        let forgotten = fetch::forgotten_partitions(request).map(|key| (key, None));
         let changes = requested.chain(forgotten);
 
         let connection = state.connection_mut(self.pdu.connection);
@@ -629,13 +625,8 @@ fn check_and_apply(
     info
 }
 
-/// Reads the broker id of a message type that has one.
-fn read_broker_id(kind: &'static MessageSpec, message: &StructView) -> Option<i32> {
-    message.int(schema::broker_id_ord(kind)?)?.try_into().ok()
-}
-
 /// Reads the top-level error code of a response, and its bytes in the PDU.
-fn read_error_code(kind: &'static MessageSpec, message: &StructView) -> Option<(i64, ByteRange)> {
-    let error = message.find(schema::error_code_ord(kind)?)?;
+fn read_error_code(message: AnyMessage) -> Option<(i64, ByteRange)> {
+    let error = message.error_code_field()?;
     Some((error.int()?, error.range()))
 }

@@ -102,7 +102,7 @@ impl Summary {
         if let Some(body) = self.body {
             let view = StructView::new(tape.body(), pdu, body.id);
             summary::write_message_summary(body, &view, &context, out);
-            summary::write_throttle(body, &view, out);
+            summary::write_throttle(&view, out);
         }
         self.write_forwarded_info(pdu, tape, &context, out);
         if has_fault(tape, |fault| matches!(fault, Fault::FrameLength { .. })) {

@@ -44,6 +44,7 @@ use kraft_diagnosis::{AnalysisDepth, Engine, Evidence, ExpertItem, JudgedCapture
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, PduRef, TextSink, Timestamp};
+use kraft_protocol::views::View;
 use kraft_state::net::{DnsKind, DnsMessage, RecentDnsMessages, SnapLength};
 use kraft_state::{Occurrences, State, may_be_sought_name};
 
@@ -121,9 +122,9 @@ impl Analysis {
         if summary.direction == Direction::Request {
             self.state.update_cluster_of(pdu.connection, id);
         } else if key == METADATA_REQUEST.key {
-            if let Some(body) = summary.evidence(pdu.captured, tape) {
+            if let Some(body) = summary.evidence(pdu.captured, tape).and_then(|body| body.cast()) {
                 self.state
-                    .record_cluster_id(pdu.connection, PduRef::new(id, pdu.frame), &body);
+                    .record_cluster_id(pdu.connection, PduRef::new(id, pdu.frame), body);
             }
         }
     }

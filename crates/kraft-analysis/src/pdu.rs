@@ -2,11 +2,10 @@
 
 use kraft_protocol::bytes::{Fault, FieldId, LocatedFault, StructView, Tape};
 use kraft_protocol::decode::{ForwardedMessage, RecordsWanted};
-use kraft_protocol::schema::messages::{
-    API_VERSIONS_RESPONSE, METADATA_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE,
-};
+use kraft_protocol::schema::messages::{METADATA_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
 use kraft_protocol::schema::{self, MessageSpec, header};
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, TimeDelta};
+use kraft_protocol::views::{ApiVersionsResponse, View};
 use kraft_state::net::{PduKind, Side};
 use kraft_state::{Connection, State, ThrottleDoubt};
 
@@ -112,14 +111,14 @@ impl Summary {
     ///
     /// Servers disagree about the layout of an ApiVersions response with an error, so only its error code counts.
     pub fn evidence<'a>(&self, pdu: &'a [u8], tape: &'a Tape) -> Option<StructView<'a>> {
-        const ERROR_CODE: u16 = API_VERSIONS_RESPONSE.ord("ErrorCode");
-
         let body = self.body?;
         if self.is_malformed {
             return None;
         }
         let view = StructView::new(tape.body(), pdu, body.id);
-        if body.id == API_VERSIONS_RESPONSE.id && view.int(ERROR_CODE).is_some_and(|code| code != 0) {
+        let api_versions = view.cast::<ApiVersionsResponse>();
+        let error = api_versions.and_then(|response| response.error_code());
+        if error.is_some_and(|code| code != 0) {
             // The error code is the first field, so its event follows the one that opens the message.
             return Some(StructView::new(&tape.body()[..2], pdu, body.id));
         }

@@ -7,6 +7,7 @@ use kraft_protocol::decode::{
 use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
 use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::Direction;
+use kraft_protocol::views::View;
 use kraft_state::State;
 use kraft_state::net::{PduKind, detect_foreign_protocol};
 use smallvec::SmallVec;
@@ -147,7 +148,7 @@ fn snapshot_chunk_start(
         tape,
     );
     let view = StructView::new(&tape.events()[tape_start..], pdu.captured, FETCH_SNAPSHOT_RESPONSE.id);
-    let chunk = snapshot::find_chunk(&view, pdu);
+    let chunk = view.cast().and_then(|response| snapshot::find_chunk(response, pdu));
     tape.rewind(tape_start);
 
     Some(snapshot::chunk_beginning(&chunk?, summary.id, pass, state, tape))

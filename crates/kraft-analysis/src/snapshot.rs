@@ -1,10 +1,10 @@
 //! Prepares the chunks of metadata snapshots for decoding. A chunk can be cut anywhere, even inside a batch, so decoding
 //! depends on the previous chunks.
 
-use kraft_protocol::bytes::{BatchPart, FieldValue, StructView, Tape};
+use kraft_protocol::bytes::{BatchPart, FieldValue, Tape};
 use kraft_protocol::decode::ChunkStart;
-use kraft_protocol::schema::messages::FETCH_SNAPSHOT_RESPONSE as RESPONSE;
 use kraft_protocol::util::PduId;
+use kraft_protocol::views::FetchSnapshotResponse;
 use kraft_state::State;
 use kraft_state::net::{ChunkBeginning, SnapshotChunk, SnapshotKey, bytes_to_complete_batch};
 
@@ -13,27 +13,18 @@ use super::pdu::{Pass, Pdu};
 /// Finds the chunk in a FetchSnapshot response. Kafka requests only one partition at a time.
 ///
 /// Returns `None` if the chunk is empty or was not captured completely.
-pub(crate) fn find_chunk<'a>(view: &StructView, pdu: &Pdu<'a>) -> Option<SnapshotChunk<'a>> {
-    const TOPICS: u16 = RESPONSE.ord("Topics");
-    const PARTITIONS: u16 = RESPONSE.ord("Topics.Topic.Partitions");
-    const INDEX: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.Index");
-    const SNAPSHOT_ID: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId");
-    const END_OFFSET: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
-    const EPOCH: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.Epoch");
-    const POSITION: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.Position");
-    const RECORDS: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.UnalignedRecords");
-
-    let topic = view.structs(TOPICS).next()?;
-    let partition = topic.structs(PARTITIONS).next()?;
-    let snapshot_id = partition.nested_struct(SNAPSHOT_ID)?;
+pub(crate) fn find_chunk<'a>(response: FetchSnapshotResponse, pdu: &Pdu<'a>) -> Option<SnapshotChunk<'a>> {
+    let topic = response.topics().next()?;
+    let partition = topic.partitions().next()?;
+    let snapshot_id = partition.snapshot_id()?;
     let snapshot = SnapshotKey {
         connection: pdu.connection,
-        partition: partition.int(INDEX)? as i32,
-        end_offset: snapshot_id.int(END_OFFSET)?,
-        epoch: snapshot_id.int(EPOCH)? as i32,
+        partition: partition.index()?,
+        end_offset: snapshot_id.end_offset()?,
+        epoch: snapshot_id.epoch()?,
     };
 
-    let records = partition.find(RECORDS)?;
+    let records = partition.unaligned_records_field()?;
     let start = records.at + u32::from(records.value.prefix());
     let length = records.size() as u32;
     if records.value == FieldValue::Null || length == 0 {
@@ -41,7 +32,7 @@ pub(crate) fn find_chunk<'a>(view: &StructView, pdu: &Pdu<'a>) -> Option<Snapsho
     }
     Some(SnapshotChunk {
         snapshot,
-        position: partition.int(POSITION)?,
+        position: partition.position()?,
         bytes: pdu.captured.get(start as usize..(start + length) as usize)?,
     })
 }

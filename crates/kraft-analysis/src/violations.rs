@@ -5,10 +5,9 @@ use kraft_diagnosis::checks::{BatchChecker, CheckedPdu};
 use kraft_diagnosis::{Engine, Finding, PeerReaction};
 use kraft_protocol::bytes::{DecodeStop, Fault, StopReason, StructView, Tape};
 use kraft_protocol::decode::records::{BatchOrigin, RecordSample};
-use kraft_protocol::schema::messages::{
-    FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SASL_AUTHENTICATE_REQUEST,
-};
+use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
 use kraft_protocol::util::{Direction, FindingId, PduRef};
+use kraft_protocol::views::Body;
 use kraft_state::facts::PartitionEntry;
 use kraft_state::net::PduKind;
 use kraft_state::{LastViolation, PendingRequest, RequestedPartitions, State};
@@ -136,22 +135,20 @@ impl DecodedPdu<'_> {
             return Some(encoding::malformed(request, first_fatal_fault(self.tape)?));
         }
 
-        let (message, view) = self.complete_body()?;
+        let view = self.complete_body()?;
         let mut requested = RequestedPartitions::new();
-        let in_partitions = match message {
-            id if id == PRODUCE_REQUEST.id => {
-                partitions::check_produce_request(request, &view, self.partitions, &mut requested)
+        let in_partitions = match Body::new(view) {
+            Body::ProduceRequest(view) => {
+                partitions::check_produce_request(request, view, self.partitions, &mut requested)
             }
-            id if id == FETCH_REQUEST.id => {
-                partitions::check_fetch_request(request, &view, self.partitions, &mut requested)
-            }
-            id if id == SASL_AUTHENTICATE_REQUEST.id => return encoding::check_sasl_authenticate(request),
+            Body::FetchRequest(view) => partitions::check_fetch_request(request, view, self.partitions, &mut requested),
+            Body::SaslAuthenticateRequest(_) => return encoding::check_sasl_authenticate(request),
             _ => None,
         };
         if !requested.is_empty() {
             pending.partitions = Some(Box::new(requested));
         }
-        values::check(request, message, &view).or(in_partitions)
+        values::check(request, view).or(in_partitions)
     }
 
     fn check_response(&self, response: &CheckedPdu) -> Option<Finding> {
@@ -169,17 +166,13 @@ impl DecodedPdu<'_> {
             .partitions
             .as_deref()
             .map_or(&[][..], |partitions| partitions);
-        let (message, view) = self.complete_body()?;
-        match message {
+        let view = self.complete_body()?;
+        match Body::new(view) {
             _ if !response.connection.transport.gaps.is_in_step() => None,
-            id if id == PRODUCE_RESPONSE.id => {
-                partitions::check_same_partitions(response, id, &view, self.partitions, requested)
-            }
-            id if id == FETCH_RESPONSE.id => {
-                partitions::check_same_partitions(response, id, &view, self.partitions, requested)
-                    .or_else(|| partitions::check_fetched_records(response, self.partitions))
-            }
-            id if id == METADATA_RESPONSE.id => metadata::check(response, &view),
+            Body::ProduceResponse(_) => partitions::check_same_partitions(response, view, self.partitions, requested),
+            Body::FetchResponse(_) => partitions::check_same_partitions(response, view, self.partitions, requested)
+                .or_else(|| partitions::check_fetched_records(response, self.partitions)),
+            Body::MetadataResponse(view) => metadata::check(response, view),
             _ => None,
         }
     }
@@ -196,7 +189,7 @@ impl DecodedPdu<'_> {
         if self.partitions.is_empty() {
             return false;
         }
-        let Some((message, _)) = self.complete_body() else {
+        let Some(message) = self.complete_body().map(|view| view.message()) else {
             return false;
         };
         if message == PRODUCE_RESPONSE.id {
@@ -246,15 +239,12 @@ impl DecodedPdu<'_> {
         self.tape.lacks_metadata_records || self.tape.stop().is_some_and(is_limit)
     }
 
-    /// The id of the message type and the fields of the body. Returns `None` unless it was decoded to its end.
-    fn complete_body(&self) -> Option<(u16, StructView<'_>)> {
+    /// The fields of the body. Returns `None` unless it was decoded to its end.
+    fn complete_body(&self) -> Option<StructView<'_>> {
         if self.tape.stop().is_some() {
             return None;
         }
-        Some((
-            self.summary.body?.id,
-            self.summary.evidence(self.pdu.captured, self.tape)?,
-        ))
+        self.summary.evidence(self.pdu.captured, self.tape)
     }
 
     fn context<'s>(&self, state: &'s State) -> CheckedPdu<'s> {

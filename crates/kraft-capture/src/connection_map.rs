@@ -11,7 +11,7 @@ use kraft_protocol::schema::{self, subject};
 use kraft_protocol::util::{Cache, Endpoint, Name, NameTable};
 use kraft_report::TappedPdu;
 use kraft_state::State;
-use kraft_state::facts::{ClientKey, TopicIdFields};
+use kraft_state::facts::{ClientKey, metadata};
 
 use super::dissect::FrameContent;
 
@@ -113,7 +113,7 @@ impl ConnectionMap {
             self.node_hosts.insert(client.host);
         }
 
-        let has_names = summary.body.is_some_and(|body| TopicIdFields::of(body.id).is_some());
+        let has_names = summary.body.is_some_and(metadata::names_topic_ids);
         for id in topic_ids(pdu, tape) {
             *self.topic_ids.entry((client, id)) |= has_names;
             if state.names.topic_name(id).is_some_and(|(_, namer)| namer == tapped.id) {

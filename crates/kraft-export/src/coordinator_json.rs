@@ -6,9 +6,10 @@
 use kraft_protocol::bytes::{FieldValue, FoundValue, StructView, Tape, is_sound};
 use kraft_protocol::decode::{CONSUMER_PROTOCOL_TYPE, CoordinatorDecoder, decode, decode_with_context, reader_of};
 use kraft_protocol::schema::{
-    self, CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldType, MessageSpec,
+    CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldType, MessageSpec,
 };
 use kraft_protocol::util::text::kafka_uuid;
+use kraft_protocol::views::AnyMessage;
 use serde_json::{Map, Value, json};
 
 /// The maximum size in bytes of a value that is converted, because its JSON takes many times as much memory. This is
@@ -64,7 +65,7 @@ fn value_json(record_type: &CoordinatorRecordType, bytes: &[u8], decoder: &mut C
 /// Converts the message on a tape that was decoded from `bytes`. Returns `None` if the tape does not have it.
 fn message_json(message: &'static MessageSpec, tape: &Tape, bytes: &[u8]) -> Option<Value> {
     let view = StructView::nested(tape.events(), bytes, message.id)?;
-    let protocol_type = schema::protocol_type_ord(message).and_then(|ord| view.text(ord));
+    let protocol_type = AnyMessage::from(view).protocol_type();
     let converter = JsonConverter {
         has_consumers: protocol_type == Some(CONSUMER_PROTOCOL_TYPE),
     };

@@ -49,12 +49,6 @@ pub const COMMON_VIEWS: &[CommonView] = &[
             "CommittedOffset",
         ],
     },
-    // A coordinator in a FindCoordinator response. Old versions have only one, at the top level.
-    CommonView {
-        name: "CoordinatorAddress",
-        members: &["FindCoordinatorResponse", "FindCoordinatorResponse.Coordinators"],
-        fields: &["Key", "NodeId", "Host", "Port"],
-    },
     // A topic or subtopology with the partitions that a member owns or is assigned.
     CommonView {
         name: "PartitionSetEntry",
@@ -132,6 +126,7 @@ pub const COMMON_VIEWS: &[CommonView] = &[
         ],
         fields: &["Entity", "EntityType", "EntityName", "ErrorCode"],
     },
+    // The top-level fields that many messages share.
     CommonView {
         name: "AnyMessage",
         members: &["*"],
@@ -150,6 +145,184 @@ pub const COMMON_VIEWS: &[CommonView] = &[
             "ThrottleTimeMs",
             "TransactionalId",
             "ValidateOnly|validateOnly",
+        ],
+    },
+    // An ACL in a request, a response or a record.
+    CommonView {
+        name: "AclEntry",
+        members: &[
+            "AccessControlEntryRecord",
+            "AccessControlRecord",
+            "CreateAclsRequest.Creations",
+            "DeleteAclsResponse.FilterResults.MatchingAcls",
+        ],
+        fields: &[
+            "ResourceType",
+            "ResourceName",
+            "PatternType|ResourcePatternType",
+            "Principal",
+            "Host",
+            "Operation",
+            "PermissionType",
+        ],
+    },
+    // A request that changes configs.
+    CommonView {
+        name: "ConfigChangeRequest",
+        members: &["AlterConfigsRequest", "IncrementalAlterConfigsRequest"],
+        fields: &[
+            "Resources",
+            "ResourceType",
+            "ResourceName",
+            "Configs",
+            "Name",
+            "ConfigOperation",
+            "Value",
+        ],
+    },
+    // The response to a request that changes configs.
+    CommonView {
+        name: "ConfigChangeResponse",
+        members: &["AlterConfigsResponse", "IncrementalAlterConfigsResponse"],
+        fields: &["Responses", "ErrorCode", "ResourceType", "ResourceName"],
+    },
+    // A message that carries, acknowledges or asks for the records of partitions.
+    CommonView {
+        name: "DataMessage",
+        members: &[
+            "ProduceRequest",
+            "ProduceResponse",
+            "FetchRequest",
+            "FetchResponse",
+            "ShareFetchResponse",
+        ],
+        fields: &[
+            "Topics|TopicData|Responses",
+            "Name|Topic",
+            "TopicId",
+            "Partitions|PartitionData|PartitionResponses",
+            "Index|Partition|PartitionIndex",
+            "ErrorCode",
+            "FetchOffset",
+            "HighWatermark",
+            "Records",
+        ],
+    },
+    // A response that may send its client to the new leader of a partition (KIP-951).
+    CommonView {
+        name: "RedirectingResponse",
+        members: &["ProduceResponse", "FetchResponse"],
+        fields: &[
+            "Responses",
+            "Partitions|PartitionResponses",
+            "ErrorCode",
+            "CurrentLeader",
+            "LeaderId",
+            "LeaderEpoch",
+        ],
+    },
+    // A response that has both the names and the ids of topics.
+    CommonView {
+        name: "TopicNamingResponse",
+        members: &[
+            "MetadataResponse",
+            "CreateTopicsResponse",
+            "DeleteTopicsResponse",
+            "DescribeTopicPartitionsResponse",
+        ],
+        fields: &["Topics|Responses", "Name", "TopicId"],
+    },
+    // The address that a client is given for a broker.
+    CommonView {
+        name: "AdvertisedBroker",
+        members: &[
+            "MetadataResponse.Brokers",
+            "FindCoordinatorResponse",
+            "FindCoordinatorResponse.Coordinators",
+        ],
+        fields: &["Key", "NodeId", "Host", "Port"],
+    },
+    // A partition with its in-sync replicas.
+    CommonView {
+        name: "IsrPartition",
+        members: &[
+            "MetadataResponse.Topics.Partitions",
+            "AlterPartitionResponse.Topics.Partitions",
+            "PartitionChangeRecord",
+        ],
+        fields: &["PartitionIndex|PartitionId", "Replicas|ReplicaNodes", "Isr|IsrNodes"],
+    },
+    // The partitions that are assigned to a group member.
+    CommonView {
+        name: "PartitionAssignment",
+        members: &[
+            "ConsumerProtocolAssignment",
+            "ConsumerGroupHeartbeatResponse.Assignment",
+            "ShareGroupHeartbeatResponse.Assignment",
+            "ConsumerGroupDescribeResponse.Groups.Members.Assignment",
+        ],
+        fields: &["TopicPartitions|AssignedPartitions", "Topic", "TopicId", "Partitions"],
+    },
+    // A response that describes consumer groups and their members.
+    CommonView {
+        name: "GroupDescriptions",
+        members: &["DescribeGroupsResponse", "ConsumerGroupDescribeResponse"],
+        fields: &[
+            "Groups",
+            "ErrorCode",
+            "GroupId",
+            "GroupState",
+            "Members",
+            "MemberId",
+            "MemberAssignment",
+        ],
+    },
+    // The listeners in the registration of a broker.
+    CommonView {
+        name: "BrokerListeners",
+        members: &["BrokerRegistrationRequest", "RegisterBrokerRecord"],
+        fields: &["Listeners|EndPoints", "Host", "Port"],
+    },
+    // A request that changes the voters (KIP-853).
+    CommonView {
+        name: "VoterChangeRequest",
+        members: &[
+            "AddRaftVoterRequest",
+            "RemoveRaftVoterRequest",
+            "UpdateRaftVoterRequest",
+        ],
+        fields: &["ClusterId", "CurrentLeaderEpoch", "VoterId", "VoterDirectoryId"],
+    },
+    // A response that can have the partition of the metadata log.
+    CommonView {
+        name: "LogResponse",
+        members: &[
+            "FetchResponse",
+            "FetchSnapshotResponse",
+            "VoteResponse",
+            "BeginQuorumEpochResponse",
+            "EndQuorumEpochResponse",
+            "DescribeQuorumResponse",
+        ],
+        fields: &[
+            "ErrorCode",
+            "Topics|Responses",
+            "Name|Topic|TopicName",
+            "TopicId",
+            "Partitions",
+            "Index|PartitionIndex",
+            "CurrentLeader",
+            "LeaderId",
+            "LeaderEpoch",
+            "HighWatermark",
+            "VoteGranted",
+            "Size",
+            "Position",
+            "UnalignedRecords",
+            "NodeEndpoints",
+            "NodeId",
+            "Host",
+            "Port",
         ],
     },
 ];

@@ -94,6 +94,7 @@ pub fn views(messages: &[MessageDef]) -> String {
         pub enum Body<'a> {{ {variants} }}
         impl<'a> Body<'a> {{
             /// The typed view of a whole message.
+            #[allow(clippy::too_many_lines)]
             #[inline] pub fn new(view: StructView<'a>) -> Self {{
                 match view.message() {{ {arms} _ => unreachable!(\"views are of the schema's messages\") }}
             }}

@@ -10,10 +10,10 @@ use std::fmt;
 use kraft_analysis::{Analysis, Summary};
 use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS, Severity, StructView, Tape, TapeEvent};
 use kraft_protocol::schema::errors::{error_codes, is_routine};
-use kraft_protocol::schema::messages::BROKER_HEARTBEAT_RESPONSE;
 use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{self, MessageSpec, error_codes};
 use kraft_protocol::util::{ConnectionId, Direction, PduId, TimeDelta, Timestamp};
+use kraft_protocol::views::{AnyMessage, BrokerHeartbeatResponse, View};
 use kraft_state::net::{NamedBroker, PduKind, expects_no_response};
 
 /// The name of a row in the tree.
@@ -228,11 +228,9 @@ impl PduStats {
     }
 
     fn read_response(&mut self, message: &'static MessageSpec, body: &StructView) {
-        const IS_FENCED: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsFenced");
-
-        let code = schema::error_code_ord(message).and_then(|ord| body.int(ord));
-        self.error = code.and_then(|code| i16::try_from(code).ok());
-        self.is_fenced = message.id == BROKER_HEARTBEAT_RESPONSE.id && body.boolean(IS_FENCED) == Some(true);
+        self.error = AnyMessage::from(*body).error_code();
+        let heartbeat = body.cast::<BrokerHeartbeatResponse>();
+        self.is_fenced = heartbeat.is_some_and(|response| response.is_fenced() == Some(true));
         add_distinct_errors(message, body, &mut self.errors);
     }
 

@@ -1,6 +1,7 @@
 //! Updates the state from a message, after the checks have seen it.
 
 use kraft_protocol::schema::messages::*;
+use kraft_protocol::views::{AlterPartitionResponse, Body, ProduceRequest, View};
 
 use super::State;
 use super::partition::replicas::{IsrReport, IsrSource};
@@ -9,7 +10,7 @@ use super::topic_names::merge_named_topics;
 use crate::client::update_client;
 use crate::cluster::{update_broker, update_log, update_quorum};
 use crate::connection::update_session;
-use crate::facts::group::{classic_descriptions, consumer_descriptions};
+use crate::facts::group::described_groups;
 use crate::facts::redirects::{NOT_COORDINATOR, NOT_LEADER};
 use crate::facts::{
     Facts, IsrUpdate, MessageContent, OffsetCommit, PendingCommit, ProduceInfo, RequestInfo, ResponseError, admin,
@@ -27,9 +28,9 @@ const LOOKUP_REQUESTS: [u16; 3] = [
 
 /// Applies a message to the state. For a request, returns the data to keep until its response.
 pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
-    if facts.kind.id == PRODUCE_REQUEST.id {
+    if let Some(request) = facts.message.cast::<ProduceRequest>() {
         return RequestInfo::Produce(ProduceInfo::read(
-            &facts.message,
+            request,
             facts.partitions,
             facts.length,
             facts.now,
@@ -47,7 +48,7 @@ pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
 
     let mut info = apply_content(facts, state);
 
-    if let Some(commit) = OffsetCommit::read(facts.kind, &facts.message, &state.names) {
+    if let Some(commit) = OffsetCommit::read(facts.message, &state.names) {
         if let Some(group) = state.groups.all.get_mut(&commit.group) {
             group.has_tried_commit = true;
         }
@@ -104,11 +105,8 @@ fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
         MessageContent::Other if LOOKUP_REQUESTS.contains(&facts.kind.id) => {
             return update_client::on_lookup_request(facts, state);
         }
-        MessageContent::Other if facts.kind.id == LIST_OFFSETS_REQUEST.id => {
-            return update_progress::on_list_offsets_request(facts, state);
-        }
         MessageContent::Other if admin::REQUESTS.contains(&facts.kind.id) && facts.is_complete => {
-            return RequestInfo::Admin(admin::requested(facts.kind, &facts.message, &state.names).into());
+            return RequestInfo::Admin(admin::requested(facts.message, &state.names).into());
         }
 
         MessageContent::HeartbeatResponse(response) => update_broker::on_heartbeat_response(facts, response, state),
@@ -116,35 +114,38 @@ fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
         MessageContent::Sasl(step) => update_session::on_sasl_step(facts, *step, state),
         MessageContent::GroupResponse(response) => update_group::on_response(facts, response, state),
         MessageContent::Fetched(partitions) => update_progress::on_fetch_response(facts, partitions, state),
-        MessageContent::Other => apply_other(facts, state),
+        MessageContent::Other => return apply_other(facts, state),
     }
     RequestInfo::Other
 }
 
-/// Applies a message that has no [`MessageContent`].
-fn apply_other(facts: &Facts, state: &mut State) {
-    match facts.kind.id {
-        id if id == API_VERSIONS_REQUEST.id => update_session::on_api_versions_request(facts, state),
-        id if id == SASL_HANDSHAKE_RESPONSE.id => update_session::on_sasl_handshake_response(facts, state),
+/// Applies a message that has no [`MessageContent`]. For a request, returns the data to keep until its response.
+fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
+    match Body::new(facts.message) {
+        Body::ApiVersionsRequest(request) => update_session::on_api_versions_request(facts, request, state),
+        Body::SaslHandshakeResponse(_) => update_session::on_sasl_handshake_response(facts, state),
 
-        id if id == BROKER_REGISTRATION_REQUEST.id => update_broker::on_registration_request(facts, None, state),
-        id if id == BROKER_REGISTRATION_RESPONSE.id => update_broker::on_registration_response(facts, state),
-        id if id == ALTER_PARTITION_RESPONSE.id && facts.is_complete => on_alter_partition_response(facts, state),
-        id if id == ENVELOPE_RESPONSE.id => update_client::on_envelope_response(facts, state),
-
-        id if id == METADATA_RESPONSE.id => update_client::on_metadata_response(facts, state),
-        id if id == INIT_PRODUCER_ID_RESPONSE.id => update_client::on_init_producer_id_response(facts, state),
-        id if id == FIND_COORDINATOR_RESPONSE.id => update_client::on_find_coordinator_response(facts, state),
-        id if id == END_TXN_REQUEST.id => state.clients.all.entry(facts.client).transaction_end = facts.id,
-        // These offsets may be out of date.
-        id if facts.is_too_late && [OFFSET_FETCH_RESPONSE.id, LIST_OFFSETS_RESPONSE.id].contains(&id) => {}
-        id if id == OFFSET_FETCH_RESPONSE.id => update_progress::on_offset_fetch_response(facts, state),
-        id if id == LIST_OFFSETS_RESPONSE.id => update_progress::on_list_offsets_response(facts, state),
-        id if id == DESCRIBE_GROUPS_RESPONSE.id => {
-            update_group::on_descriptions(facts, classic_descriptions(&facts.message, &state.names), state);
+        Body::BrokerRegistrationRequest(_) => update_broker::on_registration_request(facts, None, state),
+        Body::BrokerRegistrationResponse(response) => update_broker::on_registration_response(facts, response, state),
+        Body::AlterPartitionResponse(response) if facts.is_complete => {
+            on_alter_partition_response(facts, response, state);
         }
-        id if id == CONSUMER_GROUP_DESCRIBE_RESPONSE.id => {
-            update_group::on_descriptions(facts, consumer_descriptions(&facts.message, &state.names), state);
+        Body::EnvelopeResponse(_) => update_client::on_envelope_response(facts, state),
+
+        Body::MetadataResponse(response) => update_client::on_metadata_response(facts, response, state),
+        Body::InitProducerIdResponse(_) => update_client::on_init_producer_id_response(facts, state),
+        Body::FindCoordinatorResponse(response) => update_client::on_find_coordinator_response(facts, response, state),
+        Body::EndTxnRequest(_) => state.clients.all.entry(facts.client).transaction_end = facts.id,
+        Body::ListOffsetsRequest(request) => return update_progress::on_list_offsets_request(facts, request, state),
+        // These offsets may be out of date.
+        Body::OffsetFetchResponse(_) | Body::ListOffsetsResponse(_) if facts.is_too_late => {}
+        Body::OffsetFetchResponse(response) => update_progress::on_offset_fetch_response(facts, response, state),
+        Body::ListOffsetsResponse(response) => update_progress::on_list_offsets_response(facts, response, state),
+        Body::DescribeGroupsResponse(response) => {
+            update_group::on_descriptions(facts, described_groups(response.into(), &state.names), state);
+        }
+        Body::ConsumerGroupDescribeResponse(response) => {
+            update_group::on_descriptions(facts, described_groups(response.into(), &state.names), state);
         }
         _ => {}
     }
@@ -152,19 +153,20 @@ fn apply_other(facts: &Facts, state: &mut State) {
     if let (RequestInfo::Admin(requested), true) = (facts.request_info, facts.is_complete) {
         // The metadata log deletes a topic by its id, which this response may have named.
         merge_named_topics(facts.id, state);
-        for change in admin::confirmed(facts.kind, &facts.message, requested, &state.names) {
+        for change in admin::confirmed(facts.message, requested, &state.names) {
             state.record_cluster_change(change, Some(Author::of(facts)), facts.pdu_ref());
         }
     }
+    RequestInfo::Other
 }
 
-fn on_alter_partition_response(facts: &Facts, state: &mut State) {
+fn on_alter_partition_response(facts: &Facts, response: AlterPartitionResponse, state: &mut State) {
     if facts.error_code() != Some(0) {
         return;
     }
     state.host_facts_mut(facts.server.host).knows_replicas = true;
     let report = IsrReport::new(IsrSource::AlterPartition, facts, state.host_facts(facts.server.host));
-    for update in IsrUpdate::from_alter_partition(&facts.message) {
+    for update in IsrUpdate::from_alter_partition(response) {
         let change = state.partitions.replicas.apply_change(update, report, &state.names);
         state.record_partition_change(change, facts.pdu_ref());
     }

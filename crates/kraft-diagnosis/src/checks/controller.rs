@@ -4,13 +4,13 @@
 //! The reasons come from Kafka's `ControllerApis`, `QuorumController` and `KafkaRaftClient`.
 
 use kraft_protocol::bytes::ByteRange;
-use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_RESPONSE, DESCRIBE_QUORUM_RESPONSE,
     FETCH_RESPONSE, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE, VOTE_RESPONSE,
 };
 use kraft_protocol::util::{Direction, NameKind, TimeDelta};
+use kraft_protocol::views::AnyMessage;
 use kraft_state::facts::redirects::NOT_LEADER;
 use kraft_state::facts::{Facts, RequestInfo};
 use kraft_state::thresholds::{BRIEF, PATIENCE};
@@ -297,7 +297,7 @@ fn timed_out(context: &Context, range: ByteRange) -> Finding {
 }
 
 fn rejected(context: &Context, code: i64, range: ByteRange) -> Finding {
-    let message = schema::error_message_ord(context.kind).and_then(|ord| context.message.text(ord));
+    let message = AnyMessage::from(context.message).error_message();
     let remedy = match message.filter(|message| !message.is_empty()) {
         Some(message) => say!(
             "It says: {words}",

@@ -16,13 +16,13 @@ use kraft_protocol::bytes::{StructView, Tape, WorkBudget};
 use kraft_protocol::decode::records::{BatchError, RecordCursor, batch_headers};
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{
-    ADD_OFFSETS_TO_TXN_REQUEST, ADD_PARTITIONS_TO_TXN_REQUEST, API_VERSIONS_REQUEST, BROKER_REGISTRATION_REQUEST,
-    FETCH_REQUEST, GET_TELEMETRY_SUBSCRIPTIONS_REQUEST, HEARTBEAT_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST,
-    LIST_OFFSETS_RESPONSE, OFFSET_FETCH_REQUEST, OFFSET_FETCH_RESPONSE, OFFSET_FOR_LEADER_EPOCH_REQUEST,
-    PRODUCE_REQUEST, PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST,
-    SHARE_ACKNOWLEDGE_REQUEST,
+    ADD_OFFSETS_TO_TXN_REQUEST, ADD_PARTITIONS_TO_TXN_REQUEST, API_VERSIONS_REQUEST,
+    GET_TELEMETRY_SUBSCRIPTIONS_REQUEST, HEARTBEAT_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST,
+    OFFSET_FOR_LEADER_EPOCH_REQUEST, PRODUCE_REQUEST, PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST,
+    SASL_HANDSHAKE_REQUEST, SHARE_ACKNOWLEDGE_REQUEST,
 };
 use kraft_protocol::util::{Direction, Name, NameKind, PduId};
+use kraft_protocol::views::{Body, BrokerRegistrationRequest, OffsetFetchRequest, View};
 use kraft_report::not_read::describe_oversized_messages;
 use kraft_report::{ClientFilter, CountedItems, NotRead, NotReadReason};
 use kraft_state::facts::group::{is_member_api, protocol_of};
@@ -192,26 +192,25 @@ impl BaselineBuilder {
     /// Passes the offsets in a client's request, or in its response, to the [`StartTracker`].
     fn track_starts(&mut self, request: &SentRequest, summary: &Summary, body: &StructView, analysis: &Analysis) {
         let names = &analysis.state.names;
-        let Some(message) = summary.body else { return };
-        if message.id == LIST_OFFSETS_REQUEST.id {
-            self.starts.on_lookup(request.id, body, names);
-        } else if message.id == LIST_OFFSETS_RESPONSE.id {
-            self.starts.on_listed(request.sender, request.id, body, names);
-        } else if message.id == OFFSET_FETCH_RESPONSE.id {
-            let requested = analysis.implied_ids(summary).next().map(|(_, group)| group);
-            for (group, offsets) in committed_offsets(body, requested, names) {
-                for (partition, offset) in offsets {
-                    self.starts.on_committed(request.sender, group, partition, offset);
+        match Body::new(*body) {
+            Body::ListOffsetsRequest(lookup) => self.starts.on_lookup(request.id, lookup, names),
+            Body::ListOffsetsResponse(response) => self.starts.on_listed(request.sender, request.id, response, names),
+            Body::OffsetFetchResponse(response) => {
+                let requested = analysis.implied_ids(summary).next().map(|(_, group)| group);
+                for (group, offsets) in committed_offsets(response, requested, names) {
+                    for (partition, offset) in offsets {
+                        self.starts.on_committed(request.sender, group, partition, offset);
+                    }
                 }
             }
-        } else if message.id == FETCH_REQUEST.id {
-            self.add_starts(request, body, &analysis.state);
+            Body::FetchRequest(_) => self.add_starts(request, body, &analysis.state),
+            _ => {}
         }
     }
 
     /// Adds the starts that a Fetch request shows.
     fn add_starts(&mut self, request: &SentRequest, body: &StructView, state: &State) {
-        for entry in read_partitions(FETCH_REQUEST.id, body) {
+        for entry in read_partitions(*body) {
             let Some(partition) = entry.target(&state.names) else {
                 continue;
             };
@@ -238,8 +237,8 @@ impl BaselineBuilder {
             count_with_example(&mut self.damaged, pdu.frame.frame);
             return;
         };
-        if message.id == BROKER_REGISTRATION_REQUEST.id {
-            self.add_registration(&body, request.api(), request.sender.host, state);
+        if let Some(registration) = body.cast() {
+            self.add_registration(registration, request.api(), request.sender.host, state);
         }
         let Some(client) = request.client else { return };
 
@@ -284,11 +283,11 @@ impl BaselineBuilder {
     /// Adds the topics in a request or a response of Fetch or ShareFetch.
     fn add_fetched_topics(&mut self, client: Program, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
         let message = summary.body.filter(|message| is_fetch_api(message.key));
-        let Some((message, body)) = message.zip(summary.evidence(pdu.captured, tape)) else {
+        let (Some(_), Some(body)) = (message, summary.evidence(pdu.captured, tape)) else {
             return;
         };
         self.add(client, Behavior::Consumes(None));
-        for partition in read_partitions(message.id, &body) {
+        for partition in read_partitions(body) {
             let topic = partition.target(&state.names).map(|target| target.topic);
             self.add(client, Behavior::Consumes(topic));
         }
@@ -308,8 +307,7 @@ impl BaselineBuilder {
         }
     }
 
-    fn add_registration(&mut self, body: &StructView, api: Behavior, sender: Name, state: &State) {
-        const RACK: u16 = BROKER_REGISTRATION_REQUEST.ord("Rack");
+    fn add_registration(&mut self, body: BrokerRegistrationRequest, api: Behavior, sender: Name, state: &State) {
         let names = &state.names;
         let Some(registration) = Registration::read(body, sender, true, names) else {
             self.is_overflowing = true;
@@ -317,7 +315,7 @@ impl BaselineBuilder {
         };
         let broker = Program::Broker(registration.broker);
         self.add(broker, api);
-        let rack = body.text(RACK).map(|rack| names.intern(NameKind::Keyword, rack));
+        let rack = body.rack().map(|rack| names.intern(NameKind::Keyword, rack));
         self.add(broker, Behavior::Rack(rack));
         for (name, protocol) in listener_protocols(body) {
             let name = names.intern(NameKind::Keyword, name);
@@ -335,17 +333,14 @@ impl BaselineBuilder {
 
     /// Adds the groups, the membership and the subscription in a request, if it has any.
     fn add_groups(&mut self, client: Program, message: &MessageSpec, body: &StructView, state: &State) {
-        const GROUPS: u16 = OFFSET_FETCH_REQUEST.ord("Groups");
-        const GROUP_ID: u16 = OFFSET_FETCH_REQUEST.ord("Groups.Group.GroupId");
-
         let names = &state.names;
         // Version 8 has moved the group id into a list.
-        if message.id == OFFSET_FETCH_REQUEST.id {
-            for group in body.structs(GROUPS).filter_map(|group| group.text(GROUP_ID)) {
+        if let Some(request) = body.cast::<OffsetFetchRequest>() {
+            for group in request.groups().filter_map(|group| group.group_id()) {
                 self.add(client, Behavior::Group(names.intern(NameKind::Group, group)));
             }
         }
-        let Some(request) = GroupRequest::read(message, body) else {
+        let Some(request) = GroupRequest::read(*body) else {
             return;
         };
         let group = names.intern(NameKind::Group, request.group);
@@ -373,7 +368,7 @@ impl BaselineBuilder {
         mut budget: WorkBudget,
         state: &State,
     ) -> Result<(), BatchError> {
-        for partition in read_partitions(PRODUCE_REQUEST.id, body) {
+        for partition in read_partitions(*body) {
             self.add_batches(client, &partition, &mut budget, state)?;
         }
         Ok(())

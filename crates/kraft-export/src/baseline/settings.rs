@@ -6,8 +6,9 @@
 //! - `RequireStable` of OffsetFetch and the software name, which follow from the library and its version.
 //! - Fields that repeat a setting in later versions only, such as the isolation level of ListOffsets.
 
-use kraft_protocol::bytes::{FieldValue, StructView, payload};
+use kraft_protocol::bytes::{FieldId, FieldValue, StructView, payload};
 use kraft_protocol::decode::CONSUMER_PROTOCOL_TYPE;
+use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{
     ALTER_CONFIGS_REQUEST as ALTER_CONFIGS, CONSUMER_GROUP_HEARTBEAT_REQUEST as CONSUMER_HEARTBEAT,
     CREATE_PARTITIONS_REQUEST as CREATE_PARTITIONS, CREATE_TOPICS_REQUEST as CREATE_TOPICS, END_TXN_REQUEST as END_TXN,
@@ -17,8 +18,8 @@ use kraft_protocol::schema::messages::{
     SHARE_GROUP_HEARTBEAT_REQUEST as SHARE_HEARTBEAT, STREAMS_GROUP_HEARTBEAT_REQUEST as STREAMS_HEARTBEAT,
 };
 use kraft_protocol::schema::subject::values_outside_records;
-use kraft_protocol::schema::{self, MessageSpec};
 use kraft_protocol::util::{Name, NameKind, NameTable};
+use kraft_protocol::views::{AnyMessage, FetchRequest, MetadataRequest, ShareFetchRequest, View};
 use smallvec::SmallVec;
 
 /// The maximum number of fields in a line.
@@ -33,7 +34,7 @@ macro_rules! row {
         row!($message, $line, "" => $path)
     };
     ($message:ident, $line:literal, $prefix:literal => $($path:literal),+) => {
-        SettingRow::new($message.id, $line, &[$($message.ord(concat!($prefix, $path))),+])
+        SettingRow::new($message.id, $line, &[$($message.id_of(concat!($prefix, $path))),+])
     };
 }
 
@@ -113,32 +114,33 @@ static SETTINGS: &[SettingRow] = &[
 ];
 
 /// Whether a Metadata request names a topic. In other requests, libraries ignore `allow.auto.create.topics`.
-fn names_topics(request: &StructView) -> bool {
-    request.structs(const { METADATA.ord("Topics") }).next().is_some()
+fn names_topics(body: &StructView) -> bool {
+    let request = body.cast::<MetadataRequest>();
+    request.is_some_and(|request| request.topics().next().is_some())
 }
 
 /// Whether an InitProducerId request is for transactions. For mere idempotence, its timeout is a dummy.
-fn is_transactional(request: &StructView) -> bool {
-    let id = request.text(const { INIT_PRODUCER_ID.ord("TransactionalId") });
+fn is_transactional(body: &StructView) -> bool {
+    let id = AnyMessage::from(*body).transactional_id();
     id.is_some_and(|id| !id.is_empty())
 }
 
 /// Whether a Fetch request does more than close its session, for which franz-go sends dummy limits.
-fn fetches(request: &StructView) -> bool {
-    let has_topics = request.structs(const { FETCH.ord("Topics") }).next().is_some();
-    has_topics || request.int(const { FETCH.ord("SessionEpoch") }) != Some(-1)
+fn fetches(body: &StructView) -> bool {
+    let request = body.cast::<FetchRequest>();
+    request.is_some_and(|request| request.topics().next().is_some() || request.session_epoch() != Some(-1))
 }
 
 /// Whether a ShareFetch request asks for records. One that closes its session or only acknowledges has dummy limits.
-fn acquires(request: &StructView) -> bool {
-    request.int(const { SHARE_FETCH.ord("ShareSessionEpoch") }) != Some(-1)
-        && request.int(const { SHARE_FETCH.ord("MaxBytes") }) != Some(0)
-        && request.int(const { SHARE_FETCH.ord("MaxRecords") }) != Some(0)
+fn acquires(body: &StructView) -> bool {
+    body.cast::<ShareFetchRequest>().is_some_and(|request| {
+        request.share_session_epoch() != Some(-1) && request.max_bytes() != Some(0) && request.max_records() != Some(0)
+    })
 }
 
 /// Whether a JoinGroup request is from a consumer.
-fn is_consumer(request: &StructView) -> bool {
-    request.text(const { JOIN_GROUP.ord("ProtocolType") }) == Some(CONSUMER_PROTOCOL_TYPE)
+fn is_consumer(body: &StructView) -> bool {
+    AnyMessage::from(*body).protocol_type() == Some(CONSUMER_PROTOCOL_TYPE)
 }
 
 /// Whether a JoinGroup request is from another kind of member, such as a worker of Kafka Connect.
@@ -168,8 +170,8 @@ struct SettingRow {
     message: u16,
     /// The text, with `{}` for each field. A flag needs none.
     line: &'static str,
-    /// The ordinals of the fields, in wire order. Each value of the last one makes a line.
-    fields: &'static [u16],
+    /// The fields, in wire order. Each value of the last one makes a line.
+    fields: &'static [FieldId],
     applies_to: fn(&StructView) -> bool,
     reading: Reading,
     /// The value that brokers assume in the versions without the field.
@@ -209,7 +211,7 @@ pub(super) struct SettingSource<'a> {
 }
 
 impl SettingRow {
-    const fn new(message: u16, line: &'static str, fields: &'static [u16]) -> SettingRow {
+    const fn new(message: u16, line: &'static str, fields: &'static [FieldId]) -> SettingRow {
         assert!(fields.len() <= MAX_FIELDS);
         SettingRow {
             message,
@@ -238,8 +240,7 @@ impl SettingRow {
 impl SettingSource<'_> {
     /// Calls `add` with each setting in the request.
     pub(super) fn read(&self, mut add: impl FnMut(ClientSetting)) {
-        let validate_only = schema::validate_only_ord(self.message).and_then(|ord| self.body.boolean(ord));
-        if validate_only == Some(true) {
+        if AnyMessage::from(*self.body).validate_only() == Some(true) {
             return;
         }
         for row in SETTINGS {
@@ -256,15 +257,15 @@ impl SettingSource<'_> {
             }
         };
         let mut values = [SettingValue::Unset; MAX_FIELDS];
-        if let (Some(implied), false) = (row.implied, self.body.has(row.fields[0])) {
-            values[0] = self.convert(row, row.fields[0], implied, &[]);
+        if let (Some(implied), false) = (row.implied, self.body.has(row.fields[0].ord)) {
+            values[0] = self.convert(row, row.fields[0].ord, implied, &[]);
             add_line(values);
             return;
         }
 
         let mut list: SmallVec<[&[u8]; 4]> = SmallVec::new();
         for (field, at, len, value) in values_outside_records(self.body.events()) {
-            let Some(index) = row.fields.iter().position(|ord| self.message.field_id(*ord) == field) else {
+            let Some(index) = row.fields.iter().position(|id| *id == field) else {
                 continue;
             };
             let bytes = payload(self.body.pdu(), at, len, value.prefix());
@@ -323,7 +324,7 @@ mod tests {
         let guide = include_str!("../../../../docs/regression-tests.md");
         for row in SETTINGS {
             let line = row.line;
-            assert!(row.fields.is_sorted(), "{line}");
+            assert!(row.fields.is_sorted_by_key(|field| field.ord), "{line}");
             assert_eq!(line.matches("{}").count().max(1), row.fields.len(), "{line}");
             let start = line.split('{').next().unwrap_or(line).trim_end();
             assert!(guide.contains(&format!("`{start}")), "{line}");

@@ -3,8 +3,8 @@
 //! No request has that setting, and ListOffsets alone does not show it: Sarama and kafka-go always look up both ends of a
 //! partition, and applications look up the end to measure their lag. So the first fetch offset decides.
 
-use kraft_protocol::bytes::StructView;
 use kraft_protocol::util::{BoundedMap, Name, NameTable, PduId};
+use kraft_protocol::views::{ListOffsetsRequest, ListOffsetsResponse};
 use kraft_state::facts::offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, list_offsets_partitions, listed_offsets};
 use kraft_state::facts::{ClientKey, TopicPartition};
 
@@ -65,14 +65,20 @@ impl StartTracker {
     }
 
     /// Notes what a ListOffsets request asks for.
-    pub(super) fn on_lookup(&mut self, request: PduId, body: &StructView, names: &NameTable) {
+    pub(super) fn on_lookup(&mut self, request: PduId, body: ListOffsetsRequest, names: &NameTable) {
         for (partition, timestamp) in list_offsets_partitions(body, names) {
             self.lookups.insert((request, partition), timestamp);
         }
     }
 
     /// Notes the offsets in a ListOffsets response.
-    pub(super) fn on_listed(&mut self, client: ClientKey, request: PduId, body: &StructView, names: &NameTable) {
+    pub(super) fn on_listed(
+        &mut self,
+        client: ClientKey,
+        request: PduId,
+        body: ListOffsetsResponse,
+        names: &NameTable,
+    ) {
         for (partition, offset) in listed_offsets(body, names) {
             let known = self.partitions.entry((client, partition));
             match self.lookups.remove(&(request, partition)) {

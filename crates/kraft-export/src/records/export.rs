@@ -78,13 +78,12 @@ impl RecordExport {
         if body.is_none() || tape.stop().is_some() {
             count_with_example(&mut self.unread.messages, pdu.frame.frame);
         }
-        let (kind, body) = body?;
+        let (_, body) = body?;
         let message = RecordMessage {
             id,
             summary,
             pdu,
             direction,
-            kind: kind.id,
             body,
         };
         Some(message.to_transfer(&self.filter, state))
@@ -225,7 +224,7 @@ impl RecordExport {
 /// Gives each partition of a Produce request its result from the response.
 fn acknowledge(request: &mut Transfer, response: &StructView) {
     let mut results = HashMap::default();
-    for entry in read_partitions(PRODUCE_RESPONSE.id, response) {
+    for entry in read_partitions(*response) {
         results.insert(entry.key(), entry.acknowledgment());
     }
     // If a request names a partition twice, Kafka takes the last records.

@@ -11,9 +11,10 @@ use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{ConnectionId, Name, NameKind, PduId, Timestamp};
+use kraft_protocol::views::{ProduceRequest, View};
 use kraft_report::ClientFilter;
 use kraft_state::State;
-use kraft_state::facts::produce::{TRANSACTIONAL_ID, expects_response};
+use kraft_state::facts::produce::expects_response;
 use kraft_state::facts::{Acknowledgment, PartitionEntry, PartitionKey, read_partitions};
 
 use super::record::RecordDirection;
@@ -135,8 +136,6 @@ pub(super) struct RecordMessage<'a> {
     pub(super) summary: &'a Summary,
     pub(super) pdu: &'a Pdu<'a>,
     pub(super) direction: RecordDirection,
-    /// The id of the message type.
-    pub(super) kind: u16,
     pub(super) body: StructView<'a>,
 }
 
@@ -158,14 +157,14 @@ impl RecordMessage<'_> {
             client_address: state.names.socket_address(connection.endpoints[client_side as usize]),
             transactional_id: self.transactional_id(),
             broker: advertised.and_then(|advertised| advertised.broker),
-            expects_response: self.direction == RecordDirection::Produce && expects_response(&self.body),
+            expects_response: self.direction == RecordDirection::Produce && expects_response(self.body),
             has_response: self.summary.counterpart.is_some(),
             partitions: Vec::new(),
             skipped_ids: Vec::new(),
             budget: WorkBudget::of_message(self.pdu.captured.len()),
             is_limited: false,
         };
-        let entries = read_partitions(self.kind, &self.body);
+        let entries = read_partitions(self.body);
         for of_topic in entries.chunk_by(|first, second| first.topic.at == second.topic.at) {
             self.add_topic(of_topic, filter, state, &mut transfer);
         }
@@ -173,10 +172,8 @@ impl RecordMessage<'_> {
     }
 
     fn transactional_id(&self) -> Option<String> {
-        if self.direction != RecordDirection::Produce {
-            return None;
-        }
-        let id = self.body.text(TRANSACTIONAL_ID).filter(|id| !id.is_empty())?;
+        let request: ProduceRequest = self.body.cast()?;
+        let id = request.transactional_id().filter(|id| !id.is_empty())?;
         Some(String::from_utf8_lossy(id).into_owned())
     }
 
@@ -228,7 +225,7 @@ impl RecordMessage<'_> {
         if self.direction == RecordDirection::Produce {
             return Delivery::Produced(None);
         }
-        if self.kind == FETCH_RESPONSE.id {
+        if self.body.message() == FETCH_RESPONSE.id {
             return Delivery::Fetched {
                 fetch_offset: state
                     .partitions

@@ -855,13 +855,11 @@ impl<'a> StructView<'a> {
         ArrayElements(StructView { events, ..self })
     }
 
-    /// All values in the array `ord`, including those in its structs, in wire order. Each has its `ord`.
-    #[inline]
-    pub fn all_values(&self, ord: u16) -> impl Iterator<Item = (u16, FoundValue<'a>)> + use<'a> {
+    /// All values at any depth, in wire order. Each has the id of its field.
+    pub fn all_values(&self) -> impl Iterator<Item = (FieldId, FoundValue<'a>)> + use<'a> {
         let view = *self;
-        let events = self.events_from(ord).map(node_events).unwrap_or_default();
-        events.iter().filter_map(move |event| match event {
-            TapeEvent::Leaf { field, .. } => Some((field.ord, view.value_of(event)?)),
+        self.events.iter().filter_map(move |event| match event {
+            TapeEvent::Leaf { field, .. } => Some((*field, view.value_of(event)?)),
             _ => None,
         })
     }

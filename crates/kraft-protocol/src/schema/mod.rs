@@ -5,7 +5,6 @@
 //! what the definitions do not say: names of values, secrets, times. From these, `build.rs` generates const tables, which
 //! drive the decoder, Wireshark's fields and the filter reference.
 
-mod acl;
 pub mod configs;
 mod coordinator;
 pub mod error_codes;
@@ -18,7 +17,6 @@ mod model;
 pub mod subject;
 pub mod values;
 
-pub use acl::AclFields;
 pub use feature::METADATA_VERSION;
 pub use filter::FilterValue;
 pub use model::{
@@ -37,57 +35,6 @@ mod tables {
     use crate::schema::values::{self, ValueNames};
 
     include!(concat!(env!("OUT_DIR"), "/tables.rs"));
-}
-
-/// Defines a function for each top-level field that several messages share. The function returns the `ord` of the field
-/// in a message, or `None` if that message has no such field.
-macro_rules! top_level_fields {
-    ($($function:ident = $($name:literal)|+;)*) => {$(
-        #[doc = concat!("The `ord` of the top-level field with one of these names:", $(" `", $name, "`"),+)]
-        #[inline]
-        pub fn $function(message: &MessageSpec) -> Option<u16> {
-            static ORDS: [Option<u16>; MESSAGES.len()] = top_level_ords(&[$($name),+]);
-            ORDS[usize::from(message.id)]
-        }
-    )*};
-}
-
-top_level_fields! {
-    broker_id_ord = "BrokerId";
-    error_code_ord = "ErrorCode";
-    error_message_ord = "ErrorMessage";
-    generation_ord = "GenerationId" | "MemberEpoch";
-    group_id_ord = "GroupId";
-    instance_id_ord = "GroupInstanceId" | "InstanceId";
-    member_epoch_ord = "MemberEpoch";
-    member_id_ord = "MemberId";
-    protocol_type_ord = "ProtocolType";
-    rebalance_timeout_ord = "RebalanceTimeoutMs";
-    session_timeout_ord = "SessionTimeoutMs";
-    throttle_time_ord = "ThrottleTimeMs";
-    transactional_id_ord = "TransactionalId";
-    validate_only_ord = "ValidateOnly" | "validateOnly";
-}
-
-/// For each message id, the `ord` of its top-level field with one of these names. The build fails if a name is in no
-/// message, or if a message has two of them.
-const fn top_level_ords(names: &[&str]) -> [Option<u16>; MESSAGES.len()] {
-    let [name, other_names @ ..] = names else {
-        return [None; MESSAGES.len()];
-    };
-    let mut ords = top_level_ords(other_names);
-    let mut is_found = false;
-    let mut id = 0;
-    while id < ords.len() {
-        if let Some(ord) = MESSAGES[id].top_level(name) {
-            assert!(ords[id].is_none(), "a message has two of these fields");
-            ords[id] = Some(ord);
-            is_found = true;
-        }
-        id += 1;
-    }
-    assert!(is_found, "no message has a top-level field with this name");
-    ords
 }
 
 /// The names of [`FILTERS`] as `str`, so that their UTF-8 is not validated again at each use.

@@ -291,41 +291,21 @@ impl PartialEq for MessageSpec {
 impl Eq for MessageSpec {}
 
 impl MessageSpec {
-    /// The `ord` of the field at `path` (`"Listeners.Listener.Port"`), at compile time. The build fails if the path
-    /// does not exist.
+    /// The id of the field at `path` (`"Listeners.Listener.Port"`), at compile time. The build fails if the path
+    /// does not exist. This is for code that writes or walks the tape. To read a field, use [`crate::views`].
     ///
     /// ```compile_fail,E0080
     /// use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-    /// const NO_SUCH_FIELD: u16 = REQUEST.ord("BrokerName");
+    /// const NO_SUCH_FIELD: kraft_protocol::bytes::FieldId = REQUEST.id_of("BrokerName");
     /// ```
-    pub const fn ord(&self, path: &str) -> u16 {
-        resolve_path(&self.root, path.as_bytes(), 0)
-    }
-
-    /// The `ord` of the top-level field with this name, if there is one.
-    pub const fn top_level(&self, name: &str) -> Option<u16> {
-        let fields = self.root.children();
-        let mut ord = 1;
-        let mut i = 0;
-        while i < fields.len() {
-            if bytes_equal(fields[i].name.as_bytes(), name.as_bytes()) {
-                return Some(ord);
-            }
-            ord += fields[i].span;
-            i += 1;
-        }
-        None
+    pub const fn id_of(&self, path: &str) -> FieldId {
+        self.field_id(resolve_path(&self.root, path.as_bytes(), 0))
     }
 
     /// The id of the field with this `ord`.
     #[inline]
     pub const fn field_id(&self, ord: u16) -> FieldId {
         FieldId { message: self.id, ord }
-    }
-
-    /// The id of the field at `path`, see [`ord`](MessageSpec::ord).
-    pub const fn id_of(&self, path: &str) -> FieldId {
-        self.field_id(self.ord(path))
     }
 
     /// Kafka's name of the message, such as `FetchRequest`.

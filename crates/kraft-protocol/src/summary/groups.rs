@@ -9,7 +9,7 @@ use crate::bytes::StructView;
 use crate::decode::requested_keys;
 use crate::util::NameTable;
 use crate::views::{
-    ConsumerProtocolAssignment, ConsumerProtocolSubscription, CoordinatorAddress, FindCoordinatorRequest,
+    AdvertisedBroker, ConsumerProtocolAssignment, ConsumerProtocolSubscription, FindCoordinatorRequest,
     FindCoordinatorResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
     SyncGroupResponse, View, join_group_response, sync_group_request,
 };
@@ -30,8 +30,8 @@ pub(crate) fn find_coordinator_request(request: FindCoordinatorRequest, out: &mu
         Some(2) => "share partition",
         Some(_) => "key",
     };
-    write_named(noun, requested_keys(&request.untyped()).next(), out);
-    phrases::write_and_more(requested_keys(&request.untyped()).count() as u64, "", "", out);
+    write_named(noun, requested_keys(request).next(), out);
+    phrases::write_and_more(requested_keys(request).count() as u64, "", "", out);
 }
 
 /// Summarizes a FindCoordinator response: `, billing at node 2 (kafka-2:9092) and 2 more`, or the first error.
@@ -39,7 +39,7 @@ pub(crate) fn find_coordinator_response(response: FindCoordinatorResponse, out: 
     if write_errors(response.untyped(), out) {
         return;
     }
-    let coordinator: CoordinatorAddress = match response.coordinators().next() {
+    let coordinator: AdvertisedBroker = match response.coordinators().next() {
         Some(first) => first.into(),
         None => response.into(),
     };

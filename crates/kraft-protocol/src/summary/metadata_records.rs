@@ -5,12 +5,11 @@ use std::fmt::Write;
 use super::phrases::{self, write_short};
 use super::{feature, generic};
 use crate::bytes::{FieldValue, FoundValue, StructView};
-use crate::schema::AclFields;
 use crate::schema::values::{self, ValueNames};
 use crate::util::NameTable;
 use crate::util::text::{kafka_uuid, write_number};
 use crate::views::{
-    Array, Body, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, PartitionChangeRecord,
+    AclEntry, Array, Body, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, PartitionChangeRecord,
     PartitionRecord, RegisterBrokerRecord,
 };
 
@@ -48,8 +47,8 @@ pub(super) fn write(view: StructView, names: &NameTable, out: &mut String) {
             write_broker(record.broker_id(), record.broker_epoch(), out);
             phrases::write_number("next producer id", record.next_producer_id(), out);
         }
-        Body::AccessControlEntryRecord(_) => write_acl(view, AclFields::OF_ENTRY_RECORD, out),
-        Body::AccessControlRecord(_) => write_acl(view, AclFields::OF_OLD_RECORD, out),
+        Body::AccessControlEntryRecord(record) => write_acl(record.into(), out),
+        Body::AccessControlRecord(record) => write_acl(record.into(), out),
         Body::RemoveAccessControlEntryRecord(record) => write_uuid(", id ", record.id(), out),
         Body::UserScramCredentialRecord(record) => write_credential(record.name(), record.mechanism(), out),
         Body::RemoveUserScramCredentialRecord(record) => write_credential(record.name(), record.mechanism(), out),
@@ -163,14 +162,14 @@ fn write_quota(record: ClientQuotaRecord, out: &mut String) {
 }
 
 /// Writes `ALLOW User:alice READ on TOPIC LITERAL orders from *`.
-fn write_acl(acl: StructView, fields: AclFields, out: &mut String) {
-    write_enum(", ", values::PERMISSION_TYPES, acl.int(fields.permission), out);
-    write_string(" ", acl.text(fields.principal), out);
-    write_enum(" ", values::ACL_OPERATIONS, acl.int(fields.operation), out);
-    write_enum(" on ", values::RESOURCE_TYPES, acl.int(fields.resource_type), out);
-    write_enum(" ", values::PATTERN_TYPES, acl.int(fields.pattern_type), out);
-    write_string(" ", acl.text(fields.resource_name), out);
-    write_string(" from ", acl.text(fields.host), out);
+fn write_acl(acl: AclEntry, out: &mut String) {
+    write_enum(", ", values::PERMISSION_TYPES, acl.permission_type(), out);
+    write_string(" ", acl.principal(), out);
+    write_enum(" ", values::ACL_OPERATIONS, acl.operation(), out);
+    write_enum(" on ", values::RESOURCE_TYPES, acl.resource_type(), out);
+    write_enum(" ", values::PATTERN_TYPES, acl.pattern_type(), out);
+    write_string(" ", acl.resource_name(), out);
+    write_string(" from ", acl.host(), out);
 }
 
 /// Writes the user and the mechanism of a SCRAM credential.
@@ -192,8 +191,8 @@ fn write_uuid(prefix: &str, id: Option<[u8; 16]>, out: &mut String) {
 }
 
 /// Writes a prefix and the name of an enumeration value, or its number if it is unknown.
-fn write_enum(prefix: &str, names: &'static [(i64, &'static str)], number: Option<impl Into<i64>>, out: &mut String) {
-    let Some(number) = number.map(Into::into) else { return };
+fn write_enum(prefix: &str, names: &'static [(i64, &'static str)], number: Option<i8>, out: &mut String) {
+    let Some(number) = number.map(i64::from) else { return };
     out.push_str(prefix);
     match ValueNames::Enumeration(names).name_of(number) {
         Some(name) => out.push_str(name),

@@ -136,7 +136,7 @@ fn write_cluster_summary(message: &'static MessageSpec, view: &StructView, conte
 }
 
 /// Writes `, throttled for 1072 ms` if the broker asks the client to pause because of a quota.
-pub fn write_throttle(_message: &MessageSpec, view: &StructView, out: &mut String) {
+pub fn write_throttle(view: &StructView, out: &mut String) {
     if !view.has_error_or_throttle() {
         return;
     }

@@ -6,16 +6,17 @@ use foldhash::HashSet;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_REQUEST, OFFSET_FETCH_REQUEST};
 use kraft_protocol::util::{Endpoint, Name, NameKind, TimeDelta};
+use kraft_protocol::views::{FindCoordinatorResponse, MetadataResponse, TopicNamingResponse, View};
 
 use super::{BootstrapAttempts, RejectedForward, TransactionalProducer};
 use crate::State;
-use crate::facts::{BrokerAddress, BrokerList, Facts, IsrUpdate, RequestInfo, TopicIdFields, metadata};
+use crate::facts::{BrokerAddress, BrokerList, Facts, IsrUpdate, RequestInfo, metadata};
 use crate::partition::replicas::{IsrReport, IsrSource};
 use crate::partition::topic::{PERSISTENT_ERRORS, TopicSize, UNKNOWN_TOPIC};
 
 /// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
 pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo {
-    let Some(name) = metadata::lookup_key(facts.kind.id, &facts.message, &state.names) else {
+    let Some(name) = metadata::lookup_key(facts.message, &state.names) else {
         return RequestInfo::Other;
     };
     let client = state.clients.all.entry(facts.client);
@@ -35,11 +36,11 @@ pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo
 /// Records the names of the topic ids in a response, and that newly created topics are no longer missing.
 /// Does nothing for a message without topic ids.
 pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
-    let Some(fields) = TopicIdFields::of(facts.kind.id) else {
+    let Some(response) = facts.message.cast::<TopicNamingResponse>() else {
         return;
     };
-    for (name, id) in fields.topics(&facts.message) {
-        if let Some(id) = id {
+    for topic in response.topics() {
+        if let (Some(name), Some(id)) = (topic.name(), topic.topic_id()) {
             let topic = state.names.intern(NameKind::Topic, name);
             state.names.record_topic_name(id, topic, facts.id);
         }
@@ -56,20 +57,20 @@ pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
 }
 
 /// Applies a Metadata response: the addresses of the brokers, the cluster id, the ISRs, and the errors of topics.
-pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
-    for broker in metadata::brokers(&facts.message) {
+pub(crate) fn on_metadata_response(facts: &Facts, response: MetadataResponse, state: &mut State) {
+    for broker in metadata::brokers(response) {
         record_advertised(&broker, facts, state);
     }
     // One rack outweighs any number of responses without one, and those outweigh `None`.
     let view = state.cluster_view_mut(facts.connection);
-    view.has_racks = view.has_racks.max(metadata::has_racks(&facts.message));
+    view.has_racks = view.has_racks.max(metadata::has_racks(response));
     count_bootstrap_attempt(facts, state);
     if facts.is_complete {
-        record_cluster(facts, state);
-        record_topic_sizes(facts, state);
-        record_isrs(facts, state);
+        record_cluster(facts, response, state);
+        record_topic_sizes(facts, response, state);
+        record_isrs(facts, response, state);
     }
-    update_failing_topics(facts, state);
+    update_failing_topics(facts, response, state);
 }
 
 /// Records the address of a broker in a response.
@@ -105,9 +106,9 @@ fn count_bootstrap_attempt(facts: &Facts, state: &mut State) {
 }
 
 /// Records the broker list and the cluster id of a Metadata response.
-fn record_cluster(facts: &Facts, state: &mut State) {
+fn record_cluster(facts: &Facts, response: MetadataResponse, state: &mut State) {
     let client = state.clients.all.entry(facts.client);
-    let brokers = BrokerList::read(&facts.message, &state.names);
+    let brokers = BrokerList::read(response, &state.names);
     if client
         .brokers
         .as_ref()
@@ -118,16 +119,16 @@ fn record_cluster(facts: &Facts, state: &mut State) {
     client.brokers = Some(brokers);
     client.brokers_seen_in = Some(facts.pdu_ref());
 
-    let Some(cluster) = metadata::cluster_id(&facts.message, &state.names) else {
+    let Some(cluster) = metadata::cluster_id(response, &state.names) else {
         return;
     };
     client.record_cluster_id(cluster, facts.pdu_ref());
 }
 
 /// Records the number of partitions of each topic in a Metadata response.
-fn record_topic_sizes(facts: &Facts, state: &mut State) {
+fn record_topic_sizes(facts: &Facts, response: MetadataResponse, state: &mut State) {
     let since = facts.pdu_ref();
-    for (topic, partitions) in metadata::partition_counts(&facts.message, &state.names) {
+    for (topic, partitions) in metadata::partition_counts(response, &state.names) {
         let before = state.partitions.topic_sizes.get(&topic).map(|known| known.partitions);
         if before != Some(partitions) {
             let size = TopicSize {
@@ -141,18 +142,18 @@ fn record_topic_sizes(facts: &Facts, state: &mut State) {
 }
 
 /// Records the replicas and the ISR of each partition in a Metadata response.
-fn record_isrs(facts: &Facts, state: &mut State) {
+fn record_isrs(facts: &Facts, response: MetadataResponse, state: &mut State) {
     // The set is only built if a replica is out of sync, which is rare.
     let live_brokers = OnceCell::<HashSet<i32>>::new();
     let is_down = |id| {
-        let live = live_brokers.get_or_init(|| metadata::brokers(&facts.message).map(|broker| broker.id).collect());
+        let live = live_brokers.get_or_init(|| metadata::brokers(response).map(|broker| broker.id).collect());
         !live.contains(&id)
     };
 
     let report = IsrReport::new(IsrSource::Metadata, facts, state.host_facts(facts.server.host));
     let mut max_replicas = 0;
     let mut has_unlisted_broker = false;
-    for (topic, update) in IsrUpdate::from_metadata(&facts.message, &state.names) {
+    for (topic, update) in IsrUpdate::from_metadata(response, &state.names) {
         let replica_count = update.replicas.as_ref().map_or(0, |replicas| replicas.len());
         max_replicas = max_replicas.max(replica_count);
         if !facts.errors.is_empty() {
@@ -169,7 +170,7 @@ fn record_isrs(facts: &Facts, state: &mut State) {
 }
 
 /// Records the persistent topic errors in a Metadata response, and removes those that its topics no longer have.
-fn update_failing_topics(facts: &Facts, state: &mut State) {
+fn update_failing_topics(facts: &Facts, response: MetadataResponse, state: &mut State) {
     let mut failing: HashSet<(Name, i64)> = HashSet::default();
     for error in facts.errors.with_code(PERSISTENT_ERRORS) {
         let Some(topic) = error.topic else { continue };
@@ -183,10 +184,7 @@ fn update_failing_topics(facts: &Facts, state: &mut State) {
         return;
     }
 
-    let Some(fields) = TopicIdFields::of(facts.kind.id) else {
-        return;
-    };
-    for (name, _) in fields.topics(&facts.message) {
+    for name in response.topics().filter_map(|topic| topic.name()) {
         let topic = state.names.intern(NameKind::Topic, name);
         for &code in PERSISTENT_ERRORS {
             if !failing.contains(&(topic, code)) {
@@ -197,11 +195,11 @@ fn update_failing_topics(facts: &Facts, state: &mut State) {
 }
 
 /// Applies a FindCoordinator response.
-pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
+pub(crate) fn on_find_coordinator_response(facts: &Facts, response: FindCoordinatorResponse, state: &mut State) {
     let RequestInfo::Lookup(key) = facts.request_info else {
         return;
     };
-    if let Some(coordinator) = metadata::coordinator(&facts.message) {
+    if let Some(coordinator) = metadata::coordinator(response) {
         record_advertised(&coordinator, facts, state);
         state.record_named_coordinator(*key, coordinator.id);
     }

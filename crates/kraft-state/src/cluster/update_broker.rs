@@ -1,9 +1,8 @@
 //! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
-use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::schema::messages::BROKER_REGISTRATION_RESPONSE;
 use kraft_protocol::util::{Endpoint, Name, PduId, PduRef, TimeDelta};
+use kraft_protocol::views::{AnyMessage, BrokerRegistrationResponse, View};
 
 use super::broker::{AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt};
 use super::heartbeat::{Heartbeat, HeartbeatHistory};
@@ -35,7 +34,7 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
             record_attempt(facts, registration, broker);
             Some(registration.broker)
         }
-        None => read_broker_id(facts),
+        None => AnyMessage::from(facts.message).broker_id(),
     };
     let Some(broker_id) = broker_id else { return };
 
@@ -56,11 +55,6 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
             .record(facts.id, Change::RegistrationRequested(process));
         set_requester(facts, node, process, state);
     }
-}
-
-fn read_broker_id(facts: &Facts) -> Option<i32> {
-    let ord = schema::broker_id_ord(facts.kind)?;
-    facts.message.int(ord)?.try_into().ok()
 }
 
 /// Records a registration request as the broker's last attempt.
@@ -99,14 +93,13 @@ fn set_requester(facts: &Facts, node: NodeId, process: ProcessId, state: &mut St
 }
 
 /// Applies a BrokerRegistration response.
-pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
-    const BROKER_EPOCH: u16 = BROKER_REGISTRATION_RESPONSE.ord("BrokerEpoch");
+pub(crate) fn on_registration_response(facts: &Facts, response: BrokerRegistrationResponse, state: &mut State) {
     let Some(request) = facts.request else { return };
     if state.capture.pdus.named_broker(request).is_none() {
         return;
     }
     let epoch = match facts.error_code() {
-        Some(NONE) => facts.message.int(BROKER_EPOCH),
+        Some(NONE) => response.broker_epoch(),
         _ => None,
     };
     record_result_in_process(facts, request, epoch, state);
@@ -307,7 +300,9 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
         history,
     });
     broker.client = Some(facts.client);
-    broker.offline_directories = offline_directories(&facts.message).map(|(id, _)| id).collect();
+    if let Some(heartbeat) = facts.message.cast() {
+        broker.offline_directories = offline_directories(heartbeat).map(|(id, _)| id).collect();
+    }
 
     if request.wants_shutdown {
         on_shutdown_request(cluster, id, facts.pdu_ref(), state);

@@ -1,10 +1,11 @@
 //! Updates the state from the records of the metadata log.
 
-use kraft_protocol::bytes::{StructView, Tape};
+use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::records::batch_headers;
 use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
 use kraft_protocol::util::{Name, Timestamp};
+use kraft_protocol::views::{PartitionChangeRecord, View};
 
 use super::broker::BrokerStatus;
 use crate::State;
@@ -233,12 +234,11 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
 
         let mut changes = Vec::new();
         batch.visit_values(None, |_, value| {
-            match decode_record(value, is_wanted, &mut tape) {
-                Some((record, view)) if record.id != PARTITION_CHANGE_RECORD.id => {
-                    admin::add_logged(record, &view, &state.names, &mut changes);
+            if let Some(record) = decode_record(value, is_wanted, &mut tape) {
+                match record.cast::<PartitionChangeRecord>() {
+                    Some(change) => apply_partition_change(change, is_live, is_during_shutdown, report, state),
+                    None => admin::add_logged(record, &state.names, &mut changes),
                 }
-                Some((_, view)) => apply_partition_change(&view, is_live, is_during_shutdown, report, state),
-                None => {}
             }
             true
         });
@@ -250,7 +250,7 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
 
 /// Applies a PartitionChangeRecord. Unless it `is_live`, it was written before the capture.
 fn apply_partition_change(
-    record: &StructView,
+    record: PartitionChangeRecord,
     is_live: bool,
     is_during_shutdown: bool,
     report: IsrReport,

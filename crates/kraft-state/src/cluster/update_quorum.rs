@@ -3,6 +3,7 @@
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::FETCH_RESPONSE;
 use kraft_protocol::util::{Direction, Name};
+use kraft_protocol::views::View;
 
 use super::broker::LogReader;
 use super::quorum::{ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch};
@@ -544,7 +545,8 @@ impl QuorumUpdater<'_> {
 
     fn on_describe_response(&mut self, high_watermark: i64) {
         let facts = self.facts;
-        let replicas = quorum::replicas(&facts.message);
+        let Some(response) = facts.message.cast() else { return };
+        let replicas = quorum::replicas(response);
         let voters = replicas.iter().filter(|replica| replica.is_voter).map(|voter| voter.id);
         self.record_high_watermark(high_watermark);
         // A part of the voters must not pass for all of them.

@@ -1,10 +1,8 @@
 //! The group ids and transactional ids of requests. Most responses do not repeat them, but filters and checks need them there.
 
 use foldhash::HashSet;
-use kraft_protocol::bytes::StructView;
-use kraft_protocol::schema::messages::{ADD_PARTITIONS_TO_TXN_REQUEST, FIND_COORDINATOR_REQUEST};
-use kraft_protocol::schema::{self, MessageSpec};
 use kraft_protocol::util::{Name, NameKind, NameTable, PduId, SearchCursor, truncate_name};
+use kraft_protocol::views::{AddPartitionsToTxnRequest, AnyMessage, FindCoordinatorRequest, View};
 
 use crate::facts::metadata::coordinator_keys;
 
@@ -21,24 +19,21 @@ pub struct RequestIds {
 
 impl RequestIds {
     /// Adds the ids of a request, which must be the newest PDU.
-    pub fn on_request(&mut self, request: PduId, message: &MessageSpec, view: &StructView, names: &NameTable) {
-        const OLD_TRANSACTIONAL_ID: u16 = ADD_PARTITIONS_TO_TXN_REQUEST.ord("V3AndBelowTransactionalId");
-
-        if message.id == FIND_COORDINATOR_REQUEST.id {
-            for (kind, key) in coordinator_keys(view) {
+    pub fn on_request(&mut self, request: PduId, message: AnyMessage, names: &NameTable) {
+        if let Some(lookup) = message.cast::<FindCoordinatorRequest>() {
+            for (kind, key) in coordinator_keys(lookup) {
                 self.add(request, kind, key, names);
             }
             return;
         }
-        if let Some(group) = schema::group_id_ord(message).and_then(|ord| view.text(ord)) {
+        if let Some(group) = message.group_id() {
             self.add(request, NameKind::Group, group, names);
         }
-        let transactional_id = if message.id == ADD_PARTITIONS_TO_TXN_REQUEST.id {
-            Some(OLD_TRANSACTIONAL_ID)
-        } else {
-            schema::transactional_id_ord(message)
+        let transactional_id = match message.cast::<AddPartitionsToTxnRequest>() {
+            Some(message) => message.v3_and_below_transactional_id(),
+            None => message.transactional_id(),
         };
-        if let Some(id) = transactional_id.and_then(|ord| view.text(ord)) {
+        if let Some(id) = transactional_id {
             self.add(request, NameKind::Id, id, names);
         }
     }

@@ -4,6 +4,7 @@ use kraft_protocol::bytes::StructView;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::{self, CONTROLLER_APIS};
 use kraft_protocol::util::{ConnectionId, PduId};
+use kraft_protocol::views::View;
 
 use crate::State;
 use crate::connection::parties::ClientRole;
@@ -73,9 +74,9 @@ impl RoleEvidence<'_> {
 
     fn role_of_fetcher(&self) -> Option<ClientRole> {
         let body = self.body?;
-        if quorum::read(FETCH_REQUEST.id, body, false).is_some() {
+        if quorum::read(*body, false).is_some() {
             Some(ClientRole::Node)
-        } else if read_replica_id(body).is_some() {
+        } else if read_replica_id(body.cast()?).is_some() {
             Some(ClientRole::Follower)
         } else if self.is_complete {
             Some(ClientRole::Application)

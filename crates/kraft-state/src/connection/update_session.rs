@@ -4,10 +4,11 @@ use super::session::SaslTurn;
 use crate::State;
 use crate::facts::{ApiVersions, Facts, Library, SaslStep, versions};
 use crate::occurrences::Occurrences;
+use kraft_protocol::views::{ApiVersionsRequest, View};
 
 /// Applies an ApiVersions request, which may name the client's software (KIP-511).
-pub(crate) fn on_api_versions_request(facts: &Facts, state: &mut State) {
-    let software = versions::client_software(&facts.message, &state.names);
+pub(crate) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest, state: &mut State) {
+    let software = versions::client_software(request, &state.names);
     let software_name = software.map(|software| state.names.bytes(software.name));
     let client_id = facts.client.id.map(|id| state.names.bytes(id)).unwrap_or_default();
     let library = Library::detect(software_name.as_deref(), &client_id);
@@ -30,7 +31,8 @@ pub(crate) fn on_api_versions_request(facts: &Facts, state: &mut State) {
 
 /// Applies an ApiVersions response.
 pub(crate) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions, state: &mut State) {
-    let finalized_features = versions::finalized_features(&facts.message, &state.names);
+    let Some(response) = facts.message.cast() else { return };
+    let finalized_features = versions::finalized_features(response, &state.names);
     let session = &mut state.connection_mut(facts.connection).session;
     if let Some(levels) = finalized_features {
         session.finalized_features = Some((facts.id, levels));

@@ -2,13 +2,13 @@
 //!
 //! Only the ids that servers give or accept count here. [`crate::cluster`] has those that nodes claim, which may be wrong.
 
-use kraft_protocol::bytes::StructView;
 use kraft_protocol::schema::messages::{
     FETCH_REQUEST, FIND_COORDINATOR_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
 };
 use kraft_protocol::util::{
     BoundedMap, ConnectionId, Endpoint, Name, NameOrigin, PduId, PduRef, Timestamp, is_loopback,
 };
+use kraft_protocol::views::MetadataResponse;
 
 use crate::State;
 use crate::capture::gaps::Senders;
@@ -123,7 +123,7 @@ impl State {
     }
 
     /// Records the cluster id in a Metadata response for its connection, its server, and the brokers that it lists.
-    pub fn record_cluster_id(&mut self, id: ConnectionId, response: PduRef, body: &StructView) {
+    pub fn record_cluster_id(&mut self, id: ConnectionId, response: PduRef, body: MetadataResponse) {
         let (Some(cluster), Some(server)) = (metadata::cluster_id(body, &self.names), self.connection(id).server())
         else {
             return;

@@ -1,14 +1,19 @@
 //! Reads changes of the cluster from the requests of admin clients, and from the records of the metadata log.
 
 use foldhash::HashSet;
-use kraft_protocol::bytes::{FieldValue, StructView};
+use kraft_protocol::bytes::{FieldValue, FoundValue, StructView};
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, ValueNames};
-use kraft_protocol::schema::{self, AclFields, MessageSpec};
 use kraft_protocol::util::{Name, NameKind, NameTable};
+use kraft_protocol::views::{
+    AclEntry, AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, AnyMessage, Body,
+    ConfigChangeRequest, ConfigChangeResponse, CreateAclsRequest, CreateAclsResponse, CreatePartitionsRequest,
+    CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse, DeleteAclsResponse, DeleteGroupsResponse,
+    DeleteRecordsResponse, DeleteTopicsResponse, PartitionRecord,
+};
 
 use super::errors::TopicPartition;
-use super::metadata::resolve_topic;
+use super::metadata::{named_partitions, resolve_topic};
 use super::replicas::{BrokerIds, read_broker_ids};
 
 /// The ids of the requests that change the cluster.
@@ -190,180 +195,84 @@ impl ChangeSubject {
     }
 }
 
-/// The ordinals of a struct that names a config resource.
-#[derive(Clone, Copy)]
-struct ResourceFields {
-    resource_type: u16,
-    name: u16,
-}
-
-/// Builds the [`ResourceFields`] of a message from the common prefix of their paths.
-macro_rules! resource_fields {
-    ($message:ident, $prefix:literal) => {
-        ResourceFields {
-            resource_type: $message.ord(concat!($prefix, "ResourceType")),
-            name: $message.ord(concat!($prefix, "ResourceName")),
-        }
-    };
-}
-
-/// The ordinals of a config and of its resource.
-#[derive(Clone, Copy)]
-struct ConfigFields {
-    resource: ResourceFields,
-    name: u16,
-    value: u16,
-    /// Only IncrementalAlterConfigs has an operation.
-    operation: Option<u16>,
-}
-
-/// The ordinals of the request and the response of AlterConfigs or IncrementalAlterConfigs.
-struct AlterConfigsFields {
-    resources: u16,
-    configs: u16,
-    config: ConfigFields,
-    results: u16,
-    result_error: u16,
-    result_resource: ResourceFields,
-}
-
-impl AlterConfigsFields {
-    const fn of(request: &MessageSpec, response: &MessageSpec, operation: Option<u16>) -> AlterConfigsFields {
-        AlterConfigsFields {
-            resources: request.ord("Resources"),
-            configs: request.ord("Resources.Resource.Configs"),
-            config: ConfigFields {
-                resource: resource_fields!(request, "Resources.Resource."),
-                name: request.ord("Resources.Resource.Configs.Config.Name"),
-                value: request.ord("Resources.Resource.Configs.Config.Value"),
-                operation,
-            },
-            results: response.ord("Responses"),
-            result_error: response.ord("Responses.Response.ErrorCode"),
-            result_resource: resource_fields!(response, "Responses.Response."),
-        }
-    }
-}
-
-const ALTER_CONFIGS: AlterConfigsFields = AlterConfigsFields::of(&ALTER_CONFIGS_REQUEST, &ALTER_CONFIGS_RESPONSE, None);
-const INCREMENTAL: AlterConfigsFields = AlterConfigsFields::of(
-    &INCREMENTAL_ALTER_CONFIGS_REQUEST,
-    &INCREMENTAL_ALTER_CONFIGS_RESPONSE,
-    Some(INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources.Resource.Configs.Config.ConfigOperation")),
-);
-
-/// The ordinals of an array of topics, each with an array of partitions.
-#[derive(Clone, Copy)]
-struct TopicArrayFields {
-    topics: u16,
-    topic_name: u16,
-    partitions: u16,
-    partition_index: u16,
-}
-
-/// Builds the [`TopicArrayFields`] of a message from the names of the array and of its element.
-macro_rules! topic_array_fields {
-    ($message:ident, $topics:literal, $topic:literal) => {
-        TopicArrayFields {
-            topics: $message.ord($topics),
-            topic_name: $message.ord(concat!($topics, ".", $topic, ".Name")),
-            partitions: $message.ord(concat!($topics, ".", $topic, ".Partitions")),
-            partition_index: $message.ord(concat!($topics, ".", $topic, ".Partitions.Partition.PartitionIndex")),
-        }
-    };
-}
-
 /// The changes that one of the [`REQUESTS`] asks for. A deletion needs nothing but its response, so it has none.
-pub(crate) fn requested(message: &MessageSpec, request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    if schema::validate_only_ord(message).and_then(|ord| request.boolean(ord)) == Some(true) {
+pub(crate) fn requested(request: StructView, names: &NameTable) -> Vec<ClusterChange> {
+    if AnyMessage::from(request).validate_only() == Some(true) {
         return Vec::new();
     }
-    match message.id {
-        id if id == CREATE_TOPICS_REQUEST.id => requested_topics(request, names),
-        id if id == CREATE_PARTITIONS_REQUEST.id => requested_partition_counts(request, names),
-        id if id == CREATE_ACLS_REQUEST.id => requested_acls(request, names),
-        id if id == ALTER_PARTITION_REASSIGNMENTS_REQUEST.id => requested_reassignments(request, names),
-        id if id == ALTER_CONFIGS_REQUEST.id => requested_configs(request, &ALTER_CONFIGS, names),
-        id if id == INCREMENTAL_ALTER_CONFIGS_REQUEST.id => requested_configs(request, &INCREMENTAL, names),
+    match Body::new(request) {
+        Body::CreateTopicsRequest(request) => requested_topics(request, names),
+        Body::CreatePartitionsRequest(request) => requested_partition_counts(request, names),
+        Body::CreateAclsRequest(request) => requested_acls(request, names),
+        Body::AlterPartitionReassignmentsRequest(request) => requested_reassignments(request, names),
+        Body::AlterConfigsRequest(request) => requested_configs(request.into(), names),
+        Body::IncrementalAlterConfigsRequest(request) => requested_configs(request.into(), names),
         _ => Vec::new(),
     }
 }
 
-fn requested_topics(request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    const TOPICS: u16 = CREATE_TOPICS_REQUEST.ord("Topics");
-    const NAME: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.Name");
-    const PARTITIONS: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.NumPartitions");
-
-    let changes = request.structs(TOPICS).filter_map(|topic| {
-        let subject = ChangeSubject::Topic(read_topic(&topic, &[NAME], names)?);
-        let partitions = topic.int(PARTITIONS).filter(|count| *count > 0);
-        Some(subject.becomes(ChangeValue::Created(partitions)))
+fn requested_topics(request: CreateTopicsRequest, names: &NameTable) -> Vec<ClusterChange> {
+    let changes = request.topics().filter_map(|topic| {
+        let subject = ChangeSubject::Topic(read_topic(topic.name_field(), names)?);
+        let partitions = topic.num_partitions().filter(|count| *count > 0);
+        Some(subject.becomes(ChangeValue::Created(partitions.map(i64::from))))
     });
     changes.take(MAX_REQUESTED).collect()
 }
 
-fn requested_partition_counts(request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    const TOPICS: u16 = CREATE_PARTITIONS_REQUEST.ord("Topics");
-    const NAME: u16 = CREATE_PARTITIONS_REQUEST.ord("Topics.Topic.Name");
-    const COUNT: u16 = CREATE_PARTITIONS_REQUEST.ord("Topics.Topic.Count");
-
-    let changes = request.structs(TOPICS).filter_map(|topic| {
-        let subject = ChangeSubject::PartitionCount(read_topic(&topic, &[NAME], names)?);
-        Some(subject.becomes(ChangeValue::Number(topic.int(COUNT)?)))
+fn requested_partition_counts(request: CreatePartitionsRequest, names: &NameTable) -> Vec<ClusterChange> {
+    let changes = request.topics().filter_map(|topic| {
+        let subject = ChangeSubject::PartitionCount(read_topic(topic.name_field(), names)?);
+        Some(subject.becomes(ChangeValue::Number(topic.count()?.into())))
     });
     changes.take(MAX_REQUESTED).collect()
 }
 
-fn requested_acls(request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    const CREATIONS: u16 = CREATE_ACLS_REQUEST.ord("Creations");
-
+fn requested_acls(request: CreateAclsRequest, names: &NameTable) -> Vec<ClusterChange> {
     // The results are matched by position, so no ACL may be skipped.
-    let acls = request
-        .structs(CREATIONS)
-        .map_while(|acl| read_acl(&acl, AclFields::OF_CREATION, names));
+    let acls = request.creations().map_while(|acl| read_acl(acl.into(), names));
     let changes = acls.map(|acl| acl.becomes(ChangeValue::Created(None)));
     changes.take(MAX_REQUESTED).collect()
 }
 
-fn requested_reassignments(request: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    const TOPICS: TopicArrayFields = topic_array_fields!(ALTER_PARTITION_REASSIGNMENTS_REQUEST, "Topics", "Topic");
-    const REPLICAS: u16 = ALTER_PARTITION_REASSIGNMENTS_REQUEST.ord("Topics.Topic.Partitions.Partition.Replicas");
-
-    let changes = partitions(request, TOPICS, names).map(|(target, partition)| {
-        let replicas = read_broker_ids(&partition, REPLICAS);
+fn requested_reassignments(request: AlterPartitionReassignmentsRequest, names: &NameTable) -> Vec<ClusterChange> {
+    let changes = named_partitions(request.topics(), names).map(|(target, partition)| {
+        let replicas = read_broker_ids(partition.replicas());
         ChangeSubject::Reassignment(target).becomes(replicas.map_or(ChangeValue::Deleted, ChangeValue::Brokers))
     });
     changes.take(MAX_REQUESTED).collect()
 }
 
-fn requested_configs(request: &StructView, fields: &AlterConfigsFields, names: &NameTable) -> Vec<ClusterChange> {
-    let changes = request.structs(fields.resources).flat_map(|resource| {
-        let configs = resource.structs(fields.configs);
-        configs.filter_map(move |config| read_config(&resource, &config, fields.config, names))
+fn requested_configs(request: ConfigChangeRequest, names: &NameTable) -> Vec<ClusterChange> {
+    let changes = request.resources().flat_map(|resource| {
+        resource.configs().filter_map(move |config| {
+            let subject = config_subject(
+                resource.resource_type()?,
+                resource.resource_name(),
+                config.name(),
+                names,
+            )?;
+            Some(subject.becomes(config_change(config.config_operation(), config.value_field()?, names)))
+        })
     });
     changes.take(MAX_REQUESTED).collect()
 }
 
 /// The changes that the response to one of the [`REQUESTS`] confirms. `requested` are those of its request.
-pub(crate) fn confirmed(
-    message: &MessageSpec,
-    response: &StructView,
-    requested: &[ClusterChange],
-    names: &NameTable,
-) -> Vec<ClusterChange> {
-    match message.id {
-        id if id == CREATE_TOPICS_RESPONSE.id => changes_of(created_topics(response, names), requested),
-        id if id == CREATE_PARTITIONS_RESPONSE.id => changes_of(expanded_topics(response, names), requested),
-        id if id == ALTER_PARTITION_REASSIGNMENTS_RESPONSE.id => {
+pub(crate) fn confirmed(response: StructView, requested: &[ClusterChange], names: &NameTable) -> Vec<ClusterChange> {
+    match Body::new(response) {
+        Body::CreateTopicsResponse(response) => changes_of(created_topics(response, names), requested),
+        Body::CreatePartitionsResponse(response) => changes_of(expanded_topics(response, names), requested),
+        Body::AlterPartitionReassignmentsResponse(response) => {
             changes_of(reassigned_partitions(response, names), requested)
         }
-        id if id == ALTER_CONFIGS_RESPONSE.id => altered_configs(response, &ALTER_CONFIGS, requested, names),
-        id if id == INCREMENTAL_ALTER_CONFIGS_RESPONSE.id => altered_configs(response, &INCREMENTAL, requested, names),
-        id if id == CREATE_ACLS_RESPONSE.id => created_acls(response, requested),
-        id if id == DELETE_TOPICS_RESPONSE.id => deleted_topics(response, names),
-        id if id == DELETE_GROUPS_RESPONSE.id => deleted_groups(response, names),
-        id if id == DELETE_ACLS_RESPONSE.id => deleted_acls(response, names),
-        id if id == DELETE_RECORDS_RESPONSE.id => deleted_records(response, names),
+        Body::AlterConfigsResponse(response) => altered_configs(response.into(), requested, names),
+        Body::IncrementalAlterConfigsResponse(response) => altered_configs(response.into(), requested, names),
+        Body::CreateAclsResponse(response) => created_acls(response, requested),
+        Body::DeleteTopicsResponse(response) => deleted_topics(response, names),
+        Body::DeleteGroupsResponse(response) => deleted_groups(response, names),
+        Body::DeleteAclsResponse(response) => deleted_acls(response, names),
+        Body::DeleteRecordsResponse(response) => deleted_records(response, names),
         _ => Vec::new(),
     }
 }
@@ -374,42 +283,43 @@ fn changes_of(targets: HashSet<TopicPartition>, requested: &[ClusterChange]) -> 
     requested.iter().filter(is_accepted).cloned().collect()
 }
 
-fn created_topics(response: &StructView, names: &NameTable) -> HashSet<TopicPartition> {
-    const RESULTS: u16 = CREATE_TOPICS_RESPONSE.ord("Topics");
-    const NAME: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name");
-    const ID: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.TopicId");
-    const ERROR: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.ErrorCode");
+fn created_topics(response: CreateTopicsResponse, names: &NameTable) -> HashSet<TopicPartition> {
+    response
+        .topics()
+        .filter(|result| result.error_code() == Some(0))
+        .filter_map(|result| {
+            read_topic(result.name_field(), names).or_else(|| read_topic(result.topic_id_field(), names))
+        })
+        .map(TopicPartition::topic)
+        .collect()
+}
 
-    let topics = successes(response, RESULTS, ERROR).filter_map(|result| read_topic(&result, &[NAME, ID], names));
+fn expanded_topics(response: CreatePartitionsResponse, names: &NameTable) -> HashSet<TopicPartition> {
+    let accepted = response.results().filter(|result| result.error_code() == Some(0));
+    let topics = accepted.filter_map(|result| read_topic(result.name_field(), names));
     topics.map(TopicPartition::topic).collect()
 }
 
-fn expanded_topics(response: &StructView, names: &NameTable) -> HashSet<TopicPartition> {
-    const RESULTS: u16 = CREATE_PARTITIONS_RESPONSE.ord("Results");
-    const NAME: u16 = CREATE_PARTITIONS_RESPONSE.ord("Results.Result.Name");
-    const ERROR: u16 = CREATE_PARTITIONS_RESPONSE.ord("Results.Result.ErrorCode");
-
-    let topics = successes(response, RESULTS, ERROR).filter_map(|result| read_topic(&result, &[NAME], names));
-    topics.map(TopicPartition::topic).collect()
-}
-
-fn reassigned_partitions(response: &StructView, names: &NameTable) -> HashSet<TopicPartition> {
-    const TOPICS: TopicArrayFields =
-        topic_array_fields!(ALTER_PARTITION_REASSIGNMENTS_RESPONSE, "Responses", "Response");
-    const ERROR: u16 = ALTER_PARTITION_REASSIGNMENTS_RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
-
-    let accepted = partitions(response, TOPICS, names).filter(|(_, result)| result.int(ERROR) == Some(0));
+fn reassigned_partitions(response: AlterPartitionReassignmentsResponse, names: &NameTable) -> HashSet<TopicPartition> {
+    let accepted = named_partitions(response.responses(), names).filter(|(_, result)| result.error_code() == Some(0));
     accepted.map(|(target, _)| target).collect()
 }
 
 fn altered_configs(
-    response: &StructView,
-    fields: &AlterConfigsFields,
+    response: ConfigChangeResponse,
     requested: &[ClusterChange],
     names: &NameTable,
 ) -> Vec<ClusterChange> {
-    let resources: HashSet<_> = successes(response, fields.results, fields.result_error)
-        .filter_map(|result| read_resource(&result, fields.result_resource, names))
+    let resources: HashSet<_> = response
+        .responses()
+        .filter(|result| result.error_code() == Some(0))
+        .filter_map(|result| {
+            let resource_type = result.resource_type()?;
+            Some((
+                resource_type,
+                intern_resource(resource_type, result.resource_name(), names),
+            ))
+        })
         .collect();
     let is_accepted = |change: &&ClusterChange| match change.subject {
         ChangeSubject::Config(key) => resources.contains(&(key.resource_type, key.resource)),
@@ -418,62 +328,50 @@ fn altered_configs(
     requested.iter().filter(is_accepted).cloned().collect()
 }
 
-fn created_acls(response: &StructView, requested: &[ClusterChange]) -> Vec<ClusterChange> {
-    const RESULTS: u16 = CREATE_ACLS_RESPONSE.ord("Results");
-    const ERROR: u16 = CREATE_ACLS_RESPONSE.ord("Results.Result.ErrorCode");
-
+fn created_acls(response: CreateAclsResponse, requested: &[ClusterChange]) -> Vec<ClusterChange> {
     // These results name no ACL, but are in the order of the request.
-    let results = requested.iter().zip(response.structs(RESULTS));
-    let accepted = results.filter(|(_, result)| result.int(ERROR) == Some(0));
+    let results = requested.iter().zip(response.results());
+    let accepted = results.filter(|(_, result)| result.error_code() == Some(0));
     accepted.map(|(change, _)| change.clone()).collect()
 }
 
-fn deleted_topics(response: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    const RESULTS: u16 = DELETE_TOPICS_RESPONSE.ord("Responses");
-    const NAME: u16 = DELETE_TOPICS_RESPONSE.ord("Responses.Response.Name");
-    const ID: u16 = DELETE_TOPICS_RESPONSE.ord("Responses.Response.TopicId");
-    const ERROR: u16 = DELETE_TOPICS_RESPONSE.ord("Responses.Response.ErrorCode");
-
-    successes(response, RESULTS, ERROR)
-        .filter_map(|result| read_topic(&result, &[NAME, ID], names))
+fn deleted_topics(response: DeleteTopicsResponse, names: &NameTable) -> Vec<ClusterChange> {
+    response
+        .responses()
+        .filter(|result| result.error_code() == Some(0))
+        .filter_map(|result| {
+            read_topic(result.name_field(), names).or_else(|| read_topic(result.topic_id_field(), names))
+        })
         .map(|topic| ChangeSubject::Topic(topic).becomes(ChangeValue::Deleted))
         .collect()
 }
 
-fn deleted_groups(response: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    const RESULTS: u16 = DELETE_GROUPS_RESPONSE.ord("Results");
-    const GROUP: u16 = DELETE_GROUPS_RESPONSE.ord("Results.Result.GroupId");
-    const ERROR: u16 = DELETE_GROUPS_RESPONSE.ord("Results.Result.ErrorCode");
-
-    successes(response, RESULTS, ERROR)
-        .filter_map(|result| Some(names.intern(NameKind::Group, result.text(GROUP)?)))
+fn deleted_groups(response: DeleteGroupsResponse, names: &NameTable) -> Vec<ClusterChange> {
+    response
+        .results()
+        .filter(|result| result.error_code() == Some(0))
+        .filter_map(|result| Some(names.intern(NameKind::Group, result.group_id()?)))
         .map(|group| ChangeSubject::Group(group).becomes(ChangeValue::Deleted))
         .collect()
 }
 
-fn deleted_acls(response: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    const FILTERS: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults");
-    const FILTER_ERROR: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults.FilterResult.ErrorCode");
-    const ACLS: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults.FilterResult.MatchingAcls");
-    const ACL_ERROR: u16 = DELETE_ACLS_RESPONSE.ord("FilterResults.FilterResult.MatchingAcls.MatchingAcl.ErrorCode");
-
-    successes(response, FILTERS, FILTER_ERROR)
-        .flat_map(|filter| successes(&filter, ACLS, ACL_ERROR))
-        .filter_map(|acl| read_acl(&acl, AclFields::OF_DELETION, names))
+fn deleted_acls(response: DeleteAclsResponse, names: &NameTable) -> Vec<ClusterChange> {
+    response
+        .filter_results()
+        .filter(|result| result.error_code() == Some(0))
+        .flat_map(|result| result.matching_acls())
+        .filter(|acl| acl.error_code() == Some(0))
+        .filter_map(|acl| read_acl(acl.into(), names))
         .map(|acl| acl.becomes(ChangeValue::Deleted))
         .collect()
 }
 
-fn deleted_records(response: &StructView, names: &NameTable) -> Vec<ClusterChange> {
-    const TOPICS: TopicArrayFields = topic_array_fields!(DELETE_RECORDS_RESPONSE, "Topics", "Topic");
-    const LOW_WATERMARK: u16 = DELETE_RECORDS_RESPONSE.ord("Topics.Topic.Partitions.Partition.LowWatermark");
-    const ERROR: u16 = DELETE_RECORDS_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
-
-    let changes = partitions(response, TOPICS, names).filter_map(|(target, result)| {
-        if result.int(ERROR) != Some(0) || is_repartition_topic(&names.bytes(target.topic)) {
+fn deleted_records(response: DeleteRecordsResponse, names: &NameTable) -> Vec<ClusterChange> {
+    let changes = named_partitions(response.topics(), names).filter_map(|(target, result)| {
+        if result.error_code() != Some(0) || is_repartition_topic(&names.bytes(target.topic)) {
             return None;
         }
-        Some(ChangeSubject::LogStart(target).becomes(ChangeValue::Number(result.int(LOW_WATERMARK)?)))
+        Some(ChangeSubject::LogStart(target).becomes(ChangeValue::Number(result.low_watermark()?)))
     });
     changes.collect()
 }
@@ -484,48 +382,41 @@ fn is_repartition_topic(name: &[u8]) -> bool {
 }
 
 /// Adds the change in one of the [`RECORDS`] to those of the records before it.
-pub(crate) fn add_logged(
-    message: &MessageSpec,
-    record: &StructView,
-    names: &NameTable,
-    changes: &mut Vec<ClusterChange>,
-) {
-    const NEW_TOPIC: [u16; 2] = [TOPIC_RECORD.ord("Name"), TOPIC_RECORD.ord("TopicId")];
-    const REMOVED_TOPIC: u16 = REMOVE_TOPIC_RECORD.ord("TopicId");
-    const REMOVED_ACL: u16 = REMOVE_ACCESS_CONTROL_ENTRY_RECORD.ord("Id");
-    const CONFIG: ConfigFields = ConfigFields {
-        resource: resource_fields!(CONFIG_RECORD, ""),
-        name: CONFIG_RECORD.ord("Name"),
-        value: CONFIG_RECORD.ord("Value"),
-        operation: None,
+pub(crate) fn add_logged(record: StructView, names: &NameTable, changes: &mut Vec<ClusterChange>) {
+    let change = match Body::new(record) {
+        Body::PartitionRecord(record) => add_partition(record, names, changes),
+        record => logged_change(record, names),
     };
-
-    let change =
-        match message.id {
-            id if id == TOPIC_RECORD.id => read_topic(record, &NEW_TOPIC, names)
-                .map(|it| ChangeSubject::Topic(it).becomes(ChangeValue::Created(None))),
-            id if id == REMOVE_TOPIC_RECORD.id => read_topic(record, &[REMOVED_TOPIC], names)
-                .map(|it| ChangeSubject::Topic(it).becomes(ChangeValue::Deleted)),
-            id if id == PARTITION_RECORD.id => add_partition(record, names, changes),
-            id if id == CONFIG_RECORD.id => read_config(record, record, CONFIG, names),
-            id if id == ACCESS_CONTROL_ENTRY_RECORD.id => {
-                read_acl(record, AclFields::OF_ENTRY_RECORD, names).map(|acl| acl.becomes(ChangeValue::Created(None)))
-            }
-            id if id == REMOVE_ACCESS_CONTROL_ENTRY_RECORD.id => record
-                .uuid(REMOVED_ACL)
-                .map(|acl| ChangeSubject::AclId(acl).becomes(ChangeValue::Deleted)),
-            _ => None,
-        };
     changes.extend(change);
 }
 
-/// Counts a new partition for the change that has created or expanded its topic. Returns a new change if there is none.
-fn add_partition(record: &StructView, names: &NameTable, changes: &mut [ClusterChange]) -> Option<ClusterChange> {
-    const TOPIC_ID: u16 = PARTITION_RECORD.ord("TopicId");
-    const PARTITION: u16 = PARTITION_RECORD.ord("PartitionId");
+fn logged_change(record: Body, names: &NameTable) -> Option<ClusterChange> {
+    let change = match record {
+        Body::TopicRecord(record) => {
+            let topic =
+                read_topic(record.name_field(), names).or_else(|| read_topic(record.topic_id_field(), names))?;
+            ChangeSubject::Topic(topic).becomes(ChangeValue::Created(None))
+        }
+        Body::RemoveTopicRecord(record) => {
+            ChangeSubject::Topic(names.topic_name_or_id(record.topic_id()?)).becomes(ChangeValue::Deleted)
+        }
+        Body::ConfigRecord(record) => {
+            let subject = config_subject(record.resource_type()?, record.resource_name(), record.name(), names)?;
+            subject.becomes(config_change(None, record.value_field()?, names))
+        }
+        Body::AccessControlEntryRecord(record) => read_acl(record.into(), names)?.becomes(ChangeValue::Created(None)),
+        Body::RemoveAccessControlEntryRecord(record) => {
+            ChangeSubject::AclId(record.id()?).becomes(ChangeValue::Deleted)
+        }
+        _ => return None,
+    };
+    Some(change)
+}
 
-    let topic = read_topic(record, &[TOPIC_ID], names)?;
-    let count = record.int(PARTITION)?.saturating_add(1);
+/// Counts a new partition for the change that has created or expanded its topic. Returns a new change if there is none.
+fn add_partition(record: PartitionRecord, names: &NameTable, changes: &mut [ClusterChange]) -> Option<ClusterChange> {
+    let topic = names.topic_name_or_id(record.topic_id()?);
+    let count = i64::from(record.partition_id()?) + 1;
     // The configs of a new topic lie between it and its partitions.
     let mut recent = changes.iter_mut().rev().take(MAX_REQUESTED);
     match recent.find(|change| !matches!(change.subject, ChangeSubject::Config(_))) {
@@ -540,36 +431,9 @@ fn add_partition(record: &StructView, names: &NameTable, changes: &mut [ClusterC
     None
 }
 
-/// The elements of the array `results` in which the field `error` is 0.
-fn successes<'a>(view: &StructView<'a>, results: u16, error: u16) -> impl Iterator<Item = StructView<'a>> + use<'a> {
-    view.structs(results).filter(move |result| result.int(error) == Some(0))
-}
-
-/// The partitions of all topics in an array, each with its fields.
-fn partitions<'a>(
-    view: &StructView<'a>,
-    fields: TopicArrayFields,
-    names: &NameTable,
-) -> impl Iterator<Item = (TopicPartition, StructView<'a>)> {
-    view.structs(fields.topics).flat_map(move |topic| {
-        let name = read_topic(&topic, &[fields.topic_name], names);
-        topic.structs(fields.partitions).filter_map(move |partition| {
-            let target = TopicPartition {
-                topic: name?,
-                partition: Some(partition.int(fields.partition_index)?.try_into().ok()?),
-            };
-            Some((target, partition))
-        })
-    })
-}
-
-/// Reads a topic from the first of these fields that has a name or a topic id.
-fn read_topic(view: &StructView, ords: &[u16], names: &NameTable) -> Option<Name> {
-    ords.iter().find_map(|ord| resolve_topic(&view.find(*ord)?, names))
-}
-
-fn read_code(view: &StructView, ord: u16) -> Option<i8> {
-    view.int(ord)?.try_into().ok()
+/// Reads a topic from a field with its name or its id.
+fn read_topic(field: Option<FoundValue>, names: &NameTable) -> Option<Name> {
+    resolve_topic(&field?, names)
 }
 
 /// The kind of the name of a resource, by the name of its type.
@@ -582,39 +446,36 @@ fn kind_of_resource(type_name: Option<&str>) -> NameKind {
     }
 }
 
-/// Reads the type and the name of a config resource. The default of all brokers has no name.
-fn read_resource(view: &StructView, fields: ResourceFields, names: &NameTable) -> Option<(i8, Option<Name>)> {
-    let resource_type = read_code(view, fields.resource_type)?;
+/// Interns the name of a config resource. The default of all brokers has no name.
+fn intern_resource(resource_type: i8, name: Option<&[u8]>, names: &NameTable) -> Option<Name> {
     let kind = kind_of_resource(ValueNames::Enumeration(CONFIG_RESOURCES).name_of(resource_type.into()));
-    let name = view.text(fields.name).filter(|name| !name.is_empty());
-    Some((resource_type, name.map(|name| names.intern(kind, name))))
+    let name = name.filter(|name| !name.is_empty())?;
+    Some(names.intern(kind, name))
 }
 
-fn read_config(
-    resource: &StructView,
-    config: &StructView,
-    fields: ConfigFields,
+fn config_subject(
+    resource_type: i8,
+    resource: Option<&[u8]>,
+    name: Option<&[u8]>,
     names: &NameTable,
-) -> Option<ClusterChange> {
-    let (resource_type, resource) = read_resource(resource, fields.resource, names)?;
-    let name = names.intern(NameKind::Keyword, config.text(fields.name)?);
-    let operation = fields.operation.and_then(|ord| config.int(ord));
-    let operation = operation.and_then(|code| ValueNames::Enumeration(CONFIG_OPERATIONS).name_of(code));
+) -> Option<ChangeSubject> {
+    Some(ChangeSubject::Config(ConfigKey {
+        resource_type,
+        resource: intern_resource(resource_type, resource, names),
+        name: names.intern(NameKind::Keyword, name?),
+    }))
+}
 
-    let found = config.find(fields.value)?;
-    let value = match (operation, found.value, found.text()) {
+/// The new state of a config. Only IncrementalAlterConfigs has an `operation`.
+fn config_change(operation: Option<i8>, found: FoundValue, names: &NameTable) -> ChangeValue {
+    let operation = operation.and_then(|code| ValueNames::Enumeration(CONFIG_OPERATIONS).name_of(code.into()));
+    match (operation, found.value, found.text()) {
         (Some("DELETE"), ..) | (_, FieldValue::Null, _) => ChangeValue::Deleted,
         (Some("APPEND" | "SUBTRACT"), ..) => ChangeValue::Edited,
         // The decoder has hidden the value.
         (_, _, None) => ChangeValue::Secret,
         (_, _, Some(text)) => config_value(text, names),
-    };
-    let key = ConfigKey {
-        resource_type,
-        resource,
-        name,
-    };
-    Some(ChangeSubject::Config(key).becomes(value))
+    }
 }
 
 fn config_value(text: &[u8], names: &NameTable) -> ChangeValue {
@@ -627,26 +488,26 @@ fn config_value(text: &[u8], names: &NameTable) -> ChangeValue {
     }
 }
 
-fn read_acl(view: &StructView, fields: AclFields, names: &NameTable) -> Option<ChangeSubject> {
+fn read_acl(acl: AclEntry, names: &NameTable) -> Option<ChangeSubject> {
     const ANY: &[u8] = b"*";
 
-    let resource_type = read_code(view, fields.resource_type)?;
-    let pattern = view.int(fields.pattern_type);
+    let resource_type = acl.resource_type()?;
+    let pattern = acl.pattern_type().map(i64::from);
     let is_prefixed = pattern.and_then(|code| ValueNames::Enumeration(PATTERN_TYPES).name_of(code)) == Some("PREFIXED");
-    let resource = view.text(fields.resource_name)?;
+    let resource = acl.resource_name()?;
     let kind = if is_prefixed || resource == ANY {
         NameKind::Keyword
     } else {
         kind_of_resource(ValueNames::Enumeration(RESOURCE_TYPES).name_of(resource_type.into()))
     };
-    let host = view.text(fields.host).filter(|host| *host != ANY);
+    let host = acl.host().filter(|host| *host != ANY);
     Some(ChangeSubject::Acl(Acl {
         resource_type,
         resource: names.intern(kind, resource),
         is_prefixed,
-        principal: names.intern(NameKind::User, view.text(fields.principal)?),
+        principal: names.intern(NameKind::User, acl.principal()?),
         host: host.map(|host| names.intern(NameKind::Host, host)),
-        operation: read_code(view, fields.operation)?,
-        permission: read_code(view, fields.permission)?,
+        operation: acl.operation()?,
+        permission: acl.permission_type()?,
     }))
 }

@@ -1,10 +1,9 @@
 //! Identifies the client that sends a request.
 
 use kraft_protocol::bytes::StructView;
-use kraft_protocol::schema::header;
-use kraft_protocol::schema::messages::{DEFAULT_PRINCIPAL_DATA as PRINCIPAL, REQUEST_HEADER};
 use kraft_protocol::util::text::is_plausible_name;
 use kraft_protocol::util::{Name, NameKind, NameTable};
+use kraft_protocol::views::{DefaultPrincipalData, RequestHeader, View};
 
 /// Identifies a client by its host and its client id. Many programs share a default id, so the id alone is not enough.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -63,12 +62,12 @@ pub struct ForwardedClient {
 impl ForwardedClient {
     /// Reads an Envelope request.
     pub fn read(envelope: &StructView, names: &NameTable) -> ForwardedClient {
-        const PRINCIPAL_NAME: u16 = PRINCIPAL.ord("Name");
-        let nested_text = |message, ord| StructView::nested(envelope.events(), envelope.pdu(), message)?.text(ord);
-
-        let client_id = nested_text(REQUEST_HEADER.id, header::CLIENT_ID.ord);
-        let user =
-            nested_text(PRINCIPAL.id, PRINCIPAL_NAME).filter(|user| is_plausible_name(user) && *user != b"ANONYMOUS");
+        let header = envelope.find_nested::<RequestHeader>();
+        let client_id = header.and_then(|header| header.client_id());
+        let principal = envelope.find_nested::<DefaultPrincipalData>();
+        let user = principal
+            .and_then(|principal| principal.name())
+            .filter(|user| is_plausible_name(user) && *user != b"ANONYMOUS");
         ForwardedClient {
             client_id: client_id.and_then(|id| intern_client_id(id, names)),
             user: user.map(|user| names.intern(NameKind::User, user)),

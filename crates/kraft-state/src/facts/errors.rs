@@ -9,6 +9,7 @@ use kraft_protocol::schema::subject::subject_of;
 use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{self, FieldSubject, MessageSpec};
 use kraft_protocol::util::{Name, NameKind, NameTable, truncate_name};
+use kraft_protocol::views::AnyMessage;
 use smallvec::SmallVec;
 
 /// An error code that fails nothing: the topic was created, but its creator is not authorized to see its configs.
@@ -109,7 +110,7 @@ impl<'a> ResponseErrors<'a> {
         collect_errors(message, view.events(), view.pdu(), names, &mut errors);
         ResponseErrors {
             errors,
-            throttle: read_throttle(message, view),
+            throttle: read_throttle(AnyMessage::from(*view)),
         }
     }
 
@@ -171,8 +172,8 @@ impl<'a> ResponseErrors<'a> {
     }
 }
 
-fn read_throttle(message: &'static MessageSpec, view: &StructView) -> Option<(i64, ByteRange)> {
-    let found = view.find(schema::throttle_time_ord(message)?)?;
+fn read_throttle(response: AnyMessage) -> Option<(i64, ByteRange)> {
+    let found = response.throttle_time_ms_field()?;
     let millis = found.int().filter(|millis| *millis != 0)?;
     Some((millis, found.range()))
 }

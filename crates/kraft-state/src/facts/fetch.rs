@@ -4,35 +4,35 @@ use std::ops::Range;
 
 use kraft_protocol::bytes::{ByteRange, StructView};
 use kraft_protocol::decode::records::{self, count_records};
-use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE};
 use kraft_protocol::util::{NameTable, TimeDelta};
+use kraft_protocol::views::{Body, FetchRequest, View, fetch_response, share_fetch_response};
 
 use super::errors::TopicPartition;
-use super::partitions::{ABORTED, PartitionEntry, PartitionKey, partition_key};
+use super::partitions::{PartitionEntry, PartitionKey, partition_key};
 use crate::facts::redirects::REDIRECTS;
 
 /// The fields that only a Fetch or ShareFetch response has.
 impl<'a> PartitionEntry<'a> {
+    /// The fields of the partition, or `None` unless it is in a Fetch response.
+    pub(super) fn in_fetch_response(&self) -> Option<fetch_response::Partition<'a>> {
+        self.view.cast()
+    }
+
     /// The offset from which the log of a follower differs from the leader's, according to a response. Returns `None` if
     /// it does not.
     pub fn diverging_offset(&self) -> Option<i64> {
-        const DIVERGING: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch");
-        const END: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch.EndOffset");
-        self.view
-            .nested_struct(DIVERGING)?
-            .int(END)
-            .filter(|offset| *offset >= 0)
+        let diverging = self.in_fetch_response()?.diverging_epoch()?;
+        diverging.end_offset().filter(|offset| *offset >= 0)
     }
 
     /// Whether a Fetch response sends the consumer to another broker: with an error, or by naming a preferred read
     /// replica (KIP-392).
     pub(crate) fn is_redirected(&self) -> bool {
-        const PREFERRED: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.PreferredReadReplica");
-
         if self.has_error() {
             return REDIRECTS.contains(&self.error.into());
         }
-        self.size == 0 && self.view.int(PREFERRED).is_some_and(|replica| replica >= 0)
+        let preferred_replica = || self.in_fetch_response()?.preferred_read_replica();
+        self.size == 0 && preferred_replica().is_some_and(|replica| replica >= 0)
     }
 
     /// Interprets a partition in a response to a consumer that has fetched from `fetch_offset`.
@@ -44,16 +44,13 @@ impl<'a> PartitionEntry<'a> {
         is_read_committed: bool,
         names: &NameTable,
     ) -> Option<FetchedPartition<'a>> {
-        const LAST_STABLE: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LastStableOffset");
-        const LOG_START: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LogStartOffset");
-
         if self.has_error() || self.is_redirected() {
             return None;
         }
+        let partition = self.in_fetch_response()?;
         let high_watermark = self.offset;
-        let open_transaction_offset = self
-            .view
-            .int(LAST_STABLE)
+        let open_transaction_offset = partition
+            .last_stable_offset()
             .filter(|offset| (0..high_watermark).contains(offset));
         let end_offset = match open_transaction_offset {
             Some(last_stable_offset) if is_read_committed => last_stable_offset,
@@ -61,7 +58,7 @@ impl<'a> PartitionEntry<'a> {
         };
 
         let batches = self.batches();
-        let skips_aborted = is_read_committed && self.view.structs(ABORTED).next().is_some();
+        let skips_aborted = is_read_committed && partition.aborted_transactions().next().is_some();
         let mut next_offset = fetch_offset;
         let mut data_end = None;
         for batch in records::batch_headers(batches).filter(|batch| batch.next_offset > fetch_offset) {
@@ -78,7 +75,7 @@ impl<'a> PartitionEntry<'a> {
             fetch_offset,
             next_offset,
             data_end,
-            log_start_offset: self.view.int(LOG_START).filter(|offset| *offset >= 0),
+            log_start_offset: partition.log_start_offset().filter(|offset| *offset >= 0),
             high_watermark,
             end_offset,
             open_transaction_offset,
@@ -89,16 +86,15 @@ impl<'a> PartitionEntry<'a> {
 
     /// The ranges of records that a ShareFetch response has acquired.
     pub(crate) fn acquired_records(&self) -> impl Iterator<Item = AcquiredRecords> {
-        const RANGES: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.AcquiredRecords");
-        self.view
-            .structs(RANGES)
-            .filter_map(|range| AcquiredRecords::read(&range))
+        let partition = self.view.cast::<share_fetch_response::Partition>();
+        let ranges = partition.into_iter().flat_map(|partition| partition.acquired_records());
+        ranges.filter_map(AcquiredRecords::read)
     }
 
     /// The number of records in a Fetch or ShareFetch response that the consumer has asked for, including those of aborted
     /// transactions. `fetch_offset` is `None` if it is unknown.
     pub(crate) fn consumed_count(&self, fetch_offset: Option<i64>) -> u32 {
-        if self.is_in(&FETCH_RESPONSE) {
+        if self.in_fetch_response().is_some() {
             let wanted = fetch_offset.unwrap_or(i64::MIN)..i64::MAX;
             return count_records(self.batches(), self.size, &[wanted]);
         }
@@ -115,16 +111,12 @@ impl<'a> PartitionEntry<'a> {
 }
 
 /// The partitions that a request removes from its fetch session (KIP-227).
-pub fn forgotten_partitions<'a>(view: &StructView<'a>) -> impl Iterator<Item = PartitionKey> + use<'a> {
-    const TOPICS: u16 = FETCH_REQUEST.ord("ForgottenTopicsData");
-    const NAME: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.Topic");
-    const ID: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.TopicId");
-    const PARTITIONS: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.Partitions");
-    view.structs(TOPICS).flat_map(|topic| {
-        let id_or_name = topic.find(ID).or_else(|| topic.find(NAME));
+pub fn forgotten_partitions(request: FetchRequest) -> impl Iterator<Item = PartitionKey> {
+    request.forgotten_topics_data().flat_map(|topic| {
+        let id_or_name = topic.topic_id_field().or_else(|| topic.topic_field());
         topic
-            .values(PARTITIONS)
-            .filter_map(move |index| Some(partition_key(&id_or_name?, index.int()?)))
+            .partitions()
+            .filter_map(move |index| Some(partition_key(&id_or_name?, index.into())))
     })
 }
 
@@ -158,39 +150,30 @@ pub struct FetchConfig {
 
 impl FetchConfig {
     /// Reads a Fetch or ShareFetch request. Returns `None` for other messages, or if the maximum wait was not captured.
-    pub fn read(message: u16, view: &StructView) -> Option<FetchConfig> {
-        const SHARE_MAX_WAIT: u16 = SHARE_FETCH_REQUEST.ord("MaxWaitMs");
-        const MAX_WAIT: u16 = FETCH_REQUEST.ord("MaxWaitMs");
-        const ISOLATION_LEVEL: u16 = FETCH_REQUEST.ord("IsolationLevel");
-        const SESSION_ID: u16 = FETCH_REQUEST.ord("SessionId");
-        const SESSION_EPOCH: u16 = FETCH_REQUEST.ord("SessionEpoch");
-        const MIN_BYTES: u16 = FETCH_REQUEST.ord("MinBytes");
-        const MAX_BYTES: u16 = FETCH_REQUEST.ord("MaxBytes");
-        const READ_COMMITTED: i64 = 1;
+    pub fn read(message: StructView) -> Option<FetchConfig> {
+        const READ_COMMITTED: i8 = 1;
 
-        let duration = |ord| view.int(ord).map(|millis| TimeDelta::from_millis(millis.max(0)));
-        if message == SHARE_FETCH_REQUEST.id {
-            return Some(FetchConfig {
-                max_wait: duration(SHARE_MAX_WAIT)?,
+        let duration = |millis: i32| TimeDelta::from_millis(millis.max(0).into());
+        let size = |bytes: Option<i32>| u32::try_from(bytes?).ok();
+        match Body::new(message) {
+            Body::FetchRequest(request) => Some(FetchConfig {
+                max_wait: duration(request.max_wait_ms()?),
+                is_read_committed: request.isolation_level() == Some(READ_COMMITTED),
+                has_session: request.session_id().is_some_and(|id| id != 0),
+                session_epoch: request.session_epoch().unwrap_or(0),
+                replica_id: read_replica_id(request),
+                min_bytes: size(request.min_bytes()).unwrap_or(0),
+                limits: FetchLimits {
+                    per_partition: size(read_partition_max_bytes(request)).unwrap_or(0),
+                    total: size(request.max_bytes()).unwrap_or(u32::MAX),
+                },
+            }),
+            Body::ShareFetchRequest(request) => Some(FetchConfig {
+                max_wait: duration(request.max_wait_ms()?),
                 ..FetchConfig::default()
-            });
+            }),
+            _ => None,
         }
-        if message != FETCH_REQUEST.id {
-            return None;
-        }
-
-        Some(FetchConfig {
-            max_wait: duration(MAX_WAIT)?,
-            is_read_committed: view.int(ISOLATION_LEVEL) == Some(READ_COMMITTED),
-            has_session: view.int(SESSION_ID).is_some_and(|id| id != 0),
-            session_epoch: view.int(SESSION_EPOCH).unwrap_or(0) as i32,
-            replica_id: read_replica_id(view),
-            min_bytes: read_size(view, MIN_BYTES).unwrap_or(0),
-            limits: FetchLimits {
-                per_partition: read_partition_max_bytes(view).unwrap_or(0),
-                total: read_size(view, MAX_BYTES).unwrap_or(u32::MAX),
-            },
-        })
     }
 
     /// Whether the request only lists the partitions that have changed in its fetch session (KIP-227).
@@ -204,29 +187,15 @@ impl FetchConfig {
     }
 }
 
-fn read_size(view: &StructView, ord: u16) -> Option<u32> {
-    view.int(ord)?.try_into().ok()
-}
-
-fn read_partition_max_bytes(request: &StructView) -> Option<u32> {
-    const MAX_BYTES: u16 = FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.PartitionMaxBytes");
-    const TOPICS: u16 = FETCH_REQUEST.ord("Topics");
-    const PARTITIONS: u16 = FETCH_REQUEST.ord("Topics.Topic.Partitions");
-    let topic = request.structs(TOPICS).next()?;
-    let partition = topic.structs(PARTITIONS).next()?;
-    read_size(&partition, MAX_BYTES)
+fn read_partition_max_bytes(request: FetchRequest) -> Option<i32> {
+    let topic = request.topics().next()?;
+    topic.partitions().next()?.partition_max_bytes()
 }
 
 /// Reads the replica id, which newer versions have inside `ReplicaState`. A consumer sends a negative one.
-pub(crate) fn read_replica_id(request: &StructView) -> Option<i32> {
-    const REPLICA_ID: u16 = FETCH_REQUEST.ord("ReplicaId");
-    const STATE: u16 = FETCH_REQUEST.ord("ReplicaState");
-    const STATE_REPLICA_ID: u16 = FETCH_REQUEST.ord("ReplicaState.ReplicaId");
-    let id = match request.int(REPLICA_ID) {
-        Some(id) => id,
-        None => request.nested_struct(STATE)?.int(STATE_REPLICA_ID)?,
-    };
-    if id >= 0 { Some(id as i32) } else { None }
+pub(crate) fn read_replica_id(request: FetchRequest) -> Option<i32> {
+    let id = request.replica_id().or_else(|| request.replica_state()?.replica_id());
+    id.filter(|id| *id >= 0)
 }
 
 /// A partition without an error in a Fetch response to a consumer.
@@ -276,20 +245,13 @@ pub(crate) struct AcquiredRecords {
 }
 
 impl AcquiredRecords {
-    fn read(range: &StructView) -> Option<AcquiredRecords> {
-        const FIRST: u16 = SHARE_FETCH_RESPONSE
-            .ord("Responses.Response.Partitions.Partition.AcquiredRecords.AcquiredRecord.FirstOffset");
-        const LAST: u16 = SHARE_FETCH_RESPONSE
-            .ord("Responses.Response.Partitions.Partition.AcquiredRecords.AcquiredRecord.LastOffset");
-        const COUNT: u16 = SHARE_FETCH_RESPONSE
-            .ord("Responses.Response.Partitions.Partition.AcquiredRecords.AcquiredRecord.DeliveryCount");
-
-        let first_offset = range.int(FIRST)?;
-        let last_offset = range.int(LAST).filter(|last| *last >= first_offset)?;
+    fn read(range: share_fetch_response::AcquiredRecord) -> Option<AcquiredRecords> {
+        let first_offset = range.first_offset()?;
+        let last_offset = range.last_offset().filter(|last| *last >= first_offset)?;
         Some(AcquiredRecords {
             first_offset,
             count: last_offset.abs_diff(first_offset).saturating_add(1),
-            delivery_count: range.int(COUNT)?,
+            delivery_count: range.delivery_count()?.into(),
         })
     }
 }

@@ -5,15 +5,22 @@ use std::rc::Rc;
 
 use foldhash::HashSet;
 use foldhash::quality::FixedState;
-use kraft_protocol::bytes::{ByteRange, StructView};
+use kraft_protocol::bytes::{ByteRange, FoundValue, StructView};
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::values::streams_status;
 use kraft_protocol::schema::{self, MessageSpec, error_codes};
 use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
+use kraft_protocol::views::{
+    AnyMessage, Body, ConsumerGroupHeartbeatRequest, ConsumerProtocolAssignment, ConsumerProtocolSubscription,
+    GroupDescriptions, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitResponse,
+    PartitionAssignment, StreamsGroupHeartbeatResponse, SyncGroupRequest, View, consumer_group_describe_response,
+    group_descriptions,
+};
 use smallvec::SmallVec;
 
 use super::client::intern_client_id;
 use super::errors::TopicPartition;
+use super::metadata::resolve_topic;
 
 /// The ids of the requests that group members send.
 pub const REQUESTS: &[u16] = &[
@@ -55,11 +62,6 @@ pub const DUPLICATE_INSTANCE_ERRORS: [i64; 2] = [
 
 /// The maximum number of members that are read per message.
 const MAX_MEMBERS: usize = 10_000;
-
-/// The ordinal of the topics in the assignment of a consumer.
-const ASSIGNED_TOPICS: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions");
-/// The ordinal of the partitions of such a topic.
-const ASSIGNED_PARTITIONS: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Partitions");
 
 /// Whether an API key belongs to one of the [`REQUESTS`] of group members.
 pub fn is_member_api(key: i16) -> bool {
@@ -136,14 +138,14 @@ pub enum MemberAction {
 }
 
 impl MemberAction {
-    fn read(message: &MessageSpec, view: &StructView) -> MemberAction {
+    fn read(request: StructView) -> MemberAction {
         // In the protocol of KIP-848, the member epoch of a heartbeat determines the action.
-        match schema::member_epoch_ord(message).and_then(|ord| view.int(ord)) {
+        match AnyMessage::from(request).member_epoch() {
             Some(0) => MemberAction::Join,
             Some(..0) => MemberAction::Leave,
             Some(_) => MemberAction::Stay,
-            None if message.id == JOIN_GROUP_REQUEST.id => MemberAction::Join,
-            None if message.id == LEAVE_GROUP_REQUEST.id => MemberAction::Leave,
+            None if request.message() == JOIN_GROUP_REQUEST.id => MemberAction::Join,
+            None if request.message() == LEAVE_GROUP_REQUEST.id => MemberAction::Leave,
             None => MemberAction::Stay,
         }
     }
@@ -164,46 +166,33 @@ pub struct GroupRequest<'a> {
     pub timeouts: MemberTimeouts,
     /// The generation or the member epoch, if the request has one.
     pub(crate) generation: Option<i32>,
-    /// The id of the message type.
-    message: u16,
     view: StructView<'a>,
 }
 
 impl<'a> GroupRequest<'a> {
     /// Reads a request. Returns `None` if it has no group id, as with a consumer that uses no group.
-    pub fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupRequest<'a>> {
-        let text = |ord: Option<u16>| view.text(ord?).filter(|text| !text.is_empty());
-        let timeout = |ord: Option<u16>| {
-            let millis = view.int(ord?).filter(|millis| *millis >= 0)?;
-            Some(TimeDelta::from_millis(millis))
+    pub fn read(view: StructView<'a>) -> Option<GroupRequest<'a>> {
+        let request = AnyMessage::from(view);
+        let timeout = |millis: Option<i32>| {
+            let millis = millis.filter(|millis| *millis >= 0)?;
+            Some(TimeDelta::from_millis(millis.into()))
         };
         Some(GroupRequest {
-            generation: schema::generation_ord(message).and_then(|ord| view.int(ord)?.try_into().ok()),
-            group: text(schema::group_id_ord(message))?,
-            member_id: text(schema::member_id_ord(message)).unwrap_or_default(),
-            instance_id: text(schema::instance_id_ord(message)),
-            action: MemberAction::read(message, view),
+            group: request.group_id().filter(|id| !id.is_empty())?,
+            generation: request.generation_id(),
+            member_id: request.member_id().unwrap_or_default(),
+            instance_id: request.instance_id().filter(|id| !id.is_empty()),
+            action: MemberAction::read(view),
             timeouts: MemberTimeouts {
-                session: timeout(schema::session_timeout_ord(message)),
-                max_poll_interval: timeout(schema::rebalance_timeout_ord(message)),
+                session: timeout(request.session_timeout_ms()),
+                max_poll_interval: timeout(request.rebalance_timeout_ms()),
             },
-            message: message.id,
-            view: *view,
+            view,
         })
-    }
-
-    /// The fields of the request, or `None` if its type is not `message`.
-    fn view_as(&self, message: u16) -> Option<StructView<'a>> {
-        if self.message == message { Some(self.view) } else { None }
     }
 
     /// The members that leave the group with this request. An admin client may remove several at once.
     pub fn leaving_members(&self) -> SmallVec<[LeavingMember<'a>; 1]> {
-        const MEMBERS: u16 = LEAVE_GROUP_REQUEST.ord("Members");
-        const ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.MemberId");
-        const INSTANCE_ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.GroupInstanceId");
-        const REASON: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.Reason");
-
         let mut leaving = SmallVec::new();
         if self.action == MemberAction::Leave && !self.member_id.is_empty() {
             leaving.push(LeavingMember {
@@ -212,15 +201,15 @@ impl<'a> GroupRequest<'a> {
                 reason: None,
             });
         }
-        if let Some(view) = self.view_as(LEAVE_GROUP_REQUEST.id) {
-            for member in view.structs(MEMBERS).take(MAX_MEMBERS) {
-                let member_id = member.text(ID).unwrap_or_default();
+        if let Some(request) = self.view.cast::<LeaveGroupRequest>() {
+            for member in request.members().take(MAX_MEMBERS) {
+                let member_id = member.member_id().unwrap_or_default();
                 let reason = member
-                    .find(REASON)
+                    .reason_field()
                     .and_then(|reason| Some((reason.text()?, reason.range())));
                 leaving.push(LeavingMember {
                     member_id,
-                    instance_id: member.text(INSTANCE_ID),
+                    instance_id: member.group_instance_id(),
                     reason,
                 });
             }
@@ -230,27 +219,22 @@ impl<'a> GroupRequest<'a> {
 
     /// The topics that a consumer subscribes to. Returns `None` unless this is the JoinGroup request of a consumer.
     pub fn subscription(&self) -> Option<impl Iterator<Item = &'a [u8]>> {
-        const TOPICS: u16 = CONSUMER_PROTOCOL_SUBSCRIPTION.ord("Topics");
-        let view = self.view_as(JOIN_GROUP_REQUEST.id)?;
-        let subscription = StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_SUBSCRIPTION.id)?;
-        Some(subscription.values(TOPICS).filter_map(|topic| topic.text()))
+        let request: JoinGroupRequest = self.view.cast()?;
+        let subscription: ConsumerProtocolSubscription = request.find_nested()?;
+        Some(subscription.topics())
     }
 
     /// The subscription in a JoinGroup request or in a heartbeat, sorted.
     ///
     /// Returns `None` if the request has none, or if the coordinator resolves a regular expression for the member.
     pub fn subscribed_topics(&self, names: &NameTable) -> Option<Rc<[Name]>> {
-        const CONSUMER_TOPICS: u16 = CONSUMER_GROUP_HEARTBEAT_REQUEST.ord("SubscribedTopicNames");
-        const SHARE_TOPICS: u16 = SHARE_GROUP_HEARTBEAT_REQUEST.ord("SubscribedTopicNames");
-
         let intern = |topic| names.intern(NameKind::Topic, topic);
-        let listed = |ord| self.view.values(ord).filter_map(|topic| topic.text()).map(intern);
-        let mut topics: Vec<Name> = match self.message {
-            id if id == CONSUMER_GROUP_HEARTBEAT_REQUEST.id => listed(CONSUMER_TOPICS).collect(),
-            id if id == SHARE_GROUP_HEARTBEAT_REQUEST.id => listed(SHARE_TOPICS).collect(),
+        let mut topics: Vec<Name> = match Body::new(self.view) {
+            Body::ConsumerGroupHeartbeatRequest(request) => request.subscribed_topic_names().map(intern).collect(),
+            Body::ShareGroupHeartbeatRequest(request) => request.subscribed_topic_names().map(intern).collect(),
             _ => self.subscription()?.map(intern).collect(),
         };
-        if topics.is_empty() && self.message != JOIN_GROUP_REQUEST.id {
+        if topics.is_empty() && self.view.message() != JOIN_GROUP_REQUEST.id {
             return None;
         }
         topics.sort_unstable();
@@ -260,9 +244,8 @@ impl<'a> GroupRequest<'a> {
 
     /// Whether this is the JoinGroup request of a consumer that keeps partitions during the rebalance (KIP-429).
     pub(crate) fn owns_partitions(&self) -> bool {
-        const OWNED: u16 = CONSUMER_PROTOCOL_SUBSCRIPTION.ord("OwnedPartitions");
-        let subscription = StructView::nested(self.view.events(), self.view.pdu(), CONSUMER_PROTOCOL_SUBSCRIPTION.id);
-        subscription.is_some_and(|subscription| subscription.structs(OWNED).next().is_some())
+        let subscription = self.view.find_nested::<ConsumerProtocolSubscription>();
+        subscription.is_some_and(|subscription| subscription.owned_partitions().next().is_some())
     }
 
     /// Whether a static member leaves with the member epoch -2, which keeps its partitions for its return (KIP-848).
@@ -272,18 +255,14 @@ impl<'a> GroupRequest<'a> {
 
     /// The assignment of each member. Empty unless this is the SyncGroup request of the group leader.
     pub(crate) fn proposed_assignments(&self, names: &NameTable) -> Vec<MemberAssignment<'a>> {
-        const MEMBERS: u16 = SYNC_GROUP_REQUEST.ord("Assignments");
-        const ID: u16 = SYNC_GROUP_REQUEST.ord("Assignments.Assignment.MemberId");
-        const BYTES: u16 = SYNC_GROUP_REQUEST.ord("Assignments.Assignment.Assignment");
-
-        let Some(view) = self.view_as(SYNC_GROUP_REQUEST.id) else {
+        let Some(request) = self.view.cast::<SyncGroupRequest>() else {
             return Vec::new();
         };
-        let read = |member: StructView<'a>| MemberAssignment {
-            member_id: member.text(ID).unwrap_or_default(),
-            partitions: classic_assignment(&member, BYTES, names),
-        };
-        view.structs(MEMBERS).map(read).collect()
+        let assignments = request.assignments().map(|member| MemberAssignment {
+            member_id: member.member_id().unwrap_or_default(),
+            partitions: classic_assignment(member.untyped(), member.assignment(), names),
+        });
+        assignments.collect()
     }
 
     /// The partitions that the leader of a consumer group assigns to all members together.
@@ -303,21 +282,18 @@ impl<'a> GroupRequest<'a> {
 
     /// The assignor that a member asks the coordinator to use (`group.remote.assignor`), if the request names one.
     pub(crate) fn server_assignor(&self) -> Option<&'a [u8]> {
-        const ASSIGNOR: u16 = CONSUMER_GROUP_HEARTBEAT_REQUEST.ord("ServerAssignor");
-        self.view_as(CONSUMER_GROUP_HEARTBEAT_REQUEST.id)?.text(ASSIGNOR)
+        self.view.cast::<ConsumerGroupHeartbeatRequest>()?.server_assignor()
     }
 
     /// The first assignors in a JoinGroup request, such as `range, cooperative-sticky`. Empty for other requests.
     pub(crate) fn assignors(&self) -> Vec<u8> {
-        const PROTOCOLS: u16 = JOIN_GROUP_REQUEST.ord("Protocols");
-        const NAME: u16 = JOIN_GROUP_REQUEST.ord("Protocols.Protocol.Name");
         const MAX_ASSIGNORS: usize = 3;
 
-        let Some(view) = self.view_as(JOIN_GROUP_REQUEST.id) else {
+        let Some(request) = self.view.cast::<JoinGroupRequest>() else {
             return Vec::new();
         };
-        let protocols = view.structs(PROTOCOLS).take(MAX_ASSIGNORS);
-        let names: Vec<&[u8]> = protocols.filter_map(|protocol| protocol.text(NAME)).collect();
+        let protocols = request.protocols().take(MAX_ASSIGNORS);
+        let names: Vec<&[u8]> = protocols.filter_map(|protocol| protocol.name()).collect();
         names.join(&b", "[..])
     }
 }
@@ -394,79 +370,58 @@ pub struct GroupResponse<'a> {
 
 impl<'a> GroupResponse<'a> {
     /// Reads a response. `is_complete` says whether it was decoded to its end. Returns `None` if it has no error code.
-    pub fn read(message: &MessageSpec, view: &StructView<'a>, is_complete: bool) -> Option<GroupResponse<'a>> {
-        const TOPICS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics");
-        const PARTITIONS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions");
-        const PARTITION_ERROR: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
-
-        let error = match schema::error_code_ord(message) {
-            Some(ord) => view.find(ord)?,
-            None => {
-                // If the coordinator rejects a commit, every partition has the same error.
-                let topic = view.structs(TOPICS).next()?;
-                topic.structs(PARTITIONS).next()?.find(PARTITION_ERROR)?
-            }
+    pub fn read(view: StructView<'a>, is_complete: bool) -> Option<GroupResponse<'a>> {
+        let response = AnyMessage::from(view);
+        let error = match view.cast::<OffsetCommitResponse>() {
+            // If the coordinator rejects a commit, every partition has the same error.
+            Some(commit) => commit.topics().next()?.partitions().next()?.error_code_field()?,
+            None => response.error_code_field()?,
         };
-        let member_id = schema::member_id_ord(message).and_then(|ord| view.text(ord));
-        let generation = schema::generation_ord(message).and_then(|ord| view.int(ord));
+        let generation = response.generation_id().filter(|generation| *generation > 0);
 
         Some(GroupResponse {
             is_complete,
             error: (error.int()?, error.range()),
-            member_id: member_id.unwrap_or_default(),
-            generation: generation.filter(|generation| *generation > 0),
-            view: *view,
+            member_id: response.member_id().unwrap_or_default(),
+            generation: generation.map(i64::from),
+            view,
         })
     }
 
     /// The ids of all members. Empty unless this is the JoinGroup response to the group leader.
-    pub fn listed_members(&self, message: &MessageSpec) -> HashSet<MemberId> {
-        const MEMBERS: u16 = JOIN_GROUP_RESPONSE.ord("Members");
-        const ID: u16 = JOIN_GROUP_RESPONSE.ord("Members.Member.MemberId");
+    pub fn listed_members(&self) -> HashSet<MemberId> {
         // A part of the list must not pass for all of it.
-        if message.id != JOIN_GROUP_RESPONSE.id || !self.is_complete {
+        let (Some(response), true) = (self.view.cast::<JoinGroupResponse>(), self.is_complete) else {
             return HashSet::default();
-        }
-        let members = self.view.structs(MEMBERS).take(MAX_MEMBERS);
-        members.filter_map(|member| MemberId::of(member.text(ID)?)).collect()
+        };
+        let members = response.members().take(MAX_MEMBERS);
+        members.filter_map(|member| MemberId::of(member.member_id()?)).collect()
     }
 
     /// The partitions that are assigned to the member, sorted. Returns `None` if the response has no such assignment.
-    pub fn assigned_partitions(&self, message: &MessageSpec, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
-        const CLASSIC_ASSIGNMENT: u16 = SYNC_GROUP_RESPONSE.ord("Assignment");
-        match message.id {
-            id if id == SYNC_GROUP_RESPONSE.id => classic_assignment(&self.view, CLASSIC_ASSIGNMENT, names),
-            id if id == CONSUMER_GROUP_HEARTBEAT_RESPONSE.id => CONSUMER_ASSIGNMENT.read(&self.view, names),
-            id if id == SHARE_GROUP_HEARTBEAT_RESPONSE.id => SHARE_ASSIGNMENT.read(&self.view, names),
+    pub fn assigned_partitions(&self, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+        match Body::new(self.view) {
+            Body::SyncGroupResponse(response) => classic_assignment(self.view, response.assignment(), names),
+            Body::ConsumerGroupHeartbeatResponse(response) => sorted_partitions(response.assignment()?.into(), names),
+            Body::ShareGroupHeartbeatResponse(response) => sorted_partitions(response.assignment()?.into(), names),
             _ => None,
         }
     }
 
     /// The assignor that the coordinator has chosen. Returns `None` unless this is a JoinGroup response.
-    pub(crate) fn assignor(&self, message: &MessageSpec) -> Option<&'a [u8]> {
-        const NAME: u16 = JOIN_GROUP_RESPONSE.ord("ProtocolName");
-        if message.id != JOIN_GROUP_RESPONSE.id {
-            return None;
-        }
-        self.view.text(NAME).filter(|name| !name.is_empty())
+    pub(crate) fn assignor(&self) -> Option<&'a [u8]> {
+        let response: JoinGroupResponse = self.view.cast()?;
+        response.protocol_name().filter(|name| !name.is_empty())
     }
 
     /// The coordinator's message about missing source topics of a streams application, and its bytes in the PDU.
     ///
     /// Returns `None` if the response has no such status.
-    pub fn missing_topics(&self, message: &MessageSpec) -> Option<(&'a [u8], ByteRange)> {
-        const STATUS: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status");
-        const CODE: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusCode");
-        const DETAIL: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusDetail");
-        const MISSING: i64 = streams_status("MISSING_SOURCE_TOPICS");
-        if message.id != STREAMS_GROUP_HEARTBEAT_RESPONSE.id {
-            return None;
-        }
-        let status = self
-            .view
-            .structs(STATUS)
-            .find(|status| status.int(CODE) == Some(MISSING))?;
-        let detail = status.find(DETAIL)?;
+    pub fn missing_topics(&self) -> Option<(&'a [u8], ByteRange)> {
+        const MISSING: i8 = streams_status("MISSING_SOURCE_TOPICS") as i8;
+        let response: StreamsGroupHeartbeatResponse = self.view.cast()?;
+        let status = response.status().find(|status| status.status_code() == Some(MISSING))?;
+        let detail = status.status_detail_field()?;
         Some((detail.text()?, detail.range()))
     }
 }
@@ -481,127 +436,54 @@ pub(crate) struct DescribedGroup<'a> {
     pub(crate) members: Vec<MemberAssignment<'a>>,
 }
 
-/// Reads the groups without an error in a DescribeGroups response.
-pub(crate) fn classic_descriptions<'a>(view: &StructView<'a>, names: &NameTable) -> Vec<DescribedGroup<'a>> {
-    const FIELDS: DescriptionFields = DescriptionFields::of(&DESCRIBE_GROUPS_RESPONSE);
-    const BYTES: u16 = DESCRIBE_GROUPS_RESPONSE.ord("Groups.Group.Members.Member.MemberAssignment");
-    FIELDS.read(view, names, |member| classic_assignment(member, BYTES, names))
-}
-
-/// Reads the groups without an error in a ConsumerGroupDescribe response.
-pub(crate) fn consumer_descriptions<'a>(view: &StructView<'a>, names: &NameTable) -> Vec<DescribedGroup<'a>> {
-    const MESSAGE: &MessageSpec = &CONSUMER_GROUP_DESCRIBE_RESPONSE;
-    const FIELDS: DescriptionFields = DescriptionFields::of(MESSAGE);
-    const ASSIGNMENT: AssignmentFields = AssignmentFields {
-        assignment: MESSAGE.ord("Groups.Group.Members.Member.Assignment"),
-        topics: MESSAGE.ord("Groups.Group.Members.Member.Assignment.TopicPartitions"),
-        topic_id: MESSAGE.ord("Groups.Group.Members.Member.Assignment.TopicPartitions.TopicPartition.TopicId"),
-        partitions: MESSAGE.ord("Groups.Group.Members.Member.Assignment.TopicPartitions.TopicPartition.Partitions"),
+/// Reads the groups without an error in a DescribeGroups or ConsumerGroupDescribe response.
+pub(crate) fn described_groups<'a>(response: GroupDescriptions<'a>, names: &NameTable) -> Vec<DescribedGroup<'a>> {
+    let read_member = |member: group_descriptions::Member<'a>| MemberAssignment {
+        member_id: member.member_id().unwrap_or_default(),
+        partitions: described_assignment(member, names),
     };
-    FIELDS.read(view, names, |member| ASSIGNMENT.read(member, names))
+    let read_group = |group: group_descriptions::Group<'a>| {
+        Some(DescribedGroup {
+            name: names.intern(NameKind::Group, group.group_id()?),
+            state: group.group_state()?,
+            members: group.members().map(read_member).collect(),
+        })
+    };
+    let groups = response.groups().filter(|group| group.error_code() == Some(0));
+    groups.filter_map(read_group).collect()
 }
 
-/// The ordinals of the fields of a [`DescribedGroup`].
-struct DescriptionFields {
-    groups: u16,
-    error: u16,
-    group_id: u16,
-    state: u16,
-    members: u16,
-    member_id: u16,
-}
-
-impl DescriptionFields {
-    const fn of(message: &MessageSpec) -> DescriptionFields {
-        DescriptionFields {
-            groups: message.ord("Groups"),
-            error: message.ord("Groups.Group.ErrorCode"),
-            group_id: message.ord("Groups.Group.GroupId"),
-            state: message.ord("Groups.Group.GroupState"),
-            members: message.ord("Groups.Group.Members"),
-            member_id: message.ord("Groups.Group.Members.Member.MemberId"),
-        }
-    }
-
-    fn read<'a>(
-        &self,
-        response: &StructView<'a>,
-        names: &NameTable,
-        partitions_of: impl Fn(&StructView) -> Option<Rc<[TopicPartition]>>,
-    ) -> Vec<DescribedGroup<'a>> {
-        let read_member = |member: StructView<'a>| MemberAssignment {
-            member_id: member.text(self.member_id).unwrap_or_default(),
-            partitions: partitions_of(&member),
-        };
-        let read_group = |group: StructView<'a>| {
-            Some(DescribedGroup {
-                name: names.intern(NameKind::Group, group.text(self.group_id)?),
-                state: group.text(self.state)?,
-                members: group.structs(self.members).map(read_member).collect(),
-            })
-        };
-        let groups = response.structs(self.groups);
-        groups
-            .filter(|group| group.int(self.error) == Some(0))
-            .filter_map(read_group)
-            .collect()
+fn described_assignment(member: group_descriptions::Member, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+    match member.cast::<consumer_group_describe_response::Member>() {
+        Some(member) => sorted_partitions(member.assignment()?.into(), names),
+        None => classic_assignment(member.untyped(), member.member_assignment(), names),
     }
 }
 
 /// Reads the consumer assignment in the field `bytes` of `parent`. Returns `None` if the field has other contents.
-fn classic_assignment(parent: &StructView, bytes: u16, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
-    const TOPIC_NAME: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Topic");
-    if parent.find(bytes).is_some_and(|bytes| bytes.size() == 0) {
+fn classic_assignment(
+    parent: StructView,
+    bytes: Option<FoundValue>,
+    names: &NameTable,
+) -> Option<Rc<[TopicPartition]>> {
+    if bytes.is_some_and(|bytes| bytes.size() == 0) {
         return Some(Rc::default());
     }
-    let assignment = StructView::nested(parent.events(), parent.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?;
-    sorted_partitions(&assignment, ASSIGNED_TOPICS, ASSIGNED_PARTITIONS, |topic| {
-        Some(names.intern(NameKind::Topic, topic.text(TOPIC_NAME)?))
-    })
+    let assignment: ConsumerProtocolAssignment = parent.find_nested()?;
+    sorted_partitions(assignment.into(), names)
 }
 
-/// The ordinals of an assignment by topic id.
-struct AssignmentFields {
-    assignment: u16,
-    topics: u16,
-    topic_id: u16,
-    partitions: u16,
-}
-
-const CONSUMER_ASSIGNMENT: AssignmentFields = AssignmentFields::of(&CONSUMER_GROUP_HEARTBEAT_RESPONSE);
-const SHARE_ASSIGNMENT: AssignmentFields = AssignmentFields::of(&SHARE_GROUP_HEARTBEAT_RESPONSE);
-
-impl AssignmentFields {
-    const fn of(message: &MessageSpec) -> AssignmentFields {
-        AssignmentFields {
-            assignment: message.ord("Assignment"),
-            topics: message.ord("Assignment.TopicPartitions"),
-            topic_id: message.ord("Assignment.TopicPartitions.TopicPartition.TopicId"),
-            partitions: message.ord("Assignment.TopicPartitions.TopicPartition.Partitions"),
-        }
-    }
-
-    fn read(&self, response: &StructView, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
-        let assignment = response.nested_struct(self.assignment)?;
-        sorted_partitions(&assignment, self.topics, self.partitions, |topic| {
-            Some(names.topic_name_or_id(topic.uuid(self.topic_id)?))
-        })
-    }
-}
-
-/// Lists the partitions of all topics in an assignment. `topics` and `partitions` are the ordinals of the two arrays.
-fn sorted_partitions(
-    assignment: &StructView,
-    topics: u16,
-    partitions: u16,
-    name_of: impl Fn(&StructView) -> Option<Name>,
-) -> Option<Rc<[TopicPartition]>> {
+/// Lists the partitions of all topics in an assignment.
+fn sorted_partitions(assignment: PartitionAssignment, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
     let mut all = Vec::new();
-    for assigned in assignment.structs(topics) {
-        let topic = name_of(&assigned)?;
-        for index in assigned.values(partitions) {
-            let partition = index.int().map(|index| index as i32);
-            all.push(TopicPartition { topic, partition });
+    for assigned in assignment.topic_partitions() {
+        let id_or_name = assigned.topic_id_field().or(assigned.topic_field())?;
+        let topic = resolve_topic(&id_or_name, names)?;
+        for index in assigned.partitions() {
+            all.push(TopicPartition {
+                topic,
+                partition: Some(index),
+            });
         }
     }
     all.sort_unstable();

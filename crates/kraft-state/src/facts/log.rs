@@ -2,17 +2,14 @@
 
 use kraft_protocol::bytes::{ByteReader, FieldId, FieldValue, StructView, Tape, TapeEvent, node_events};
 use kraft_protocol::decode::{decode, records};
-use kraft_protocol::schema::messages::{
-    BROKER_REGISTRATION_CHANGE_RECORD, FEATURE_LEVEL_RECORD, FENCE_BROKER_RECORD, FETCH_SNAPSHOT_RESPONSE,
-    LEADER_CHANGE_MESSAGE, REGISTER_BROKER_RECORD, REMOVE_TOPIC_RECORD, TOPIC_RECORD, UNFENCE_BROKER_RECORD,
-    UNREGISTER_BROKER_RECORD, VOTERS_RECORD, ZK_MIGRATION_STATE_RECORD,
-};
+use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_RESPONSE, LEADER_CHANGE_MESSAGE, VOTERS_RECORD};
 use kraft_protocol::schema::values::{self, ValueNames};
 use kraft_protocol::schema::{self, MessageSpec};
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, Timestamp};
+use kraft_protocol::views::{Body, BrokerRegistrationChangeRecord};
 use smallvec::SmallVec;
 
-use super::registration::{Directories, ListenerFields, MAX_DIRECTORIES, first_listener};
+use super::registration::{Directories, MAX_DIRECTORIES, first_listener};
 
 /// The field with the end offset of a snapshot.
 const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
@@ -212,7 +209,7 @@ pub(crate) fn decode_record<'a>(
     value: &'a [u8],
     is_wanted: impl Fn(&MessageSpec) -> bool,
     tape: &'a mut Tape,
-) -> Option<(&'static MessageSpec, StructView<'a>)> {
+) -> Option<StructView<'a>> {
     // A record starts with its frame version, its type and its version. Each known one fits in a byte.
     let [1, key, version, ref body @ ..] = *value else {
         return None;
@@ -224,7 +221,7 @@ pub(crate) fn decode_record<'a>(
     tape.clear();
     let mut reader = ByteReader::new(body, body.len() as u32);
     decode(message, version.into(), &mut reader, tape).ok()?;
-    Some((message, StructView::new(tape.events(), body, message.id)))
+    Some(StructView::new(tape.events(), body, message.id))
 }
 
 /// Whether a node on the tape is a metadata record, or a control record about the quorum.
@@ -240,109 +237,82 @@ fn read_record(field: FieldId, events: &[TapeEvent], source: &[u8], names: &Name
 
     let events = node_events(events);
     if field != records::METADATA_RECORD {
-        return read_control_record(field.message, &StructView::new(events, source, field.message));
+        return read_body(StructView::new(events, source, field.message), names);
     }
     let message = events.iter().take(MAX_HEADER_EVENTS).find_map(|event| match event {
         TapeEvent::Open { field, .. } if field.is_root() => Some(field.message),
         _ => None,
     })?;
-    read_metadata_record(message, &StructView::nested(events, source, message)?, names)
+    read_body(StructView::nested(events, source, message)?, names)
 }
 
-fn read_metadata_record(message: u16, view: &StructView, names: &NameTable) -> Option<LogRecord> {
-    match message {
-        id if id == REGISTER_BROKER_RECORD.id => read_registration(view, names),
-        id if id == BROKER_REGISTRATION_CHANGE_RECORD.id => read_registration_change(view),
-        id if id == FENCE_BROKER_RECORD.id => {
-            let broker = read_id(view, FENCE_BROKER_RECORD.ord("Id"))?;
-            Some(LogRecord::Fenced { broker, fenced: true })
-        }
-        id if id == UNFENCE_BROKER_RECORD.id => {
-            let broker = read_id(view, UNFENCE_BROKER_RECORD.ord("Id"))?;
-            Some(LogRecord::Fenced { broker, fenced: false })
-        }
-        id if id == UNREGISTER_BROKER_RECORD.id => {
-            let broker = read_id(view, UNREGISTER_BROKER_RECORD.ord("BrokerId"))?;
-            Some(LogRecord::Unregistered { broker })
-        }
-        id if id == FEATURE_LEVEL_RECORD.id => Some(LogRecord::FeatureLevel {
-            feature: names.intern(NameKind::Keyword, view.text(FEATURE_LEVEL_RECORD.ord("Name"))?),
-            level: view.int(FEATURE_LEVEL_RECORD.ord("FeatureLevel"))?.try_into().ok()?,
-        }),
-        id if id == ZK_MIGRATION_STATE_RECORD.id => {
-            let state = view.int(ZK_MIGRATION_STATE_RECORD.ord("ZkMigrationState"))?;
-            let state_name = ValueNames::Enumeration(values::MIGRATION_STATES).name_of(state);
-            Some(LogRecord::Migration {
+fn read_body(view: StructView, names: &NameTable) -> Option<LogRecord> {
+    let record = match Body::new(view) {
+        Body::RegisterBrokerRecord(record) => LogRecord::Registered {
+            broker: record.broker_id()?,
+            incarnation: record.incarnation_id()?,
+            epoch: record.broker_epoch()?,
+            listener: first_listener(record.into(), names).unwrap_or(Endpoint::UNKNOWN),
+            fenced: record.fenced()?,
+            directories: record.log_dirs().take(MAX_DIRECTORIES).collect(),
+        },
+        Body::BrokerRegistrationChangeRecord(record) => read_registration_change(record)?,
+        Body::FenceBrokerRecord(record) => LogRecord::Fenced {
+            broker: record.id()?,
+            fenced: true,
+        },
+        Body::UnfenceBrokerRecord(record) => LogRecord::Fenced {
+            broker: record.id()?,
+            fenced: false,
+        },
+        Body::UnregisterBrokerRecord(record) => LogRecord::Unregistered {
+            broker: record.broker_id()?,
+        },
+        Body::FeatureLevelRecord(record) => LogRecord::FeatureLevel {
+            feature: names.intern(NameKind::Keyword, record.name()?),
+            level: record.feature_level()?,
+        },
+        Body::ZkMigrationStateRecord(record) => {
+            let state = record.zk_migration_state()?;
+            let state_name = ValueNames::Enumeration(values::MIGRATION_STATES).name_of(state.into());
+            LogRecord::Migration {
                 waits: state_name == Some("PRE_MIGRATION"),
-            })
+            }
         }
-        id if id == TOPIC_RECORD.id => Some(LogRecord::Topic {
-            name: names.intern(NameKind::Topic, view.text(TOPIC_RECORD.ord("Name"))?),
-            id: view.uuid(TOPIC_RECORD.ord("TopicId"))?,
-        }),
-        id if id == REMOVE_TOPIC_RECORD.id => Some(LogRecord::TopicRemoved {
-            id: view.uuid(REMOVE_TOPIC_RECORD.ord("TopicId"))?,
-        }),
-        _ => None,
-    }
-}
-
-/// Reads a VotersRecord or a LeaderChangeMessage.
-fn read_control_record(message: u16, view: &StructView) -> Option<LogRecord> {
-    let spec = if message == VOTERS_RECORD.id {
-        &VOTERS_RECORD
-    } else {
-        &LEADER_CHANGE_MESSAGE
+        Body::TopicRecord(record) => LogRecord::Topic {
+            name: names.intern(NameKind::Topic, record.name()?),
+            id: record.topic_id()?,
+        },
+        Body::RemoveTopicRecord(record) => LogRecord::TopicRemoved { id: record.topic_id()? },
+        Body::VotersRecord(record) => {
+            let ids = record.voters().filter_map(|voter| voter.voter_id());
+            LogRecord::Voters {
+                voters: ids.take(MAX_VOTERS).collect(),
+            }
+        }
+        Body::LeaderChangeMessage(record) => {
+            let ids = record.voters().filter_map(|voter| voter.voter_id());
+            LogRecord::LeaderChange {
+                leader: record.leader_id()?,
+                voters: ids.take(MAX_VOTERS).collect(),
+            }
+        }
+        _ => return None,
     };
-    let voter_id = spec.ord("Voters.Voter.VoterId");
-    let voters: VoterIds = view
-        .structs(spec.ord("Voters"))
-        .filter_map(|voter| read_id(&voter, voter_id))
-        .take(MAX_VOTERS)
-        .collect();
-
-    if message == VOTERS_RECORD.id {
-        return Some(LogRecord::Voters { voters });
-    }
-    let leader = read_id(view, LEADER_CHANGE_MESSAGE.ord("LeaderId"))?;
-    Some(LogRecord::LeaderChange { leader, voters })
+    Some(record)
 }
 
-fn read_registration(view: &StructView, names: &NameTable) -> Option<LogRecord> {
-    const LISTENERS: ListenerFields = ListenerFields {
-        listeners: REGISTER_BROKER_RECORD.ord("EndPoints"),
-        host: REGISTER_BROKER_RECORD.ord("EndPoints.EndPoint.Host"),
-        port: REGISTER_BROKER_RECORD.ord("EndPoints.EndPoint.Port"),
-    };
-    let directories = view
-        .values(REGISTER_BROKER_RECORD.ord("LogDirs"))
-        .filter_map(|directory| directory.uuid());
-    Some(LogRecord::Registered {
-        broker: read_id(view, REGISTER_BROKER_RECORD.ord("BrokerId"))?,
-        incarnation: view.uuid(REGISTER_BROKER_RECORD.ord("IncarnationId"))?,
-        epoch: view.int(REGISTER_BROKER_RECORD.ord("BrokerEpoch"))?,
-        listener: first_listener(view, &LISTENERS, names).unwrap_or(Endpoint::UNKNOWN),
-        fenced: view.boolean(REGISTER_BROKER_RECORD.ord("Fenced"))?,
-        directories: directories.take(MAX_DIRECTORIES).collect(),
-    })
-}
-
-fn read_registration_change(view: &StructView) -> Option<LogRecord> {
+fn read_registration_change(record: BrokerRegistrationChangeRecord) -> Option<LogRecord> {
     // The values of Kafka's `BrokerRegistrationFencingChange`.
-    const FENCE: i64 = 1;
-    const UNFENCE: i64 = -1;
+    const FENCE: i8 = 1;
+    const UNFENCE: i8 = -1;
 
-    let broker = read_id(view, BROKER_REGISTRATION_CHANGE_RECORD.ord("BrokerId"))?;
-    let starts_shutdown = view.int(BROKER_REGISTRATION_CHANGE_RECORD.ord("InControlledShutdown")) == Some(1);
-    match view.int(BROKER_REGISTRATION_CHANGE_RECORD.ord("Fenced")) {
+    let broker = record.broker_id()?;
+    let starts_shutdown = record.in_controlled_shutdown() == Some(1);
+    match record.fenced() {
         Some(FENCE) => Some(LogRecord::Fenced { broker, fenced: true }),
         Some(UNFENCE) => Some(LogRecord::Fenced { broker, fenced: false }),
         _ if starts_shutdown => Some(LogRecord::ShuttingDown { broker }),
         _ => None,
     }
-}
-
-/// Reads the id of a broker or a voter.
-fn read_id(view: &StructView, ord: u16) -> Option<i32> {
-    view.int(ord)?.try_into().ok()
 }

@@ -5,63 +5,19 @@ use std::rc::Rc;
 
 use kraft_protocol::bytes::{FoundValue, StructView};
 use kraft_protocol::decode::requested_keys;
-use kraft_protocol::schema::messages::{
-    CREATE_TOPICS_RESPONSE, DELETE_TOPICS_RESPONSE, DESCRIBE_TOPIC_PARTITIONS_RESPONSE, FIND_COORDINATOR_REQUEST,
-    FIND_COORDINATOR_RESPONSE, METADATA_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_REQUEST,
-};
+use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
+use kraft_protocol::views::{
+    AdvertisedBroker, Array, Body, FindCoordinatorRequest, FindCoordinatorResponse, MetadataResponse,
+    OffsetFetchRequest, TopicNamingResponse, TopicView, View, metadata_response,
+};
 use smallvec::SmallVec;
 
-/// The ordinals of the topics in a message that has both their names and their ids.
-pub struct TopicIdFields {
-    /// The id of the message type.
-    message: u16,
-    topics: u16,
-    name: u16,
-    id: u16,
-}
+use super::errors::TopicPartition;
 
-static TOPIC_ID_FIELDS: [TopicIdFields; 4] = [
-    TopicIdFields {
-        message: METADATA_RESPONSE.id,
-        topics: METADATA_RESPONSE.ord("Topics"),
-        name: METADATA_RESPONSE.ord("Topics.Topic.Name"),
-        id: METADATA_RESPONSE.ord("Topics.Topic.TopicId"),
-    },
-    TopicIdFields {
-        message: CREATE_TOPICS_RESPONSE.id,
-        topics: CREATE_TOPICS_RESPONSE.ord("Topics"),
-        name: CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name"),
-        id: CREATE_TOPICS_RESPONSE.ord("Topics.Topic.TopicId"),
-    },
-    TopicIdFields {
-        message: DELETE_TOPICS_RESPONSE.id,
-        topics: DELETE_TOPICS_RESPONSE.ord("Responses"),
-        name: DELETE_TOPICS_RESPONSE.ord("Responses.Response.Name"),
-        id: DELETE_TOPICS_RESPONSE.ord("Responses.Response.TopicId"),
-    },
-    TopicIdFields {
-        message: DESCRIBE_TOPIC_PARTITIONS_RESPONSE.id,
-        topics: DESCRIBE_TOPIC_PARTITIONS_RESPONSE.ord("Topics"),
-        name: DESCRIBE_TOPIC_PARTITIONS_RESPONSE.ord("Topics.Topic.Name"),
-        id: DESCRIBE_TOPIC_PARTITIONS_RESPONSE.ord("Topics.Topic.TopicId"),
-    },
-];
-
-impl TopicIdFields {
-    /// The fields of a message type, or `None` if it does not have both names and ids of topics.
-    pub fn of(message: u16) -> Option<&'static TopicIdFields> {
-        TOPIC_ID_FIELDS.iter().find(|fields| fields.message == message)
-    }
-
-    /// The name of each topic in a message, with its id if this version of the message has one.
-    pub(crate) fn topics<'a>(
-        &'static self,
-        view: &StructView<'a>,
-    ) -> impl Iterator<Item = (&'a [u8], Option<[u8; 16]>)> + use<'a> {
-        view.structs(self.topics)
-            .filter_map(|topic| Some((topic.text(self.name)?, topic.uuid(self.id))))
-    }
+/// Whether a type of message has both the names and the ids of topics.
+pub fn names_topic_ids(message: &MessageSpec) -> bool {
+    TopicNamingResponse::accepts(message.field_id(0))
 }
 
 /// A broker and its advertised address. The order of the fields makes equal addresses sort next to each other.
@@ -75,69 +31,43 @@ pub struct BrokerAddress<'a> {
     pub id: i32,
 }
 
-/// The ordinals of the fields of a [`BrokerAddress`].
-struct AddressFields {
-    id: u16,
-    host: u16,
-    port: u16,
-}
-
-impl AddressFields {
-    fn read<'a>(&self, view: &StructView<'a>) -> Option<BrokerAddress<'a>> {
+impl<'a> BrokerAddress<'a> {
+    fn read(broker: AdvertisedBroker<'a>) -> Option<BrokerAddress<'a>> {
         Some(BrokerAddress {
-            id: view.int(self.id)?.try_into().ok()?,
-            host: view.text(self.host)?,
-            port: view.int(self.port)?.try_into().ok()?,
+            id: broker.node_id()?,
+            host: broker.host()?,
+            port: broker.port()?.try_into().ok()?,
         })
     }
 }
 
 /// The brokers in a Metadata response.
-pub(crate) fn brokers<'a>(view: &StructView<'a>) -> impl Iterator<Item = BrokerAddress<'a>> + use<'a> {
-    const BROKERS: u16 = METADATA_RESPONSE.ord("Brokers");
-    const FIELDS: AddressFields = AddressFields {
-        id: METADATA_RESPONSE.ord("Brokers.Broker.NodeId"),
-        host: METADATA_RESPONSE.ord("Brokers.Broker.Host"),
-        port: METADATA_RESPONSE.ord("Brokers.Broker.Port"),
-    };
-    view.structs(BROKERS).filter_map(|broker| FIELDS.read(&broker))
+pub(crate) fn brokers(response: MetadataResponse<'_>) -> impl Iterator<Item = BrokerAddress<'_>> {
+    response
+        .brokers()
+        .filter_map(|broker| BrokerAddress::read(broker.into()))
 }
 
 /// Whether any broker in a Metadata response has a rack. Returns `None` without a broker, and in v0, which has no racks.
-pub(crate) fn has_racks(view: &StructView) -> Option<bool> {
-    const BROKERS: u16 = METADATA_RESPONSE.ord("Brokers");
-    const RACK: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Rack");
-    let racks = view.structs(BROKERS).filter_map(|broker| broker.find(RACK));
+pub(crate) fn has_racks(response: MetadataResponse) -> Option<bool> {
+    let racks = response.brokers().filter_map(|broker| broker.rack_field());
     racks.map(|rack| rack.text().is_some()).max()
 }
 
 /// The first coordinator in a FindCoordinator response, or `None` if the response has no valid address.
-pub(crate) fn coordinator<'a>(view: &StructView<'a>) -> Option<BrokerAddress<'a>> {
-    const SINGLE: AddressFields = AddressFields {
-        id: FIND_COORDINATOR_RESPONSE.ord("NodeId"),
-        host: FIND_COORDINATOR_RESPONSE.ord("Host"),
-        port: FIND_COORDINATOR_RESPONSE.ord("Port"),
-    };
-    const COORDINATORS: u16 = FIND_COORDINATOR_RESPONSE.ord("Coordinators");
-    const BATCHED: AddressFields = AddressFields {
-        id: FIND_COORDINATOR_RESPONSE.ord("Coordinators.Coordinator.NodeId"),
-        host: FIND_COORDINATOR_RESPONSE.ord("Coordinators.Coordinator.Host"),
-        port: FIND_COORDINATOR_RESPONSE.ord("Coordinators.Coordinator.Port"),
-    };
-    if let Some(address) = SINGLE.read(view) {
+pub(crate) fn coordinator(response: FindCoordinatorResponse<'_>) -> Option<BrokerAddress<'_>> {
+    if let Some(address) = BrokerAddress::read(response.into()) {
         return Some(address);
     }
-    BATCHED.read(&view.structs(COORDINATORS).next()?)
+    BrokerAddress::read(response.coordinators().next()?.into())
 }
 
 /// The first broker in a Metadata response, or the coordinator in a FindCoordinator response; `None` for other messages.
-pub fn first_address<'a>(message: u16, view: &StructView<'a>) -> Option<BrokerAddress<'a>> {
-    if message == METADATA_RESPONSE.id {
-        brokers(view).next()
-    } else if message == FIND_COORDINATOR_RESPONSE.id {
-        coordinator(view)
-    } else {
-        None
+pub fn first_address(message: StructView<'_>) -> Option<BrokerAddress<'_>> {
+    match Body::new(message) {
+        Body::MetadataResponse(response) => brokers(response).next(),
+        Body::FindCoordinatorResponse(response) => coordinator(response),
+        _ => None,
     }
 }
 
@@ -145,11 +75,11 @@ pub fn first_address<'a>(message: u16, view: &StructView<'a>) -> Option<BrokerAd
 /// response does not repeat it.
 ///
 /// Returns `None` if the request names none, or if it names several topics or several groups.
-pub(crate) fn lookup_key(message: u16, view: &StructView, names: &NameTable) -> Option<Name> {
-    let (kind, key) = match message {
-        id if id == METADATA_REQUEST.id => (NameKind::Topic, only_topic(view)?),
-        id if id == FIND_COORDINATOR_REQUEST.id => coordinator_key(view)?,
-        id if id == OFFSET_FETCH_REQUEST.id => (NameKind::Group, only_group(view)?),
+pub(crate) fn lookup_key(message: StructView, names: &NameTable) -> Option<Name> {
+    let (kind, key) = match Body::new(message) {
+        Body::MetadataRequest(request) => (NameKind::Topic, only_element(request.topics())?.name()?),
+        Body::FindCoordinatorRequest(request) => coordinator_key(request)?,
+        Body::OffsetFetchRequest(request) => (NameKind::Group, only_group(request)?),
         _ => return None,
     };
     if key.is_empty() {
@@ -158,39 +88,27 @@ pub(crate) fn lookup_key(message: u16, view: &StructView, names: &NameTable) -> 
     Some(names.intern(kind, key))
 }
 
-/// The topic in a Metadata request that names exactly one.
-fn only_topic<'a>(request: &StructView<'a>) -> Option<&'a [u8]> {
-    const TOPICS: u16 = METADATA_REQUEST.ord("Topics");
-    const NAME: u16 = METADATA_REQUEST.ord("Topics.Topic.Name");
-    only_element(request, TOPICS)?.text(NAME)
-}
-
 /// The group in an OffsetFetch request that names exactly one.
-fn only_group<'a>(request: &StructView<'a>) -> Option<&'a [u8]> {
-    const SINGLE_ID: u16 = OFFSET_FETCH_REQUEST.ord("GroupId");
-    const GROUPS: u16 = OFFSET_FETCH_REQUEST.ord("Groups");
-    const BATCHED_ID: u16 = OFFSET_FETCH_REQUEST.ord("Groups.Group.GroupId");
+fn only_group(request: OffsetFetchRequest<'_>) -> Option<&[u8]> {
     request
-        .text(SINGLE_ID)
-        .or_else(|| only_element(request, GROUPS)?.text(BATCHED_ID))
+        .group_id()
+        .or_else(|| only_element(request.groups())?.group_id())
 }
 
 /// The element of an array of structs that has exactly one.
-fn only_element<'a>(view: &StructView<'a>, array: u16) -> Option<StructView<'a>> {
-    let mut elements = view.structs(array);
+fn only_element<T>(mut elements: impl Iterator<Item = T>) -> Option<T> {
     let first = elements.next()?;
     if elements.next().is_none() { Some(first) } else { None }
 }
 
 /// The groups or transactional ids in a FindCoordinator request, each with its kind. The keys of share partitions are
 /// left out.
-pub(crate) fn coordinator_keys<'a>(request: &StructView<'a>) -> impl Iterator<Item = (NameKind, &'a [u8])> + use<'a> {
-    const KEY_TYPE: u16 = FIND_COORDINATOR_REQUEST.ord("KeyType");
+pub(crate) fn coordinator_keys(request: FindCoordinatorRequest<'_>) -> impl Iterator<Item = (NameKind, &[u8])> {
     /// The key types of Kafka's `FindCoordinatorRequest.CoordinatorType`.
-    const GROUP: i64 = 0;
-    const TRANSACTION: i64 = 1;
+    const GROUP: i8 = 0;
+    const TRANSACTION: i8 = 1;
 
-    let kind = match request.int(KEY_TYPE) {
+    let kind = match request.key_type() {
         None | Some(GROUP) => Some(NameKind::Group),
         Some(TRANSACTION) => Some(NameKind::Id),
         Some(_) => None,
@@ -199,7 +117,7 @@ pub(crate) fn coordinator_keys<'a>(request: &StructView<'a>) -> impl Iterator<It
 }
 
 /// The first key in a FindCoordinator request, and whether it names a group or something else.
-fn coordinator_key<'a>(request: &StructView<'a>) -> Option<(NameKind, &'a [u8])> {
+fn coordinator_key(request: FindCoordinatorRequest<'_>) -> Option<(NameKind, &[u8])> {
     coordinator_keys(request)
         .next()
         .or_else(|| Some((NameKind::Id, requested_keys(request).next()?)))
@@ -215,10 +133,27 @@ pub(crate) fn resolve_topic(value: &FoundValue, names: &NameTable) -> Option<Nam
     Some(names.intern(NameKind::Topic, value.text()?))
 }
 
+/// The partitions of all these topics, each with its fields. A partition is skipped if its topic or its index is missing.
+pub(super) fn named_partitions<'a, T: TopicView<'a>>(
+    topics: Array<'a, T>,
+    names: &NameTable,
+) -> impl Iterator<Item = (TopicPartition, T::Partition)> {
+    topics.flat_map(|topic| {
+        let [name, id] = topic.name_and_id();
+        let name = name.or(id).and_then(|field| resolve_topic(&field, names));
+        topic.partition_array().filter_map(move |partition| {
+            let target = TopicPartition {
+                topic: name?,
+                partition: Some(T::index_of(partition)?),
+            };
+            Some((target, partition))
+        })
+    })
+}
+
 /// The cluster id in a Metadata response, or `None` if it has none.
-pub(crate) fn cluster_id(view: &StructView, names: &NameTable) -> Option<Name> {
-    const CLUSTER_ID: u16 = METADATA_RESPONSE.ord("ClusterId");
-    Some(names.intern(NameKind::Cluster, view.text(CLUSTER_ID)?))
+pub(crate) fn cluster_id(response: MetadataResponse, names: &NameTable) -> Option<Name> {
+    Some(names.intern(NameKind::Cluster, response.cluster_id()?))
 }
 
 /// A summary of the brokers in a Metadata response.
@@ -232,8 +167,8 @@ pub struct BrokerList {
 
 impl BrokerList {
     /// Reads a Metadata response.
-    pub fn read(view: &StructView, names: &NameTable) -> BrokerList {
-        let mut sorted: SmallVec<[BrokerAddress; 8]> = brokers(view).collect();
+    pub fn read(response: MetadataResponse, names: &NameTable) -> BrokerList {
+        let mut sorted: SmallVec<[BrokerAddress; 8]> = brokers(response).collect();
         sorted.sort_unstable();
         sorted.dedup();
 
@@ -254,16 +189,12 @@ impl BrokerList {
 }
 
 /// The topics with partitions in a Metadata response, each with the number of its partitions.
-pub fn partition_counts(view: &StructView, names: &NameTable) -> impl Iterator<Item = (Name, i32)> {
-    const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
-    const NAME: u16 = METADATA_RESPONSE.ord("Topics.Topic.Name");
-    const PARTITIONS: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions");
-
-    view.structs(TOPICS).filter_map(|topic| {
-        let count = i32::try_from(topic.structs(PARTITIONS).count())
+pub fn partition_counts(response: MetadataResponse, names: &NameTable) -> impl Iterator<Item = (Name, i32)> {
+    response.topics().filter_map(|topic| {
+        let count = i32::try_from(topic.partitions().count())
             .ok()
             .filter(|count| *count > 0)?;
-        Some((names.intern(NameKind::Topic, topic.text(NAME)?), count))
+        Some((names.intern(NameKind::Topic, topic.name()?), count))
     })
 }
 
@@ -285,14 +216,10 @@ pub struct TopicLayout {
 }
 
 /// The topics with partitions in a Metadata response.
-pub(crate) fn topic_layouts(view: &StructView, names: &NameTable) -> Vec<TopicLayout> {
-    const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
-    const NAME: u16 = METADATA_RESPONSE.ord("Topics.Topic.Name");
-    const PARTITIONS: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions");
-
+pub(crate) fn topic_layouts(response: MetadataResponse, names: &NameTable) -> Vec<TopicLayout> {
     let mut layouts = Vec::new();
-    for topic in view.structs(TOPICS) {
-        let (Some(name), Some(_)) = (topic.text(NAME), topic.structs(PARTITIONS).next()) else {
+    for topic in response.topics() {
+        let (Some(name), Some(_)) = (topic.name(), topic.partitions().next()) else {
             continue;
         };
         let mut layout = TopicLayout {
@@ -303,8 +230,8 @@ pub(crate) fn topic_layouts(view: &StructView, names: &NameTable) -> Vec<TopicLa
             offline: 0,
             under_replicated: 0,
         };
-        for partition in topic.structs(PARTITIONS) {
-            layout.add_partition(&partition);
+        for partition in topic.partitions() {
+            layout.add_partition(partition);
         }
         layouts.push(layout);
     }
@@ -312,19 +239,17 @@ pub(crate) fn topic_layouts(view: &StructView, names: &NameTable) -> Vec<TopicLa
 }
 
 impl TopicLayout {
-    fn add_partition(&mut self, partition: &StructView) {
-        const LEADER: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
-        const REPLICAS: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.ReplicaNodes");
-        const ISR: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.IsrNodes");
+    fn add_partition(&mut self, partition: metadata_response::Partition) {
         const MAX_LEADERS: usize = 256;
 
-        let length = |ord| partition.count(ord).map_or(0, |(count, _)| count);
+        let replicas = partition.replica_nodes().declared_len().unwrap_or(0);
+        let in_sync = partition.isr_nodes().declared_len().unwrap_or(0);
         self.partitions += 1;
-        self.replicas = self.replicas.max(length(REPLICAS));
-        if length(ISR) < length(REPLICAS) {
+        self.replicas = self.replicas.max(replicas);
+        if in_sync < replicas {
             self.under_replicated += 1;
         }
-        let Some(leader @ 0..) = partition.int(LEADER).map(|id| id as i32) else {
+        let Some(leader @ 0..) = partition.leader_id() else {
             self.offline += 1;
             return;
         };

@@ -1,6 +1,4 @@
 //! Reads decoded messages into structs with named fields, for the checks and the state.
-//!
-//! A field of a message is addressed by its ordinal (`ord`), which the schema looks up by path, usually at compile time.
 
 pub mod admin;
 mod client;
@@ -30,7 +28,7 @@ pub use group::{GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeo
 pub use library::Library;
 pub use log::{LogEntry, LogRecord};
 pub use message::{Facts, MessageContent, RequestInfo};
-pub use metadata::{BrokerAddress, BrokerList, TopicIdFields, TopicLayout};
+pub use metadata::{BrokerAddress, BrokerList, TopicLayout};
 pub use partitions::{HIGH_WATERMARK, PartitionEntry, PartitionKey, read_partitions};
 pub use produce::{Acknowledgment, ProducerSettings};
 pub use quorum::{LeaderAndEpoch, PendingQuorumRequest, QuorumContent, QuorumMessage, Vote, VoterChange};

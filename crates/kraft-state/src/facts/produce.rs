@@ -2,8 +2,8 @@
 
 use kraft_protocol::bytes::StructView;
 use kraft_protocol::decode::records::{BatchHeader, CompressedBatch};
-use kraft_protocol::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
 use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
+use kraft_protocol::views::{ProduceRequest, View, produce_response};
 
 use super::partitions::PartitionEntry;
 
@@ -11,10 +11,6 @@ use super::partitions::PartitionEntry;
 const LARGE_REQUEST: u32 = 10_000;
 /// Kafka's default of `retention.ms`.
 const DEFAULT_RETENTION: TimeDelta = TimeDelta::from_secs(7 * 24 * 3600);
-
-/// The ordinal of the transactional id in a Produce request.
-pub const TRANSACTIONAL_ID: u16 = REQUEST.ord("TransactionalId");
-const ACKS: u16 = REQUEST.ord("Acks");
 
 /// The size of the records that a request sends to one partition. Values are ordered by `bytes` first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,13 +40,13 @@ pub struct ProduceInfo {
 impl ProduceInfo {
     /// Reads a Produce request that has `length` bytes on the wire and was captured at `now`.
     pub(crate) fn read(
-        view: &StructView,
+        request: ProduceRequest,
         partitions: &[PartitionEntry],
         length: u32,
         now: Timestamp,
         names: &NameTable,
     ) -> ProduceInfo {
-        const ACKS_ALL: i64 = -1;
+        const ACKS_ALL: i16 = -1;
 
         let mut records: u32 = 0;
         let mut largest = BatchSize::default();
@@ -65,14 +61,14 @@ impl ProduceInfo {
 
         let first_batch = partitions.first().and_then(PartitionEntry::first_batch);
         let newest_timestamp = first_batch.and_then(|batch| record_timestamp(batch.max_timestamp()?));
-        let transactional_id = view.text(TRANSACTIONAL_ID).filter(|id| !id.is_empty());
+        let transactional_id = request.transactional_id().filter(|id| !id.is_empty());
         ProduceInfo {
             largest_batch: if length >= LARGE_REQUEST { Some(largest) } else { None },
             expired_timestamp: newest_timestamp.filter(|timestamp| now - *timestamp > DEFAULT_RETENTION),
             records,
             first_timestamp: first_batch.and_then(|batch| record_timestamp(batch.base_timestamp()?)),
             transactional_id: transactional_id.map(|id| names.intern(NameKind::Id, id)),
-            is_acks_all: view.int(ACKS) == Some(ACKS_ALL),
+            is_acks_all: request.acks() == Some(ACKS_ALL),
         }
     }
 }
@@ -110,11 +106,11 @@ pub struct SampledBatch {
 
 impl ProducerSettings {
     /// Reads a Produce request. Returns `None` if its settings were not captured.
-    pub(crate) fn read(view: &StructView, partitions: &[PartitionEntry]) -> Option<ProducerSettings> {
+    pub(crate) fn read(request: ProduceRequest, partitions: &[PartitionEntry]) -> Option<ProducerSettings> {
         let first_batch = partitions.first().and_then(PartitionEntry::first_batch);
         Some(ProducerSettings {
-            acks: acks(view)?,
-            is_transactional: has_transactional_id(view),
+            acks: request.acks()?,
+            is_transactional: has_transactional_id(request),
             first_batch: first_batch.and_then(SampledBatch::read),
         })
     }
@@ -130,19 +126,16 @@ impl SampledBatch {
     }
 }
 
-/// The `acks` of a Produce request: 0, 1, or -1 for all in-sync replicas; `None` if it was not captured.
-fn acks(request: &StructView) -> Option<i16> {
-    request.int(ACKS)?.try_into().ok()
-}
-
 /// Whether a Produce request has a `transactional.id`.
-pub fn has_transactional_id(request: &StructView) -> bool {
-    request.text(TRANSACTIONAL_ID).is_some_and(|id| !id.is_empty())
+pub fn has_transactional_id(request: ProduceRequest) -> bool {
+    request.transactional_id().is_some_and(|id| !id.is_empty())
 }
 
-/// Whether a Produce request gets a response, which it does unless it has `acks=0`.
-pub fn expects_response(request: &StructView) -> bool {
-    request.int(ACKS) != Some(0)
+/// Whether a request gets a response, which it does unless it is a Produce request with `acks=0`.
+pub fn expects_response(request: StructView) -> bool {
+    request
+        .cast::<ProduceRequest>()
+        .is_none_or(|request| request.acks() != Some(0))
 }
 
 /// The answer of a broker for the records of one partition.
@@ -160,28 +153,24 @@ pub struct Acknowledgment {
 impl PartitionEntry<'_> {
     /// The offset of the first appended record; `None` after an error.
     pub(crate) fn base_offset(&self) -> Option<i64> {
-        const BASE_OFFSET: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
-        self.if_appended(BASE_OFFSET)
+        self.if_appended(|partition| partition.base_offset())
     }
 
     /// The log start offset after the append; `None` after an error, and in versions that do not have it.
     pub(crate) fn log_start_after_append(&self) -> Option<i64> {
-        const LOG_START: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.LogStartOffset");
-        self.if_appended(LOG_START)
+        self.if_appended(|partition| partition.log_start_offset())
     }
 
     /// The result for the records of the partition.
     pub fn acknowledgment(&self) -> Acknowledgment {
-        const APPEND_TIME: u16 =
-            RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.LogAppendTimeMs");
         Acknowledgment {
             error: self.error,
             base_offset: self.base_offset(),
-            log_append_time: self.if_appended(APPEND_TIME),
+            log_append_time: self.if_appended(|partition| partition.log_append_time_ms()),
         }
     }
 
-    fn if_appended(&self, ord: u16) -> Option<i64> {
-        self.view.int(ord).filter(|value| self.error == 0 && *value >= 0)
+    fn if_appended(&self, read: impl Fn(produce_response::PartitionResponse) -> Option<i64>) -> Option<i64> {
+        read(self.view.cast()?).filter(|value| self.error == 0 && *value >= 0)
     }
 }

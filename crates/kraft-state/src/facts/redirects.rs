@@ -1,8 +1,7 @@
 //! The errors with which a broker sends a client to another one, and the leaders that it names then (KIP-951).
 
-use kraft_protocol::bytes::StructView;
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::schema::messages::{FETCH_RESPONSE as FETCH, PRODUCE_RESPONSE as PRODUCE};
+use kraft_protocol::views::{RedirectingResponse, redirecting_response};
 
 use super::errors::ResponseError;
 
@@ -35,71 +34,34 @@ pub struct Redirect<'a> {
     /// The broker id of the leader.
     pub leader: i32,
     /// The leader epoch.
-    pub epoch: i64,
+    pub epoch: i32,
 }
 
-/// The ordinals of the fields of a [`Redirect`] in one type of message.
-struct RedirectFields {
-    message: u16,
-    topics: u16,
-    partitions: u16,
-    error: u16,
-    current_leader: u16,
-    id: u16,
-    epoch: u16,
-}
-
-static FIELDS: [RedirectFields; 2] = [
-    RedirectFields {
-        message: PRODUCE.id,
-        topics: PRODUCE.ord("Responses"),
-        partitions: PRODUCE.ord("Responses.Response.PartitionResponses"),
-        error: PRODUCE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode"),
-        current_leader: PRODUCE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader"),
-        id: PRODUCE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader.LeaderId"),
-        epoch: PRODUCE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader.LeaderEpoch"),
-    },
-    RedirectFields {
-        message: FETCH.id,
-        topics: FETCH.ord("Responses"),
-        partitions: FETCH.ord("Responses.Response.Partitions"),
-        error: FETCH.ord("Responses.Response.Partitions.Partition.ErrorCode"),
-        current_leader: FETCH.ord("Responses.Response.Partitions.Partition.CurrentLeader"),
-        id: FETCH.ord("Responses.Response.Partitions.Partition.CurrentLeader.LeaderId"),
-        epoch: FETCH.ord("Responses.Response.Partitions.Partition.CurrentLeader.LeaderEpoch"),
-    },
-];
-
-/// The redirects in a response whose type has the id `message`. There are none in other messages, or before Kafka 3.7.
+/// The redirects in a Produce or Fetch response. There are none before Kafka 3.7.
 pub fn read<'a>(
-    message: u16,
-    body: &'a StructView<'a>,
+    response: RedirectingResponse<'a>,
     errors: &'a [ResponseError<'a>],
 ) -> impl Iterator<Item = Redirect<'a>> {
-    let of_message = FIELDS.iter().filter(move |fields| fields.message == message);
-    of_message.flat_map(move |fields| {
-        let topics = body.structs(fields.topics);
-        let partitions = topics.flat_map(|topic| topic.structs(fields.partitions));
-        partitions.filter_map(move |partition| fields.read(&partition, errors))
-    })
+    let partitions = response.responses().flat_map(|topic| topic.partitions());
+    partitions.filter_map(|partition| Redirect::read(partition, errors))
 }
 
-impl RedirectFields {
+impl<'a> Redirect<'a> {
     /// Reads one partition. `errors` are those of the whole response, in the order of their bytes.
-    fn read<'a>(&self, partition: &StructView, errors: &'a [ResponseError<'a>]) -> Option<Redirect<'a>> {
-        let error_code = partition.find(self.error)?;
+    fn read(partition: redirecting_response::Partition, errors: &'a [ResponseError<'a>]) -> Option<Redirect<'a>> {
+        let error_code = partition.error_code_field()?;
         if error_code.int()? != NOT_LEADER {
             return None;
         }
-        let current_leader = partition.nested_struct(self.current_leader)?;
-        let leader = i32::try_from(current_leader.int(self.id)?).ok().filter(|id| *id >= 0)?;
+        let current_leader = partition.current_leader()?;
+        let leader = current_leader.leader_id().filter(|id| *id >= 0)?;
         let index = errors
             .binary_search_by_key(&error_code.range().at, |error| error.range.at)
             .ok()?;
         Some(Redirect {
             error: &errors[index],
             leader,
-            epoch: current_leader.int(self.epoch)?,
+            epoch: current_leader.leader_epoch()?,
         })
     }
 }

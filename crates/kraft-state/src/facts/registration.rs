@@ -2,12 +2,13 @@
 
 use std::rc::Rc;
 
-use kraft_protocol::bytes::{ByteRange, StructView};
-use kraft_protocol::schema::messages::{
-    BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST,
-};
+use kraft_protocol::bytes::{ByteRange, FoundValue};
 use kraft_protocol::schema::values::{SECURITY_PROTOCOLS, ValueNames};
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
+use kraft_protocol::views::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerListeners, BrokerRegistrationRequest, View,
+    broker_registration_request,
+};
 use smallvec::SmallVec;
 
 /// The maximum number of log directories that are stored per registration or heartbeat.
@@ -28,20 +29,13 @@ pub struct RegistrationOrigin {
     pub sender: Endpoint,
 }
 
-/// The ordinals of an array of listeners, and of the host and port in its elements.
-pub(super) struct ListenerFields {
-    pub(super) listeners: u16,
-    pub(super) host: u16,
-    pub(super) port: u16,
-}
-
 /// The first listener of a broker, which other brokers use. Returns `None` if there is none or it has no host.
-pub(super) fn first_listener(view: &StructView, fields: &ListenerFields, names: &NameTable) -> Option<Endpoint> {
-    let listener = view.structs(fields.listeners).next()?;
-    let host = listener.text(fields.host).filter(|host| !host.is_empty())?;
+pub(super) fn first_listener(broker: BrokerListeners, names: &NameTable) -> Option<Endpoint> {
+    let listener = broker.listeners().next()?;
+    let host = listener.host().filter(|host| !host.is_empty())?;
     Some(Endpoint {
         host: names.intern(NameKind::Host, host),
-        port: listener.int(fields.port)?.try_into().ok()?,
+        port: listener.port()?,
     })
 }
 
@@ -60,35 +54,30 @@ pub struct SupportedFeature {
 
 impl SupportedFeature {
     /// Reads an element of `Features`. Returns `None` if it was not captured completely.
-    fn read(view: &StructView, names: &NameTable) -> Option<SupportedFeature> {
-        const NAME: u16 = BROKER_REGISTRATION_REQUEST.ord("Features.Feature.Name");
-        const MIN: u16 = BROKER_REGISTRATION_REQUEST.ord("Features.Feature.MinSupportedVersion");
-        const MAX: u16 = BROKER_REGISTRATION_REQUEST.ord("Features.Feature.MaxSupportedVersion");
+    fn read(feature: broker_registration_request::Feature, names: &NameTable) -> Option<SupportedFeature> {
         Some(SupportedFeature {
-            name: names.intern(NameKind::Keyword, view.text(NAME)?),
-            min: view.int(MIN)?.try_into().ok()?,
-            max: view.int(MAX)?.try_into().ok()?,
-            range: view.range(),
+            name: names.intern(NameKind::Keyword, feature.name()?),
+            min: feature.min_supported_version()?,
+            max: feature.max_supported_version()?,
+            range: feature.untyped().range(),
         })
     }
 }
 
 /// The listeners of a registration whose security protocol does not exist: its id, and the bytes of that id.
-pub fn unknown_security_protocols<'a>(view: &StructView<'a>) -> impl Iterator<Item = (i64, ByteRange)> + use<'a> {
-    const LISTENERS: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners");
-    const PROTOCOL: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.SecurityProtocol");
-    let found = view.structs(LISTENERS).filter_map(|listener| listener.find(PROTOCOL));
+pub fn unknown_security_protocols(request: BrokerRegistrationRequest<'_>) -> impl Iterator<Item = (i64, ByteRange)> {
+    let found = request
+        .listeners()
+        .filter_map(|listener| listener.security_protocol_field());
     let protocols = found.filter_map(|found| Some((found.int()?, found.range())));
     protocols.filter(|(id, _)| ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(*id).is_none())
 }
 
 /// The name and the security protocol of each listener in a registration.
-pub fn listener_protocols<'a>(view: &StructView<'a>) -> impl Iterator<Item = (&'a [u8], i64)> + use<'a> {
-    const LISTENERS: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners");
-    const NAME: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.Name");
-    const PROTOCOL: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.SecurityProtocol");
-    view.structs(LISTENERS)
-        .filter_map(|listener| listener.text(NAME).zip(listener.int(PROTOCOL)))
+pub fn listener_protocols(request: BrokerRegistrationRequest<'_>) -> impl Iterator<Item = (&[u8], i64)> {
+    request
+        .listeners()
+        .filter_map(|listener| Some((listener.name()?, listener.security_protocol()?.into())))
 }
 
 /// A BrokerRegistration request.
@@ -124,32 +113,24 @@ impl Registration {
     }
 
     /// Reads a request from the host `sender`. Returns `None` if the capture ends before the incarnation id.
-    pub fn read(view: &StructView, sender: Name, is_complete: bool, names: &NameTable) -> Option<Registration> {
-        const BROKER_ID: u16 = BROKER_REGISTRATION_REQUEST.ord("BrokerId");
-        const CLUSTER_ID: u16 = BROKER_REGISTRATION_REQUEST.ord("ClusterId");
-        const INCARNATION_ID: u16 = BROKER_REGISTRATION_REQUEST.ord("IncarnationId");
-        const FEATURES: u16 = BROKER_REGISTRATION_REQUEST.ord("Features");
-        const IS_MIGRATING: u16 = BROKER_REGISTRATION_REQUEST.ord("IsMigratingZkBroker");
-        const RACK: u16 = BROKER_REGISTRATION_REQUEST.ord("Rack");
-        const LOG_DIRS: u16 = BROKER_REGISTRATION_REQUEST.ord("LogDirs");
-        const LISTENERS: ListenerFields = ListenerFields {
-            listeners: BROKER_REGISTRATION_REQUEST.ord("Listeners"),
-            host: BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.Host"),
-            port: BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.Port"),
-        };
-
-        let broker = view.int(BROKER_ID)?.try_into().ok()?;
-        let cluster = names.intern(NameKind::Cluster, view.text(CLUSTER_ID)?);
+    pub fn read(
+        request: BrokerRegistrationRequest,
+        sender: Name,
+        is_complete: bool,
+        names: &NameTable,
+    ) -> Option<Registration> {
+        let broker = request.broker_id()?;
+        let cluster = names.intern(NameKind::Cluster, request.cluster_id()?);
         // Clusters whose ids do not fit into the name table cannot be told apart.
         if !cluster.is_known() {
             return None;
         }
-        let incarnation = view.uuid(INCARNATION_ID)?;
-        let listener = first_listener(view, &LISTENERS, names).unwrap_or(Endpoint::UNKNOWN);
-        let directories = view.values(LOG_DIRS).take(MAX_DIRECTORIES);
-        let listed = view.structs(FEATURES).take(MAX_FEATURES);
+        let incarnation = request.incarnation_id()?;
+        let listener = first_listener(request.into(), names).unwrap_or(Endpoint::UNKNOWN);
+        let directories = request.log_dirs().take(MAX_DIRECTORIES);
+        let listed = request.features().take(MAX_FEATURES);
         let features: SmallVec<[_; 8]> = listed
-            .filter_map(|feature| SupportedFeature::read(&feature, names))
+            .filter_map(|feature| SupportedFeature::read(feature, names))
             .collect();
 
         Some(Registration {
@@ -160,11 +141,11 @@ impl Registration {
                 listener,
                 sender: Endpoint::host_only(sender),
             },
-            has_rack: view.text(RACK).is_some_and(|rack| !rack.is_empty()),
-            directories: directories.filter_map(|directory| directory.uuid()).collect(),
+            has_rack: request.rack().is_some_and(|rack| !rack.is_empty()),
+            directories: directories.collect(),
             features: features[..].into(),
-            unknown_protocol: unknown_security_protocols(view).next().map(|(id, _)| id),
-            is_migrating: view.boolean(IS_MIGRATING) == Some(true),
+            unknown_protocol: unknown_security_protocols(request).next().map(|(id, _)| id),
+            is_migrating: request.is_migrating_zk_broker() == Some(true),
             is_complete,
         })
     }
@@ -189,27 +170,21 @@ pub struct HeartbeatRequest {
 
 impl HeartbeatRequest {
     /// Reads a request. Returns `None` if the capture ends before the broker epoch.
-    pub fn read(view: &StructView, cluster: Name) -> Option<HeartbeatRequest> {
-        const BROKER_ID: u16 = BROKER_HEARTBEAT_REQUEST.ord("BrokerId");
-        const EPOCH: u16 = BROKER_HEARTBEAT_REQUEST.ord("BrokerEpoch");
-        const OFFSET: u16 = BROKER_HEARTBEAT_REQUEST.ord("CurrentMetadataOffset");
-        const WANT_FENCE: u16 = BROKER_HEARTBEAT_REQUEST.ord("WantFence");
-        const WANT_SHUT_DOWN: u16 = BROKER_HEARTBEAT_REQUEST.ord("WantShutDown");
+    pub fn read(request: BrokerHeartbeatRequest, cluster: Name) -> Option<HeartbeatRequest> {
         Some(HeartbeatRequest {
             cluster,
-            broker: view.int(BROKER_ID)?.try_into().ok()?,
-            epoch: view.int(EPOCH)?,
-            offset: view.int(OFFSET).unwrap_or(-1),
-            wants_fence: view.boolean(WANT_FENCE) == Some(true),
-            wants_shutdown: view.boolean(WANT_SHUT_DOWN) == Some(true),
+            broker: request.broker_id()?,
+            epoch: request.broker_epoch()?,
+            offset: request.current_metadata_offset().unwrap_or(-1),
+            wants_fence: request.want_fence() == Some(true),
+            wants_shutdown: request.want_shut_down() == Some(true),
         })
     }
 }
 
 /// The offline log directories in a BrokerHeartbeat request, each with its bytes in the PDU.
-pub fn offline_directories<'a>(view: &StructView<'a>) -> impl Iterator<Item = ([u8; 16], ByteRange)> + use<'a> {
-    const OFFLINE_LOG_DIRS: u16 = BROKER_HEARTBEAT_REQUEST.ord("OfflineLogDirs");
-    let directories = view.values(OFFLINE_LOG_DIRS).take(MAX_DIRECTORIES);
+pub fn offline_directories(request: BrokerHeartbeatRequest<'_>) -> impl Iterator<Item = ([u8; 16], ByteRange)> {
+    let directories = request.offline_log_dirs().fields().take(MAX_DIRECTORIES);
     directories.filter_map(|directory| Some((directory.uuid()?, directory.range())))
 }
 
@@ -226,15 +201,12 @@ pub struct HeartbeatResponse {
 
 impl HeartbeatResponse {
     /// Reads a BrokerHeartbeat response.
-    pub fn read(view: &StructView) -> HeartbeatResponse {
-        const IS_CAUGHT_UP: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsCaughtUp");
-        const IS_FENCED: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsFenced");
-        const SHOULD_SHUT_DOWN: u16 = BROKER_HEARTBEAT_RESPONSE.ord("ShouldShutDown");
-        let flag = |ord| Some((view.boolean(ord)?, view.find(ord)?.range()));
+    pub fn read(response: BrokerHeartbeatResponse) -> HeartbeatResponse {
+        let flag = |value: Option<bool>, field: Option<FoundValue>| Some((value?, field?.range()));
         HeartbeatResponse {
-            is_caught_up: view.boolean(IS_CAUGHT_UP) == Some(true),
-            is_fenced: flag(IS_FENCED),
-            should_shut_down: flag(SHOULD_SHUT_DOWN),
+            is_caught_up: response.is_caught_up() == Some(true),
+            is_fenced: flag(response.is_fenced(), response.is_fenced_field()),
+            should_shut_down: flag(response.should_shut_down(), response.should_shut_down_field()),
         }
     }
 }

@@ -2,9 +2,9 @@
 
 use kraft_protocol::bytes::{ByteRange, StructView};
 use kraft_protocol::decode::sasl::{TokenInfo, oauth_expiry_secs, repeats_nonce, token_info};
-use kraft_protocol::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE, SASL_HANDSHAKE_REQUEST};
 use kraft_protocol::util::text::truncate_utf8;
 use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
+use kraft_protocol::views::{Body, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
 
 /// The length in bytes to which a mechanism or a user name is truncated.
 const MAX_NAME_LENGTH: usize = 64;
@@ -37,12 +37,12 @@ pub enum SaslStep {
 }
 
 impl SaslStep {
-    /// Reads a message. `message` is the id of its type. Returns `None` if it is not a step of an authentication.
-    pub fn read(message: u16, view: &StructView, names: &NameTable) -> Option<SaslStep> {
-        match message {
-            id if id == SASL_HANDSHAKE_REQUEST.id => Some(read_handshake(view, names)),
-            id if id == SASL_AUTHENTICATE_REQUEST.id => Some(read_token(view, names)),
-            id if id == SASL_AUTHENTICATE_RESPONSE.id => Some(read_response(view)),
+    /// Reads a message. Returns `None` if it is not a step of an authentication.
+    pub fn read(message: StructView, names: &NameTable) -> Option<SaslStep> {
+        match Body::new(message) {
+            Body::SaslHandshakeRequest(request) => Some(read_handshake(request, names)),
+            Body::SaslAuthenticateRequest(request) => Some(read_token(request, names)),
+            Body::SaslAuthenticateResponse(response) => Some(read_response(response)),
             _ => None,
         }
     }
@@ -63,17 +63,15 @@ impl SaslStep {
     }
 }
 
-fn read_handshake(view: &StructView, names: &NameTable) -> SaslStep {
-    const MECHANISM: u16 = SASL_HANDSHAKE_REQUEST.ord("Mechanism");
-    let mechanism = view
-        .text(MECHANISM)
+fn read_handshake(request: SaslHandshakeRequest, names: &NameTable) -> SaslStep {
+    let mechanism = request
+        .mechanism()
         .map(|mechanism| truncate_utf8(mechanism, MAX_NAME_LENGTH));
     SaslStep::Mechanism(mechanism.map(|mechanism| names.intern(NameKind::Keyword, mechanism)))
 }
 
-fn read_token(view: &StructView, names: &NameTable) -> SaslStep {
-    const AUTH_BYTES: u16 = SASL_AUTHENTICATE_REQUEST.ord("AuthBytes");
-    let field = view.find(AUTH_BYTES);
+fn read_token(request: SaslAuthenticateRequest, names: &NameTable) -> SaslStep {
+    let field = request.auth_bytes_field();
     let token = field.map(|field| field.bytes_even_if_hidden()).unwrap_or_default();
 
     let user = match token_info(token) {
@@ -91,17 +89,15 @@ fn read_token(view: &StructView, names: &NameTable) -> SaslStep {
     }
 }
 
-fn read_response(view: &StructView) -> SaslStep {
-    const AUTH_BYTES: u16 = SASL_AUTHENTICATE_RESPONSE.ord("AuthBytes");
-    const LIFETIME: u16 = SASL_AUTHENTICATE_RESPONSE.ord("SessionLifetimeMs");
-    let token = view
-        .find(AUTH_BYTES)
+fn read_response(response: SaslAuthenticateResponse) -> SaslStep {
+    let token = response
+        .auth_bytes_field()
         .map(|field| field.bytes_even_if_hidden())
         .unwrap_or_default();
     SaslStep::Response {
         is_challenge: CHALLENGE_PREFIXES.iter().any(|prefix| token.starts_with(prefix)),
-        lifetime: view
-            .int(LIFETIME)
+        lifetime: response
+            .session_lifetime_ms()
             .filter(|millis| *millis > 0)
             .map(TimeDelta::from_millis),
     }

@@ -7,10 +7,9 @@ use hashlink::LinkedHashMap;
 use kraft_protocol::bytes::{FoundValue, StructView};
 use kraft_protocol::decode::records::batch_checksums;
 use kraft_protocol::schema::MessageSpec;
-use kraft_protocol::schema::messages::{
-    BROKER_HEARTBEAT_REQUEST, FETCH_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_RESPONSE, PRODUCE_REQUEST,
-};
+use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, truncate_name};
+use kraft_protocol::views::Body;
 use smallvec::SmallVec;
 
 use super::errors::ResponseErrors;
@@ -104,31 +103,29 @@ impl MessageTraffic {
         fetch_offset_of: impl Fn(&PartitionEntry) -> Option<i64>,
         names: &NameTable,
     ) -> MessageTraffic {
-        const METADATA_OFFSET: u16 = BROKER_HEARTBEAT_REQUEST.ord("CurrentMetadataOffset");
-
         let mut traffic = MessageTraffic::default();
         if message.id == FETCH_REQUEST.id {
-            traffic.fetch_config = FetchConfig::read(message.id, view);
+            traffic.fetch_config = FetchConfig::read(*view);
             // The responses to incremental requests name the topics of their session.
             if traffic.fetch_config.is_some_and(|config| !config.is_incremental()) {
                 traffic.named_topics = requested_topics(view, names);
             }
             return traffic;
         }
-        traffic.group = GroupRequest::read(message, view).map(|request| names.intern(NameKind::Group, request.group));
+        traffic.group = GroupRequest::read(*view).map(|request| names.intern(NameKind::Group, request.group));
         let response_errors = ResponseErrors::read(message, view, names);
         traffic.errors = count_errors(&response_errors, names);
         traffic.error = traffic.errors.first().map(|error| error.code);
         traffic.throttle = TimeDelta::from_millis(response_errors.throttle.map_or(0, |(millis, _)| millis.max(0)));
 
-        let mut partitions = read_partitions(message.id, view);
-        match message.id {
-            id if id == PRODUCE_REQUEST.id => traffic.producer = ProducerSettings::read(view, &partitions),
-            id if id == METADATA_RESPONSE.id && is_complete => traffic.layouts = topic_layouts(view, names),
-            id if id == OFFSET_FETCH_RESPONSE.id => {
-                traffic.fetched_groups = fetched_groups(view, names).map(|(name, _)| name).collect();
+        let mut partitions = read_partitions(*view);
+        match Body::new(*view) {
+            Body::ProduceRequest(request) => traffic.producer = ProducerSettings::read(request, &partitions),
+            Body::MetadataResponse(response) if is_complete => traffic.layouts = topic_layouts(response, names),
+            Body::OffsetFetchResponse(response) => {
+                traffic.fetched_groups = fetched_groups(response, names).map(|(name, _)| name).collect();
             }
-            id if id == BROKER_HEARTBEAT_REQUEST.id => traffic.metadata_offset = view.int(METADATA_OFFSET),
+            Body::BrokerHeartbeatRequest(request) => traffic.metadata_offset = request.current_metadata_offset(),
             _ => {}
         }
 
@@ -195,7 +192,7 @@ fn counted_topic(id_or_name: &FoundValue, names: &NameTable) -> Option<Name> {
 
 /// The topics that a Fetch request lists.
 fn requested_topics(request: &StructView, names: &NameTable) -> SmallVec<[Name; 2]> {
-    let partitions = read_partitions(FETCH_REQUEST.id, request);
+    let partitions = read_partitions(*request);
     let by_topic = partitions.chunk_by(|one, next| one.topic.at == next.topic.at);
     by_topic
         .filter_map(|of_topic| counted_topic(&of_topic[0].topic, names))

@@ -1,12 +1,11 @@
 //! Reads ApiVersions messages: the software of a client, and the APIs and features of a server.
 
-use kraft_protocol::bytes::StructView;
 use kraft_protocol::schema::messages::{
-    API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE, BROKER_REGISTRATION_REQUEST, FETCH_REQUEST,
-    METADATA_REQUEST,
+    API_VERSIONS_REQUEST as REQUEST, BROKER_REGISTRATION_REQUEST, FETCH_REQUEST, METADATA_REQUEST,
 };
 use kraft_protocol::schema::{Versions, removed_in_kafka_4};
 use kraft_protocol::util::{Name, NameKind, NameTable, PduId};
+use kraft_protocol::views::{ApiVersionsRequest, ApiVersionsResponse, api_versions_response};
 
 /// The maximum number of APIs that are read from a response. Kafka has about ninety.
 const MAX_APIS: usize = 200;
@@ -29,12 +28,7 @@ pub struct ApiVersions {
 
 impl ApiVersions {
     /// Reads the ApiVersions response in the PDU `response`.
-    pub fn read(view: &StructView, response: PduId) -> ApiVersions {
-        const APIS: u16 = RESPONSE.ord("ApiKeys");
-        const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
-        const MIN_VERSION: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
-        const MAX_VERSION: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MaxVersion");
-
+    pub fn read(view: ApiVersionsResponse, response: PduId) -> ApiVersions {
         let mut versions = ApiVersions {
             response,
             apis: Box::default(),
@@ -42,15 +36,15 @@ impl ApiVersions {
             forces_removed_versions: false,
         };
         let mut apis = Vec::new();
-        for api in view.structs(APIS).take(MAX_APIS) {
-            let (Some(key), Some(min), Some(max)) = (api.int(KEY), api.int(MIN_VERSION), api.int(MAX_VERSION)) else {
+        for api in view.api_keys().take(MAX_APIS) {
+            let (Some(key), Some(min), Some(max)) = (api.api_key(), api.min_version(), api.max_version()) else {
                 continue;
             };
-            apis.push((key as i16, Versions::range(min as i16, max as i16)));
-            let is_removed = |version: i64| removed_in_kafka_4((key as i16, version as i16)).is_some();
+            apis.push((key, Versions::range(min, max)));
+            let is_removed = |version| removed_in_kafka_4((key, version)).is_some();
             versions.forces_removed_versions |= is_removed(max);
             // Produce does not tell: Kafka 4 still lists v0, because some clients need to see it there.
-            if key == i64::from(FETCH_REQUEST.key) && !is_removed(min) {
+            if key == FETCH_REQUEST.key && !is_removed(min) {
                 versions.is_kafka_4 = true;
             }
         }
@@ -103,22 +97,19 @@ impl Release {
 /// The finalized features in an ApiVersions response (KIP-584), each with its level.
 ///
 /// Returns `None` if the server has not read the metadata log yet.
-pub(crate) fn finalized_features(view: &StructView, names: &NameTable) -> Option<Vec<(Name, i16)>> {
-    const EPOCH: u16 = RESPONSE.ord("FinalizedFeaturesEpoch");
-    const FEATURES: u16 = RESPONSE.ord("FinalizedFeatures");
-    const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
-    const LEVEL: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MaxVersionLevel");
-    if view.int(EPOCH)? < 0 {
+pub(crate) fn finalized_features(response: ApiVersionsResponse, names: &NameTable) -> Option<Vec<(Name, i16)>> {
+    if response.finalized_features_epoch()? < 0 {
         return None;
     }
 
-    let read_feature = |feature: StructView| {
-        let name = names.intern(NameKind::Keyword, feature.text(NAME)?);
-        let level = feature.int(LEVEL)?.try_into().ok()?;
+    let read_feature = |feature: api_versions_response::FinalizedFeature| {
+        let name = names.intern(NameKind::Keyword, feature.name()?);
+        let level = feature.max_version_level()?;
         Some((name, level))
     };
     Some(
-        view.structs(FEATURES)
+        response
+            .finalized_features()
             .take(MAX_FEATURES)
             .filter_map(read_feature)
             .collect(),
@@ -135,11 +126,9 @@ pub(crate) struct ClientSoftware {
 }
 
 /// Reads the software in an ApiVersions request. Returns `None` for versions of the request that do not name it.
-pub(crate) fn client_software(view: &StructView, names: &NameTable) -> Option<ClientSoftware> {
-    const NAME: u16 = REQUEST.ord("ClientSoftwareName");
-    const VERSION: u16 = REQUEST.ord("ClientSoftwareVersion");
-    let name = view.text(NAME)?;
-    let version = view.text(VERSION)?;
+pub(crate) fn client_software(request: ApiVersionsRequest, names: &NameTable) -> Option<ClientSoftware> {
+    let name = request.client_software_name()?;
+    let version = request.client_software_version()?;
     Some(ClientSoftware {
         name: names.intern(NameKind::Keyword, &[name, b" ", version].concat()),
         release: if name == b"apache-kafka-java" {

@@ -225,7 +225,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
         }
     }
     if error == 0 {
-        let assigned = response.assigned_partitions(facts.kind, &state.names);
+        let assigned = response.assigned_partitions(&state.names);
         let has_assignment = assigned.is_some();
         // A part of an assignment must not pass for all of it.
         let assigned = if facts.is_complete { assigned } else { None };
@@ -265,11 +265,11 @@ fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &Grou
     }
 
     // A group of the consumer protocol accepts classic members, too, but makes none of them its leader.
-    if !response.listed_members(facts.kind).is_empty() {
+    if !response.listed_members().is_empty() {
         group.record_protocol(protocol);
     }
     if group.protocol == Some(protocol) {
-        if let Some(assignor) = response.assignor(facts.kind) {
+        if let Some(assignor) = response.assignor() {
             group.assignor = Some(state.names.intern(NameKind::Keyword, assignor));
         }
     }
@@ -317,7 +317,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
     };
 
     let unlisted: Vec<_> = group
-        .unlisted_members(response.listed_members(facts.kind))
+        .unlisted_members(response.listed_members())
         .map(|(id, member)| (id, member.client))
         .collect();
     for (id, client) in unlisted {
@@ -335,7 +335,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
         );
     }
     if response.generation.is_some() {
-        group.lacks_topics = response.missing_topics(facts.kind).is_some();
+        group.lacks_topics = response.missing_topics().is_some();
     }
     if let Some(membership) = state.clients.membership_mut(facts.client) {
         if is_new_member {

@@ -269,7 +269,7 @@ fn on_join_response(facts: &Facts, request: &PendingGroupRequest, response: &Gro
     let Some(group) = state.groups.all.get(&request.group) else {
         return;
     };
-    let mut unlisted = group.unlisted_members(response.listed_members(facts.kind));
+    let mut unlisted = group.unlisted_members(response.listed_members());
     if let Some((_, silent)) = unlisted.find(|(_, member)| state.has_timed_out(member)) {
         let trigger = RebalanceTrigger {
             member: MemberLabel::Client(silent.client),

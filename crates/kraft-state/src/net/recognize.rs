@@ -9,6 +9,7 @@ use kraft_protocol::decode::decode;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::{MessageSpec, api, header, removed_in_kafka_4};
 use kraft_protocol::util::Direction;
+use kraft_protocol::views::{ProduceRequest, View};
 
 /// The offset of the client id's length in a request: after the size prefix, API key, version and correlation id.
 const CLIENT_ID_OFFSET: u32 = 12;
@@ -53,8 +54,6 @@ const BATCH_MAGIC_OFFSET: usize = 16;
 
 /// How many bytes of a message are decoded to recognize it. The limit keeps a search in hostile data linear.
 const PREFIX_LENGTH: usize = 1024;
-
-const ACKS: u16 = PRODUCE_REQUEST.ord("Acks");
 
 /// One end of a connection. It does not matter which end is `A`, as long as it never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -107,7 +106,7 @@ pub enum RequestLikelihood {
 
 /// Whether a request gets no response, which is the case for Produce with acks=0.
 pub fn expects_no_response<'a>(message: &MessageSpec, view: impl FnOnce() -> StructView<'a>) -> bool {
-    message.id == PRODUCE_REQUEST.id && view().int(ACKS) == Some(0)
+    message.id == PRODUCE_REQUEST.id && view().cast::<ProduceRequest>().and_then(|request| request.acks()) == Some(0)
 }
 
 /// The API key and version of a request that starts with its size prefix. Returns `None` if they were not captured.
@@ -487,7 +486,7 @@ fn is_valid_up_to_first_batch(prefix: &[u8], length: u32, version: i16, tape: &m
     }
 
     let request = StructView::new(tape.body(), prefix, PRODUCE_REQUEST.id);
-    let Some(batch_offset) = first_batch_offset(&request, version) else {
+    let Some(batch_offset) = request.cast().and_then(|request| first_batch_offset(request, version)) else {
         return false;
     };
     match prefix.get(batch_offset + BATCH_MAGIC_OFFSET) {
@@ -498,23 +497,18 @@ fn is_valid_up_to_first_batch(prefix: &[u8], length: u32, version: i16, tape: &m
 
 /// The offset of the first record batch in a Produce request. Returns `None` if a field before it is missing, or has a
 /// value that no producer sends.
-fn first_batch_offset(request: &StructView, version: i16) -> Option<usize> {
-    const TIMEOUT: u16 = PRODUCE_REQUEST.ord("TimeoutMs");
-    const TOPICS: u16 = PRODUCE_REQUEST.ord("TopicData");
-    const PARTITIONS: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData");
-    const INDEX: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index");
-
-    let topic = request.structs(TOPICS).next()?;
-    let partition = topic.structs(PARTITIONS).next()?;
-    let index = partition.find(INDEX)?;
-    if !(-1..=1).contains(&request.int(ACKS)?) || request.int(TIMEOUT)? < 0 || index.int()? < 0 {
+fn first_batch_offset(request: ProduceRequest, version: i16) -> Option<usize> {
+    let topic = request.topic_data().next()?;
+    let partition = topic.partition_data().next()?;
+    let index = partition.index_field()?;
+    if !(-1..=1).contains(&request.acks()?) || request.timeout_ms()? < 0 || index.int()? < 0 {
         return None;
     }
 
     // Truncated records are not on the tape. They follow the partition index and their own length.
     let length_offset = index.range().at as usize + size_of::<i32>();
     let length_size = if PRODUCE_REQUEST.flexible.contains(version) {
-        let varint = request.pdu().get(length_offset..)?;
+        let varint = request.untyped().pdu().get(length_offset..)?;
         1 + varint.iter().take_while(|byte| **byte >= 0x80).count()
     } else {
         size_of::<i32>()

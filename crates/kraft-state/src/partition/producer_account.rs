@@ -107,7 +107,7 @@ impl ProducerAccount {
     ) -> Option<Duplicates> {
         let records = sent.record_count();
         self.sent += u64::from(records);
-        if !expects_response(&request.message) {
+        if !expects_response(request.message) {
             self.acknowledged = None;
             self.failed = None;
             return None;

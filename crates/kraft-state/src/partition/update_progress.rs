@@ -2,6 +2,7 @@
 
 use foldhash::HashSet;
 use kraft_protocol::util::{Endpoint, Name, NameKind, PduRef, TimeDelta};
+use kraft_protocol::views::{ListOffsetsRequest, ListOffsetsResponse, OffsetFetchResponse};
 use smallvec::SmallVec;
 
 use super::log_end::EndSample;
@@ -242,12 +243,12 @@ fn record_start(
 }
 
 /// Applies an OffsetFetch response, which tells a consumer where to start, or a monitoring tool where its groups are.
-pub(crate) fn on_offset_fetch_response(facts: &Facts, state: &mut State) {
+pub(crate) fn on_offset_fetch_response(facts: &Facts, response: OffsetFetchResponse, state: &mut State) {
     let requested = match *facts.request_info {
         RequestInfo::Lookup(group) => Some(group),
         _ => None,
     };
-    for (group, offsets) in offsets::committed_offsets(&facts.message, requested, &state.names) {
+    for (group, offsets) in offsets::committed_offsets(response, requested, &state.names) {
         for (target, offset) in offsets {
             let committed = if offset >= 0 { Some(offset) } else { None };
             if let Some(offset) = committed {
@@ -295,9 +296,9 @@ fn record_fetched_offset(name: Name, target: TopicPartition, offset: i64, respon
 
 /// Applies a ListOffsets request, and returns the data to keep for its response. If a consumer moves back after it, it
 /// does so on purpose.
-pub(crate) fn on_list_offsets_request(facts: &Facts, state: &mut State) -> RequestInfo {
+pub(crate) fn on_list_offsets_request(facts: &Facts, request: ListOffsetsRequest, state: &mut State) -> RequestInfo {
     let mut latest = Vec::new();
-    for (target, timestamp) in offsets::list_offsets_partitions(&facts.message, &state.names) {
+    for (target, timestamp) in offsets::list_offsets_partitions(request, &state.names) {
         let is_latest = timestamp == offsets::LATEST_TIMESTAMP;
         if is_latest {
             latest.push(target);
@@ -310,7 +311,7 @@ pub(crate) fn on_list_offsets_request(facts: &Facts, state: &mut State) -> Reque
             resuming.has_sought_end = is_latest;
         }
     }
-    if !offsets::asks_for_high_watermarks(&facts.message) {
+    if !offsets::asks_for_high_watermarks(request) {
         return RequestInfo::Other;
     }
     latest.sort_unstable();
@@ -318,11 +319,11 @@ pub(crate) fn on_list_offsets_request(facts: &Facts, state: &mut State) -> Reque
 }
 
 /// Applies the high watermarks in a ListOffsets response.
-pub(crate) fn on_list_offsets_response(facts: &Facts, state: &mut State) {
+pub(crate) fn on_list_offsets_response(facts: &Facts, response: ListOffsetsResponse, state: &mut State) {
     let RequestInfo::HighWatermarks(requested) = facts.request_info else {
         return;
     };
-    for (target, offset) in offsets::listed_offsets(&facts.message, &state.names) {
+    for (target, offset) in offsets::listed_offsets(response, &state.names) {
         if offset >= 0 && requested.binary_search(&target).is_ok() {
             let sample = EndSample {
                 offset,

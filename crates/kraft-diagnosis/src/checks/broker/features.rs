@@ -2,8 +2,8 @@
 
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::METADATA_VERSION;
-use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use kraft_protocol::util::{Name, NameKind, PduId};
+use kraft_protocol::views::BrokerRegistrationRequest;
 use kraft_state::facts::{MessageContent, Registration, SupportedFeature};
 use smallvec::SmallVec;
 
@@ -18,16 +18,14 @@ rules! {
     note NO_METADATA_VERSION = "no_metadata_version", Warn, Request, "No metadata.version in the registration", can_end;
 }
 
-const FEATURES: u16 = REQUEST.ord("Features");
-
 /// The maximum number of unsupported levels that are reported. Kafka has seven features.
 const MAX_LEVELS: usize = 8;
 
 /// Checks a BrokerRegistration request.
-pub(super) fn on_request(context: &Context, out: &mut Recorder) {
+pub(super) fn on_request(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     feature_range_inverted(context, out);
     duplicate_feature(context, out);
-    no_metadata_version(context, out);
+    no_metadata_version(context, request, out);
 }
 
 /// The registration in a request.
@@ -183,8 +181,8 @@ fn duplicate_feature(context: &Context, out: &mut Recorder) {
     });
 }
 
-fn no_metadata_version(context: &Context, out: &mut Recorder) {
-    let (Some(registration), Some((_, range))) = (registration(context), context.message.count(FEATURES)) else {
+fn no_metadata_version(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let (Some(registration), Some(range)) = (registration(context), request.features().range()) else {
         return;
     };
     if lacks_metadata_version(registration, context) {

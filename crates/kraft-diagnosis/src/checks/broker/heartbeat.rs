@@ -2,7 +2,7 @@
 
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes;
-use kraft_protocol::schema::messages::BROKER_HEARTBEAT_REQUEST as REQUEST;
+use kraft_protocol::views::BrokerHeartbeatRequest;
 use kraft_state::facts::{HeartbeatRequest, HeartbeatResponse, MessageContent, RequestInfo, offline_directories};
 
 use crate::checks::context::Context;
@@ -17,12 +17,10 @@ rules! {
 
 const STALE_BROKER_EPOCH: i64 = error_codes::code("STALE_BROKER_EPOCH");
 
-const BROKER_EPOCH: u16 = REQUEST.ord("BrokerEpoch");
-
 /// Checks a BrokerHeartbeat request.
-pub(super) fn on_request(context: &Context, out: &mut Recorder) {
-    stale_epoch(context, out);
-    log_dir_offline(context, out);
+pub(super) fn on_request(context: &Context, request: BrokerHeartbeatRequest, out: &mut Recorder) {
+    stale_epoch(context, request, out);
+    log_dir_offline(context, request, out);
 }
 
 /// Checks a BrokerHeartbeat response.
@@ -39,9 +37,9 @@ pub(super) fn broker_id(context: &Context) -> i32 {
     context.subject.map_or(-1, |(_, id)| id)
 }
 
-fn stale_epoch(context: &Context, out: &mut Recorder) {
+fn stale_epoch(context: &Context, request: BrokerHeartbeatRequest, out: &mut Recorder) {
     let accepted = context.broker.and_then(|broker| broker.accepted);
-    let found = context.message.find(BROKER_EPOCH);
+    let found = request.broker_epoch_field();
     if let (Some(accepted), Some((found, epoch))) = (accepted, found.and_then(|found| Some((found, found.int()?)))) {
         if epoch != accepted.epoch {
             let id = broker_id(context);
@@ -61,13 +59,13 @@ fn stale_epoch(context: &Context, out: &mut Recorder) {
 }
 
 /// Every heartbeat contains all failed directories, but each one is reported only once.
-fn log_dir_offline(context: &Context, out: &mut Recorder) {
+fn log_dir_offline(context: &Context, request: BrokerHeartbeatRequest, out: &mut Recorder) {
     let is_new = |(id, _): &([u8; 16], ByteRange)| {
         context
             .broker
             .is_none_or(|broker| !broker.offline_directories.contains(id))
     };
-    for (id, place) in offline_directories(&context.message).filter(is_new) {
+    for (id, place) in offline_directories(request).filter(is_new) {
         let cause = say!(
             "Log directory {directory} of broker {broker} has failed",
             directory = Argument::Uuid(id),

@@ -1,8 +1,8 @@
 //! Checks for the listeners in BrokerRegistration requests.
 
 use kraft_protocol::bytes::FoundValue;
-use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use kraft_protocol::util::{NameKind, is_loopback};
+use kraft_protocol::views::{BrokerRegistrationRequest, View};
 use kraft_state::facts::unknown_security_protocols;
 
 use super::duplicates::{COMPARED, for_duplicates};
@@ -18,26 +18,21 @@ rules! {
     symptom DUPLICATE_LISTENER = "duplicate_listener", Warn, Request, "Listener name is used twice";
 }
 
-const LISTENERS: u16 = REQUEST.ord("Listeners");
-const LISTENER_NAME: u16 = REQUEST.ord("Listeners.Listener.Name");
-const HOST: u16 = REQUEST.ord("Listeners.Listener.Host");
-const PORT: u16 = REQUEST.ord("Listeners.Listener.Port");
-
 /// Checks a BrokerRegistration request.
-pub(super) fn on_request(context: &Context, out: &mut Recorder) {
-    unknown_security_protocol(context, out);
-    unusable_host(context, out);
-    local_listener(context, out);
-    port_zero(context, out);
-    duplicate_listener(context, out);
+pub(super) fn on_request(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    unknown_security_protocol(context, request, out);
+    unusable_host(context, request, out);
+    local_listener(context, request, out);
+    port_zero(request, out);
+    duplicate_listener(context, request, out);
 }
 
-/// The field `ord` of each listener.
-fn listeners<'a>(context: &Context<'a>, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + use<'a> {
-    context
-        .message
-        .structs(LISTENERS)
-        .filter_map(move |listener| listener.find(ord))
+/// The hosts of the first listeners.
+fn hosts(request: BrokerRegistrationRequest<'_>) -> impl Iterator<Item = FoundValue<'_>> {
+    request
+        .listeners()
+        .filter_map(|listener| listener.host_field())
+        .take(COMPARED)
 }
 
 /// Describes a security protocol that does not exist.
@@ -48,8 +43,8 @@ pub(super) fn unknown_protocol(id: i64) -> Sentence {
     )
 }
 
-fn unknown_security_protocol(context: &Context, out: &mut Recorder) {
-    for (id, range) in unknown_security_protocols(&context.message) {
+fn unknown_security_protocol(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    for (id, range) in unknown_security_protocols(request) {
         out.report_for(
             context.api(),
             UNKNOWN_SECURITY_PROTOCOL.at(range, unknown_protocol(id), ""),
@@ -67,15 +62,15 @@ fn is_for_others(host: &[u8]) -> bool {
 }
 
 /// Whether other machines can use at least one listener.
-fn is_reachable(context: &Context) -> bool {
-    let mut hosts = listeners(context, HOST).take(COMPARED).filter_map(|found| found.text());
+fn is_reachable(request: BrokerRegistrationRequest) -> bool {
+    let mut hosts = hosts(request).filter_map(|found| found.text());
     hosts.any(is_for_others)
 }
 
-fn unusable_host(context: &Context, out: &mut Recorder) {
+fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     // If all nodes run on the same machine, loopback addresses work.
-    let is_unreachable = !context.is_local && !is_reachable(context);
-    for found in listeners(context, HOST).take(COMPARED) {
+    let is_unreachable = !context.is_local && !is_reachable(request);
+    for found in hosts(request) {
         let Some(host) = found.text() else { continue };
         let mut find = |cause: Sentence| {
             out.report(UNUSABLE_HOST.at(found.range(), cause, ""));
@@ -98,12 +93,10 @@ fn unusable_host(context: &Context, out: &mut Recorder) {
     }
 }
 
-fn local_listener(context: &Context, out: &mut Recorder) {
-    let hosts = listeners(context, HOST)
-        .take(COMPARED)
-        .filter_map(|found| Some((found, found.text()?)));
+fn local_listener(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let hosts = hosts(request).filter_map(|found| Some((found, found.text()?)));
     let mut local = hosts.filter(|(_, host)| is_loopback(host)).peekable();
-    if local.peek().is_some() && !context.is_local && is_reachable(context) {
+    if local.peek().is_some() && !context.is_local && is_reachable(request) {
         for (found, host) in local {
             let host = context.name(NameKind::Host, host);
             let cause = say!(
@@ -115,16 +108,17 @@ fn local_listener(context: &Context, out: &mut Recorder) {
     }
 }
 
-fn port_zero(context: &Context, out: &mut Recorder) {
-    for found in listeners(context, PORT).filter(|found| found.int() == Some(0)) {
+fn port_zero(request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let ports = request.listeners().filter_map(|listener| listener.port_field());
+    for found in ports.filter(|found| found.int() == Some(0)) {
         let cause = "Clients cannot connect to port 0: check advertised.listeners";
         out.report(PORT_ZERO.at(found.range(), cause, ""));
     }
 }
 
-fn duplicate_listener(context: &Context, out: &mut Recorder) {
-    let listeners = context.message.structs(LISTENERS);
-    let names = listeners.filter_map(|listener| Some((listener.range(), listener.text(LISTENER_NAME)?)));
+fn duplicate_listener(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let listeners = request.listeners();
+    let names = listeners.filter_map(|listener| Some((listener.untyped().range(), listener.name()?)));
     for_duplicates(names, |place, name| {
         let name = context.name(NameKind::Keyword, name);
         let cause = say!("Listener name {name} is used twice", name);

@@ -17,10 +17,7 @@ mod restarts;
 mod reverts;
 mod shutdown;
 
-use kraft_protocol::schema::messages::{
-    BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST, BROKER_REGISTRATION_RESPONSE,
-    FETCH_RESPONSE,
-};
+use kraft_protocol::views::Body;
 use kraft_state::{State, Transition};
 
 use crate::checks::context::Context;
@@ -46,27 +43,27 @@ pub(super) static RULES: &[&[&Rule]] = &[
 
 /// Checks a registration, a heartbeat, or the records about brokers in the metadata log.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
-    match context.kind.id {
-        id if id == BROKER_REGISTRATION_REQUEST.id => {
-            listeners::on_request(context, out);
-            features::on_request(context, out);
-            request::on_request(context, out);
-            processes::on_request(context, out);
+    match Body::new(context.message) {
+        Body::BrokerRegistrationRequest(request) => {
+            listeners::on_request(context, request, out);
+            features::on_request(context, request, out);
+            request::on_request(context, request, out);
+            processes::on_request(context, request, out);
         }
-        id if id == BROKER_REGISTRATION_RESPONSE.id => response::on_response(context, out),
-        id if id == BROKER_HEARTBEAT_REQUEST.id => {
+        Body::BrokerRegistrationResponse(response) => response::on_response(context, response, out),
+        Body::BrokerHeartbeatRequest(request) => {
             fencing::heartbeat_gap(context, out);
-            heartbeat::on_request(context, out);
+            heartbeat::on_request(context, request, out);
             forwarding::forwarding_stuck(context, out);
             migration::migration_waits(context, out);
         }
-        id if id == BROKER_HEARTBEAT_RESPONSE.id => {
+        Body::BrokerHeartbeatResponse(_) => {
             heartbeat::on_response(context, out);
             fencing::still_fenced(context, out);
             fencing::follow_start(context, out);
             shutdown::takes_long(context, out);
         }
-        id if id == FETCH_RESPONSE.id && !context.log.is_empty() => metadata_log::on_records(context, out),
+        Body::FetchResponse(_) if !context.log.is_empty() => metadata_log::on_records(context, out),
         _ => {}
     }
 }

@@ -1,11 +1,11 @@
 //! Checks for a registration with the broker id of another process: after a restart, or of a second broker.
 
 use kraft_protocol::bytes::ByteRange;
-use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use kraft_protocol::util::TimeDelta;
+use kraft_protocol::views::BrokerRegistrationRequest;
 use kraft_state::{AcceptedRegistration, Broker};
 
-use super::request::{BROKER_ID, INCARNATION_ID, id, origin, place};
+use super::request::{id, origin, place};
 use crate::checks::context::Context;
 use crate::checks::twins::{self, same_id};
 use crate::{Evidence, Recorder, rules, say};
@@ -21,24 +21,22 @@ rules! {
     note TWO_ADDRESSES = "two_addresses", Warn, Sequence, "Broker id is used from two addresses";
 }
 
-const PREVIOUS_EPOCH: u16 = REQUEST.ord("PreviousBrokerEpoch");
-
 /// Checks a BrokerRegistration request.
-pub(super) fn on_request(context: &Context, out: &mut Recorder) {
-    if !are_several(context) {
+pub(super) fn on_request(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    if !are_several(context, request) {
         return;
     }
-    restart(context, out);
-    another_process(context, out);
-    second_process(context, out);
-    unclean_shutdown(context, out);
-    two_processes(context, out);
-    two_addresses(context, out);
+    restart(context, request, out);
+    another_process(context, request, out);
+    second_process(context, request, out);
+    unclean_shutdown(context, request, out);
+    two_processes(context, request, out);
+    two_addresses(context, request, out);
 }
 
 /// Whether another process has registered with the broker id, or has tried to.
-fn are_several(context: &Context) -> bool {
-    let is_other = |accepted: AcceptedRegistration| Some(accepted.incarnation) != context.message.uuid(INCARNATION_ID);
+fn are_several(context: &Context, request: BrokerRegistrationRequest) -> bool {
+    let is_other = |accepted: AcceptedRegistration| Some(accepted.incarnation) != request.incarnation_id();
     context
         .broker
         .is_some_and(|broker| broker.previous_incarnation.is_some() || broker.accepted.is_some_and(is_other))
@@ -67,23 +65,27 @@ impl RegisteredProcess {
 
 /// The registered process, if it is another one than that of this request and in this state: its registration, the place of the
 /// incarnation id, and the broker id.
-fn registered_process(context: &Context, wanted: RegisteredProcess) -> Option<(AcceptedRegistration, ByteRange, i32)> {
+fn registered_process(
+    context: &Context,
+    request: BrokerRegistrationRequest,
+    wanted: RegisteredProcess,
+) -> Option<(AcceptedRegistration, ByteRange, i32)> {
     let (broker, (_, id)) = context.broker.zip(context.subject)?;
     let before = broker.accepted.as_ref()?;
-    let now = context.message.find(INCARNATION_ID)?;
+    let now = request.incarnation_id_field()?;
     let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(context, broker) == wanted;
     is_it.then(|| (*before, now.range(), id))
 }
 
-fn restart(context: &Context, out: &mut Recorder) {
-    if let Some((before, place, id)) = registered_process(context, RegisteredProcess::Gone) {
+fn restart(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    if let Some((before, place, id)) = registered_process(context, request, RegisteredProcess::Gone) {
         let cause = say!("Broker {id} has restarted", id);
         out.report(RESTART.at(place, cause, "").citing(before.request));
     }
 }
 
-fn another_process(context: &Context, out: &mut Recorder) {
-    let Some((before, place, id)) = registered_process(context, RegisteredProcess::Unknown) else {
+fn another_process(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let Some((before, place, id)) = registered_process(context, request, RegisteredProcess::Unknown) else {
         return;
     };
     let there = before.origin.listener;
@@ -104,21 +106,20 @@ fn another_process(context: &Context, out: &mut Recorder) {
     out.report(ANOTHER_PROCESS.at(place, cause, "").citing(before.request));
 }
 
-fn second_process(context: &Context, out: &mut Recorder) {
-    let Some((before, place, id)) = registered_process(context, RegisteredProcess::Alive) else {
+fn second_process(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let Some((before, place, id)) = registered_process(context, request, RegisteredProcess::Alive) else {
         return;
     };
     let twins = same_id(id, twins::locate(before.origin, origin(context)));
     out.report(SECOND_PROCESS.at(place, twins, "").citing(before.request));
 }
 
-fn unclean_shutdown(context: &Context, out: &mut Recorder) {
-    let (Some(broker), Some(id), Some(epoch)) = (context.broker, id(context), context.message.int(PREVIOUS_EPOCH))
-    else {
+fn unclean_shutdown(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let (Some(broker), Some(id), Some(epoch)) = (context.broker, id(context), request.previous_broker_epoch()) else {
         return;
     };
     let Some(before) = broker.accepted else { return };
-    let is_new = Some(before.incarnation) != context.message.uuid(INCARNATION_ID);
+    let is_new = Some(before.incarnation) != request.incarnation_id();
     // If the other process may still be alive, this may be a second broker.
     let is_restart = RegisteredProcess::of(context, broker) == RegisteredProcess::Gone;
     if is_new && is_restart && epoch != before.epoch {
@@ -127,15 +128,14 @@ fn unclean_shutdown(context: &Context, out: &mut Recorder) {
             id
         );
         let finding = UNCLEAN_SHUTDOWN
-            .at(place(context, PREVIOUS_EPOCH), cause, "")
+            .at(place(request.previous_broker_epoch_field()), cause, "")
             .citing(before.request);
         out.report(finding);
     }
 }
 
-fn two_processes(context: &Context, out: &mut Recorder) {
-    let (Some(broker), Some(id), Some(now)) = (context.broker, id(context), context.message.uuid(INCARNATION_ID))
-    else {
+fn two_processes(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let (Some(broker), Some(id), Some(now)) = (context.broker, id(context), request.incarnation_id()) else {
         return;
     };
     let (Some(last), Some(earlier)) = (broker.last_attempt, broker.previous_incarnation) else {
@@ -144,13 +144,13 @@ fn two_processes(context: &Context, out: &mut Recorder) {
     if earlier.incarnation == now && last.incarnation != now {
         let twins = same_id(id, twins::locate(last.origin, origin(context)));
         let finding = TWO_PROCESSES
-            .at(place(context, INCARNATION_ID), twins, "")
+            .at(place(request.incarnation_id_field()), twins, "")
             .citing(last.request);
         out.report(finding);
     }
 }
 
-fn two_addresses(context: &Context, out: &mut Recorder) {
+fn two_addresses(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     let (Some(broker), Some(id)) = (context.broker, id(context)) else {
         return;
     };
@@ -163,7 +163,7 @@ fn two_addresses(context: &Context, out: &mut Recorder) {
         .is_some_and(|heartbeat| context.now - heartbeat.history.last.time < timeout);
     if before.origin.sender.host != context.client.host
         && is_alive
-        && Some(before.incarnation) != context.message.uuid(INCARNATION_ID)
+        && Some(before.incarnation) != request.incarnation_id()
     {
         let addresses = [before.origin, origin(context)].map(|origin| origin.sender);
         let Some([one, other]) = twins::pair(addresses) else {
@@ -176,7 +176,7 @@ fn two_addresses(context: &Context, out: &mut Recorder) {
             other
         );
         let finding = TWO_ADDRESSES
-            .at(place(context, BROKER_ID), cause, "")
+            .at(place(request.broker_id_field()), cause, "")
             .citing(before.request);
         out.report(finding);
     }

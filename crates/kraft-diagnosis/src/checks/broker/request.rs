@@ -5,8 +5,8 @@
 
 use kraft_protocol::bytes::{ByteRange, FoundValue};
 use kraft_protocol::schema::METADATA_VERSION;
-use kraft_protocol::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use kraft_protocol::util::{Direction, Endpoint, PduId};
+use kraft_protocol::views::BrokerRegistrationRequest;
 use kraft_state::facts::{Facts, MessageContent, RegistrationOrigin};
 use kraft_state::{Cluster, RegistrationAttempt};
 
@@ -33,32 +33,24 @@ rules! {
         "Registration updates an earlier one of the same process", evidence(Evidence::PreviousRegistration);
 }
 
-pub(super) const BROKER_ID: u16 = REQUEST.ord("BrokerId");
-const CLUSTER_ID: u16 = REQUEST.ord("ClusterId");
-pub(super) const INCARNATION_ID: u16 = REQUEST.ord("IncarnationId");
-const FEATURES: u16 = REQUEST.ord("Features");
-const RACK: u16 = REQUEST.ord("Rack");
-const IS_MIGRATING: u16 = REQUEST.ord("IsMigratingZkBroker");
-const LOG_DIRS: u16 = REQUEST.ord("LogDirs");
-
 /// The first version with log directories.
 const WITH_LOG_DIRS: i16 = 2;
 /// The first metadata.version with which the controller checks log directories (3.7-IV2, KIP-858).
 const DIRECTORY_ASSIGNMENT: i64 = 17;
 
 /// Checks a BrokerRegistration request.
-pub(super) fn on_request(context: &Context, out: &mut Recorder) {
-    no_log_dirs(context, out);
-    reserved_log_dir(context, out);
-    duplicate_log_dir(context, out);
-    foreign_log_dir(context, out);
-    many_log_dirs(context, out);
-    level_not_supported(context, out);
-    odd_cluster_id(context, out);
-    zk_migration(context, out);
-    rack_missing(context, out);
-    retry(context, out);
-    amended(context, out);
+pub(super) fn on_request(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    no_log_dirs(context, request, out);
+    reserved_log_dir(context, request, out);
+    duplicate_log_dir(context, request, out);
+    foreign_log_dir(context, request, out);
+    many_log_dirs(context, request, out);
+    level_not_supported(context, request, out);
+    odd_cluster_id(request, out);
+    zk_migration(request, out);
+    rack_missing(context, request, out);
+    retry(context, request, out);
+    amended(context, request, out);
 }
 
 pub(super) fn id(facts: &Facts) -> Option<i32> {
@@ -81,15 +73,13 @@ fn cluster<'a>(context: &Context<'a>) -> Option<&'a Cluster> {
     context.state.cluster.registrations.get(&context.subject?.0)
 }
 
-pub(super) fn place(context: &Context, ord: u16) -> ByteRange {
-    context
-        .message
-        .find(ord)
-        .map_or(ByteRange::WHOLE_PDU, |found| found.range())
+pub(super) fn place(field: Option<FoundValue>) -> ByteRange {
+    field.map_or(ByteRange::WHOLE_PDU, |found| found.range())
 }
 
-fn no_log_dirs(context: &Context, out: &mut Recorder) {
-    if let (WITH_LOG_DIRS.., Some((0, place))) = (context.version, context.message.count(LOG_DIRS)) {
+fn no_log_dirs(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let log_dirs = request.log_dirs();
+    if let (WITH_LOG_DIRS.., Some(0), Some(place)) = (context.version, log_dirs.declared_len(), log_dirs.range()) {
         let remedy = "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
         let cause = "No log directories: check the broker's log for failed directories";
         out.report_for(context.api(), NO_LOG_DIRS.at(place, cause, remedy));
@@ -159,8 +149,8 @@ pub(super) fn foreign_directory(directory: [u8; 16], context: &Context) -> Optio
     ))
 }
 
-fn reserved_log_dir(context: &Context, out: &mut Recorder) {
-    for (found, id) in directories(context) {
+fn reserved_log_dir(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    for (found, id) in directories(request) {
         if let Some(cause) = reserved_directory(id) {
             let remedy = "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
             out.report_for(context.api(), RESERVED_LOG_DIR.at(found.range(), cause, remedy));
@@ -168,20 +158,17 @@ fn reserved_log_dir(context: &Context, out: &mut Recorder) {
     }
 }
 
-fn directories<'a>(context: &Facts<'a>) -> impl Iterator<Item = (FoundValue<'a>, [u8; 16])> + Clone {
-    context
-        .message
-        .values(LOG_DIRS)
-        .take(COMPARED)
-        .filter_map(|found| Some((found, found.uuid()?)))
+fn directories(request: BrokerRegistrationRequest<'_>) -> impl Iterator<Item = (FoundValue<'_>, [u8; 16])> + Clone {
+    let fields = request.log_dirs().fields().take(COMPARED);
+    fields.filter_map(|found| Some((found, found.uuid()?)))
 }
 
 /// How two log directories get the same id.
 pub(super) const COPIED: &str = "Was it copied with its meta.properties?";
 
-fn duplicate_log_dir(context: &Context, out: &mut Recorder) {
+fn duplicate_log_dir(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     for_duplicates(
-        directories(context).map(|(found, id)| (found.range(), id)),
+        directories(request).map(|(found, id)| (found.range(), id)),
         |place, id| {
             let remedy = say!(
                 "{copied} Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
@@ -195,8 +182,8 @@ fn duplicate_log_dir(context: &Context, out: &mut Recorder) {
     );
 }
 
-fn foreign_log_dir(context: &Context, out: &mut Recorder) {
-    for (found, directory) in directories(context) {
+fn foreign_log_dir(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    for (found, directory) in directories(request) {
         if let Some((cause, evidence)) = foreign_directory(directory, context) {
             let remedy = say!(
                 "{copied} Likely rejected with INVALID_REGISTRATION (119)",
@@ -210,8 +197,9 @@ fn foreign_log_dir(context: &Context, out: &mut Recorder) {
     }
 }
 
-fn many_log_dirs(context: &Context, out: &mut Recorder) {
-    let Some((2.., place)) = context.message.count(LOG_DIRS) else {
+fn many_log_dirs(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let log_dirs = request.log_dirs();
+    let (Some(2..), Some(place)) = (log_dirs.declared_len(), log_dirs.range()) else {
         return;
     };
     if let Some((level @ ..DIRECTORY_ASSIGNMENT, seen)) = finalized_metadata_version(context) {
@@ -224,8 +212,8 @@ fn many_log_dirs(context: &Context, out: &mut Recorder) {
     }
 }
 
-fn level_not_supported(context: &Context, out: &mut Recorder) {
-    let (Some(registration), Some((_, list))) = (registration(context), context.message.count(FEATURES)) else {
+fn level_not_supported(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let (Some(registration), Some(list)) = (registration(context), request.features().range()) else {
         return;
     };
     for level in unsupported_levels(registration, context) {
@@ -245,11 +233,11 @@ fn level_not_supported(context: &Context, out: &mut Recorder) {
     }
 }
 
-fn odd_cluster_id(context: &Context, out: &mut Recorder) {
-    let Some(id) = context.message.text(CLUSTER_ID) else {
+fn odd_cluster_id(request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let Some(id) = request.cluster_id() else {
         return;
     };
-    let place = place(context, CLUSTER_ID);
+    let place = place(request.cluster_id_field());
     let mut find = |cause: Sentence| {
         out.report(NONSTANDARD_CLUSTER_ID.at(place, cause, ""));
     };
@@ -272,16 +260,16 @@ fn odd_cluster_id(context: &Context, out: &mut Recorder) {
     }
 }
 
-fn zk_migration(context: &Context, out: &mut Recorder) {
-    if context.message.boolean(IS_MIGRATING) == Some(true) {
+fn zk_migration(request: BrokerRegistrationRequest, out: &mut Recorder) {
+    if request.is_migrating_zk_broker() == Some(true) {
         let cause = "The broker is migrating from ZooKeeper: only a controller in migration accepts it";
         let remedy = "Others respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it";
-        out.report(ZK_MIGRATION.at(place(context, IS_MIGRATING), cause, remedy));
+        out.report(ZK_MIGRATION.at(place(request.is_migrating_zk_broker_field()), cause, remedy));
     }
 }
 
-fn rack_missing(context: &Context, out: &mut Recorder) {
-    let Some(rack) = context.message.find(RACK) else { return };
+fn rack_missing(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let Some(rack) = request.rack_field() else { return };
     let has_rack = rack.text().is_some_and(|rack| !rack.is_empty());
     if let (false, Some((other, seen))) = (has_rack, cluster(context).and_then(|cluster| cluster.with_rack)) {
         if Some(other) != id(context) {
@@ -292,14 +280,14 @@ fn rack_missing(context: &Context, out: &mut Recorder) {
 }
 
 /// The last attempt, if this request repeats it.
-fn last_attempt<'a>(context: &Context<'a>) -> Option<&'a RegistrationAttempt> {
+fn last_attempt<'a>(context: &Context<'a>, request: BrokerRegistrationRequest) -> Option<&'a RegistrationAttempt> {
     let last = context.broker?.last_attempt.as_ref()?;
-    let is_repeated = Some(last.incarnation) == context.message.uuid(INCARNATION_ID) && !last.is_accepted;
+    let is_repeated = Some(last.incarnation) == request.incarnation_id() && !last.is_accepted;
     if is_repeated { Some(last) } else { None }
 }
 
-fn retry(context: &Context, out: &mut Recorder) {
-    let (Some(last), Some(id)) = (last_attempt(context), id(context)) else {
+fn retry(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
+    let (Some(last), Some(id)) = (last_attempt(context, request), id(context)) else {
         return;
     };
     let mut find = |cause: Sentence, remedy: &'static str| {
@@ -340,17 +328,14 @@ fn retry(context: &Context, out: &mut Recorder) {
     }
 }
 
-fn amended(context: &Context, out: &mut Recorder) {
+fn amended(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     let Some(before) = context.broker.and_then(|broker| broker.accepted) else {
         return;
     };
-    if let (Some(id), true) = (
-        id(context),
-        Some(before.incarnation) == context.message.uuid(INCARNATION_ID),
-    ) {
+    if let (Some(id), true) = (id(context), Some(before.incarnation) == request.incarnation_id()) {
         let cause = say!("Broker {id} updates its registration, without a restart", id);
         let finding = AMENDED
-            .at(place(context, INCARNATION_ID), cause, "")
+            .at(place(request.incarnation_id_field()), cause, "")
             .citing(before.request);
         out.report(finding);
     }

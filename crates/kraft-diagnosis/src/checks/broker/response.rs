@@ -6,8 +6,9 @@
 
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes;
-use kraft_protocol::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_RESPONSE as RESPONSE};
+use kraft_protocol::schema::messages::BROKER_HEARTBEAT_REQUEST;
 use kraft_protocol::util::{Name, PduId, TimeDelta};
+use kraft_protocol::views::BrokerRegistrationResponse;
 use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
 use kraft_state::facts::{Registration, RegistrationOrigin, RequestInfo};
 use kraft_state::thresholds::{LONG, RESPONSE_TIMEOUT};
@@ -41,9 +42,6 @@ rules! {
     note THROTTLED = "registration_throttled", Note, Response, "Request was throttled by a quota";
 }
 
-const THROTTLE_TIME: u16 = RESPONSE.ord("ThrottleTimeMs");
-const EPOCH: u16 = RESPONSE.ord("BrokerEpoch");
-
 /// The detail of the episodes that a successful heartbeat ends.
 const HEARTBEATS: Detail = Detail::Api(BROKER_HEARTBEAT_REQUEST.key);
 
@@ -55,10 +53,10 @@ const BROKER_ID_NOT_REGISTERED: i64 = error_codes::code("BROKER_ID_NOT_REGISTERE
 const INVALID_REGISTRATION: i64 = error_codes::code("INVALID_REGISTRATION");
 
 /// Checks a BrokerRegistration response.
-pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+pub(super) fn on_response(context: &Context, response: BrokerRegistrationResponse, out: &mut Recorder) {
     controller::on_response(context, cause, out);
-    epoch_changed(context, out);
-    throttled(context, out);
+    epoch_changed(context, response, out);
+    throttled(response, out);
     // Other errors have their own episodes.
     if let (Some((cluster, id)), Some(NOT_CONTROLLER)) = (context.subject, context.error_code()) {
         check_registered(cluster, id, context.state, out);
@@ -201,8 +199,8 @@ pub(super) fn timeout(context: &Context) -> Sentence {
     }
 }
 
-fn throttled(context: &Context, out: &mut Recorder) {
-    let found = context.message.find(THROTTLE_TIME);
+fn throttled(response: BrokerRegistrationResponse, out: &mut Recorder) {
+    let found = response.throttle_time_ms_field();
     if let Some((found, 1..)) = found.and_then(|found| Some((found, found.int()?))) {
         let cause = "A quota throttled the request";
         let remedy = "The response has the throttle time";
@@ -421,7 +419,7 @@ fn failed(context: &Context) -> Finding {
     }
 }
 
-fn epoch_changed(context: &Context, out: &mut Recorder) {
+fn epoch_changed(context: &Context, response: BrokerRegistrationResponse, out: &mut Recorder) {
     let waiting = waiting(context).map(|(_, waiting)| waiting);
     let before = waiting.and_then(|waiting| {
         context
@@ -429,7 +427,7 @@ fn epoch_changed(context: &Context, out: &mut Recorder) {
             .accepted
             .filter(|accepted| accepted.incarnation == waiting.incarnation)
     });
-    let found = context.message.find(EPOCH);
+    let found = response.broker_epoch_field();
     if let (Some(before), Some(found), Some((NONE, _)), Some((_, id))) = (before, found, context.error, context.subject)
     {
         if found.int() != Some(before.epoch) {

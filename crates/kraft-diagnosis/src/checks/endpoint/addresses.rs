@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
-use kraft_protocol::schema::messages::METADATA_RESPONSE as METADATA;
 use kraft_protocol::util::{Endpoint, FindingId, Name, NameKind, is_loopback};
+use kraft_protocol::views::{MetadataResponse, View};
 use kraft_state::facts::{BrokerAddress, BrokerList, ClientKey, metadata};
 use kraft_state::net::DnsKind;
 use kraft_state::thresholds::{
@@ -279,14 +279,16 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     if lacks_tcp || !context.errors.is_empty() || context.state.activity_of(client).next().is_some() {
         return None;
     }
-    let BrokerAddress { id, host, port } = metadata::first_address(context.kind.id, &context.message)?;
+    let BrokerAddress { id, host, port } = metadata::first_address(context.message)?;
     let is_own_host = is_loopback(host) && !context.is_local;
     let keeps_asking = keeps_asking(context, client);
     let is_for_topic_or_group = || {
-        context.kind.id != METADATA.id
-            || metadata::partition_counts(&context.message, &context.state.names)
+        let response = context.message.cast::<MetadataResponse>();
+        response.is_none_or(|response| {
+            metadata::partition_counts(response, &context.state.names)
                 .next()
                 .is_some()
+        })
     };
     let is_misdirected = is_own_host && is_for_topic_or_group();
     if !keeps_asking && !is_misdirected {
@@ -352,10 +354,10 @@ fn keeps_asking(context: &Context, client: &Client) -> bool {
 
 /// A proxy that understands Kafka may stand for all brokers.
 fn shared_address(context: &Context, out: &mut Recorder) {
-    if context.kind.id != METADATA.id {
+    let Some(response) = context.message.cast::<MetadataResponse>() else {
         return;
-    }
-    let brokers = BrokerList::read(&context.message, &context.state.names);
+    };
+    let brokers = BrokerList::read(response, &context.state.names);
     if let Some(cause) = describe_shared_address(&brokers) {
         let remedy = "Each needs its own address in advertised.listeners, unless a proxy there routes to the leaders";
         let finding = BROKERS_SHARE_ADDRESS

@@ -37,7 +37,7 @@ pub(super) fn on_success(
     if context.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id || !context.is_complete {
         return;
     }
-    let assigned = response.assigned_partitions(context.kind, &context.state.names);
+    let assigned = response.assigned_partitions(&context.state.names);
     let new_count = assigned.map(|partitions| partitions.len() as u32);
     if new_count > Some(0) {
         out.recovery(Component::Group(group), Detail::Whole, |failure| {
@@ -220,7 +220,7 @@ pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
 
 /// Checks whether a Streams application waits for its topics.
 pub(super) fn source_topics_missing(context: &Context, group: Name, response: &GroupResponse, out: &mut Recorder) {
-    let Some((detail, place)) = response.missing_topics(context.kind) else {
+    let Some((detail, place)) = response.missing_topics() else {
         return;
     };
     let words = context.name(NameKind::ServerMessage, detail.strip_suffix(b".").unwrap_or(detail));

@@ -146,7 +146,7 @@ pub(super) fn on_response(
             .groups
             .all
             .get(&group)?
-            .unlisted_members(response.listed_members(context.kind))
+            .unlisted_members(response.listed_members())
         {
             if context.state.would_show_requests_of(member) {
                 on_dropped(context, group, member, out);

@@ -1,9 +1,9 @@
 //! Checks that a Metadata response is consistent. Clients report no error for one that is not: they just never use
 //! the partition.
 
-use kraft_protocol::bytes::StructView;
-use kraft_protocol::schema::messages::METADATA_RESPONSE as RESPONSE;
 use kraft_protocol::util::NameKind;
+use kraft_protocol::views::MetadataResponse;
+use kraft_protocol::views::metadata_response::{Partition, Topic};
 use kraft_state::State;
 use kraft_state::facts::TopicPartition;
 use smallvec::SmallVec;
@@ -17,45 +17,36 @@ rules! {
         "Metadata response contradicts itself", violation(Stalls), can_end;
 }
 
-const BROKERS: u16 = RESPONSE.ord("Brokers");
-const NODE_ID: u16 = RESPONSE.ord("Brokers.Broker.NodeId");
-const TOPICS: u16 = RESPONSE.ord("Topics");
-const NAME: u16 = RESPONSE.ord("Topics.Topic.Name");
-const PARTITIONS: u16 = RESPONSE.ord("Topics.Topic.Partitions");
-const ERROR: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
-const INDEX: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.PartitionIndex");
-const LEADER: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
-
 /// Kafka reads brokers and topics one after the other, so even it may send one such response at a failover.
 pub(super) fn at_end(out: &mut Recorder) {
     out.resolve(&[&INCONSISTENT], is_used_later);
 }
 
 /// Returns the first contradiction in a response.
-pub fn check(response: &CheckedPdu, view: &StructView) -> Option<Finding> {
-    let mut brokers: SmallVec<[i64; 16]> = view.structs(BROKERS).filter_map(|broker| broker.int(NODE_ID)).collect();
+pub fn check(response: &CheckedPdu, view: MetadataResponse) -> Option<Finding> {
+    let mut brokers: SmallVec<[i32; 16]> = view.brokers().filter_map(|broker| broker.node_id()).collect();
     brokers.sort_unstable();
-    for topic in view.structs(TOPICS) {
-        let (count, _) = topic.count(PARTITIONS)?;
-        for partition in topic.structs(PARTITIONS) {
-            if !(0..i64::from(count)).contains(&partition.int(INDEX)?) {
-                return misnumbered(response, &topic, &partition, count);
+    for topic in view.topics() {
+        let count = topic.partitions().declared_len()?;
+        for partition in topic.partitions() {
+            if !(0..i64::from(count)).contains(&partition.partition_index()?.into()) {
+                return misnumbered(response, topic, partition, count);
             }
-            let leader = partition.int(LEADER)?;
-            if leader >= 0 && brokers.binary_search(&leader).is_err() && partition.int(ERROR)? == 0 {
-                return unlisted_leader(response, &topic, &partition);
+            let leader = partition.leader_id()?;
+            if leader >= 0 && brokers.binary_search(&leader).is_err() && partition.error_code()? == 0 {
+                return unlisted_leader(response, topic, partition);
             }
         }
     }
     None
 }
 
-fn misnumbered(response: &CheckedPdu, topic: &StructView, partition: &StructView, count: u32) -> Option<Finding> {
-    let index = partition.find(INDEX)?;
+fn misnumbered(response: &CheckedPdu, topic: Topic, partition: Partition, count: u32) -> Option<Finding> {
+    let index = partition.partition_index_field()?;
     let cause = say!(
         "{sent} in which topic {topic} has partition {index}, but its {count} partitions must be numbered from 0 without a gap",
         sent = response.sent(),
-        topic = TopicPartition::topic(response.state.names.intern(NameKind::Topic, topic.text(NAME)?)),
+        topic = TopicPartition::topic(response.state.names.intern(NameKind::Topic, topic.name()?)),
         index = Argument::Measure(index.int()?),
         count = Argument::Measure(count.into())
     );
@@ -64,11 +55,11 @@ fn misnumbered(response: &CheckedPdu, topic: &StructView, partition: &StructView
     Some(INCONSISTENT.at(index.range(), cause, remedy).once())
 }
 
-fn unlisted_leader(response: &CheckedPdu, topic: &StructView, partition: &StructView) -> Option<Finding> {
-    let leader = partition.find(LEADER)?;
+fn unlisted_leader(response: &CheckedPdu, topic: Topic, partition: Partition) -> Option<Finding> {
+    let leader = partition.leader_id_field()?;
     let target = TopicPartition {
-        topic: response.state.names.intern(NameKind::Topic, topic.text(NAME)?),
-        partition: Some(partition.int(INDEX)? as i32),
+        topic: response.state.names.intern(NameKind::Topic, topic.name()?),
+        partition: Some(partition.partition_index()?),
     };
     let cause = say!(
         "{sent} in which {target} has leader {leader}, which is not in its broker list",

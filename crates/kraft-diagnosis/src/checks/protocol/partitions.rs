@@ -4,7 +4,8 @@
 use foldhash::HashSet;
 use kraft_protocol::bytes::{FieldValue, StructView};
 use kraft_protocol::decode::records::batch_headers;
-use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE};
+use kraft_protocol::schema::messages::FETCH_RESPONSE;
+use kraft_protocol::views::{FetchRequest, ProduceRequest};
 use kraft_state::RequestedPartitions;
 use kraft_state::facts::{Library, PartitionEntry, PartitionKey, TopicPartition, produce};
 
@@ -30,7 +31,7 @@ rules! {
 /// Checks the partitions of a Produce request, and adds them to `requested`.
 pub fn check_produce_request(
     request: &CheckedPdu,
-    view: &StructView,
+    view: ProduceRequest,
     partitions: &[PartitionEntry],
     requested: &mut RequestedPartitions,
 ) -> Option<Finding> {
@@ -40,7 +41,7 @@ pub fn check_produce_request(
         .find_map(|partition| check_produced_partition(request, view, partition))
 }
 
-fn check_produced_partition(request: &CheckedPdu, view: &StructView, partition: &PartitionEntry) -> Option<Finding> {
+fn check_produced_partition(request: &CheckedPdu, view: ProduceRequest, partition: &PartitionEntry) -> Option<Finding> {
     if let Some(violation) = values::check_topic_id(request, partition.topic) {
         return Some(violation);
     }
@@ -53,7 +54,7 @@ fn check_produced_partition(request: &CheckedPdu, view: &StructView, partition: 
         let mistake = say!("a transactional batch, but no transactional id");
         return Some(values::invalid(
             request,
-            view.find(produce::TRANSACTIONAL_ID)?,
+            view.transactional_id_field()?,
             mistake,
             values::NO_TRANSACTIONAL_ID,
         ));
@@ -86,16 +87,14 @@ fn check_produced_partition(request: &CheckedPdu, view: &StructView, partition: 
 /// Checks the topics of a Fetch request. If it is a consumer's full fetch (KIP-227), adds its partitions to `requested`.
 pub fn check_fetch_request(
     request: &CheckedPdu,
-    view: &StructView,
+    view: FetchRequest,
     partitions: &[PartitionEntry],
     requested: &mut RequestedPartitions,
 ) -> Option<Finding> {
-    const SESSION_EPOCH: u16 = FETCH_REQUEST.ord("SessionEpoch");
-
     if request.connection.fetch.config.replica_id.is_some() {
         return None;
     }
-    if view.int(SESSION_EPOCH).is_none_or(|epoch| epoch <= 0) {
+    if view.session_epoch().is_none_or(|epoch| epoch <= 0) {
         requested.extend(partitions.iter().map(PartitionEntry::key));
     }
     partitions
@@ -103,11 +102,10 @@ pub fn check_fetch_request(
         .find_map(|partition| values::check_topic_id(request, partition.topic))
 }
 
-/// Checks that a Produce or Fetch response has exactly the `requested` partitions. `message` is the id of its type.
+/// Checks that a Produce or Fetch response has exactly the `requested` partitions.
 pub fn check_same_partitions(
     response: &CheckedPdu,
-    message: u16,
-    view: &StructView,
+    view: StructView,
     partitions: &[PartitionEntry],
     requested: &[PartitionKey],
 ) -> Option<Finding> {
@@ -115,13 +113,13 @@ pub fn check_same_partitions(
         return None;
     }
     // A Fetch response has no partitions if it fails as a whole, or if it throttles the client (KIP-219).
-    if message == FETCH_RESPONSE.id && view.has_error_or_throttle() && partitions.is_empty() {
+    if view.message() == FETCH_RESPONSE.id && view.has_error_or_throttle() && partitions.is_empty() {
         return None;
     }
 
     let names = &response.state.names;
     let sent = response.sent();
-    let remedy = if message == FETCH_RESPONSE.id {
+    let remedy = if view.message() == FETCH_RESPONSE.id {
         "The Java client drops the whole response, and consumes nothing. A full fetch must get exactly its partitions"
     } else {
         "The Java client needs one result for each partition of the request, or its records never complete"

@@ -2,10 +2,8 @@
 
 use kraft_protocol::bytes::{FoundValue, StructView};
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::schema::messages::{
-    API_VERSIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
-};
 use kraft_protocol::util::NameKind;
+use kraft_protocol::views::{ApiVersionsRequest, Body, MetadataRequest, ProduceRequest, metadata_request};
 use kraft_state::facts::NO_TOPIC_ID;
 
 use super::context::CheckedPdu;
@@ -28,17 +26,14 @@ pub(super) const INVALID_RECORD: i64 = code("INVALID_RECORD");
 /// The error for a transactional batch in a request without a transactional id.
 pub(super) const NO_TRANSACTIONAL_ID: i64 = code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
 
-/// Returns the first invalid value of a request. `message` is the id of its type.
-pub fn check(request: &CheckedPdu, message: u16, view: &StructView) -> Option<Finding> {
-    const FETCH_ISOLATION: u16 = FETCH_REQUEST.ord("IsolationLevel");
-    const LIST_OFFSETS_ISOLATION: u16 = LIST_OFFSETS_REQUEST.ord("IsolationLevel");
-
-    match message {
-        id if id == PRODUCE_REQUEST.id => check_acks(request, view),
-        id if id == FETCH_REQUEST.id => check_isolation_level(request, view.find(FETCH_ISOLATION)?),
-        id if id == LIST_OFFSETS_REQUEST.id => check_isolation_level(request, view.find(LIST_OFFSETS_ISOLATION)?),
-        id if id == METADATA_REQUEST.id => check_topics_by_id(request, view),
-        id if id == API_VERSIONS_REQUEST.id => check_software(request, view),
+/// Returns the first invalid value of a request.
+pub fn check(request: &CheckedPdu, view: StructView) -> Option<Finding> {
+    match Body::new(view) {
+        Body::ProduceRequest(view) => check_acks(request, view),
+        Body::FetchRequest(view) => check_isolation_level(request, view.isolation_level_field()?),
+        Body::ListOffsetsRequest(view) => check_isolation_level(request, view.isolation_level_field()?),
+        Body::MetadataRequest(view) => check_topics_by_id(request, view),
+        Body::ApiVersionsRequest(view) => check_software(request, view),
         _ => None,
     }
 }
@@ -58,15 +53,13 @@ pub(super) fn invalid(request: &CheckedPdu, value: FoundValue, mistake: Sentence
     INVALID_VALUE.at(value.range(), cause, remedy)
 }
 
-fn check_acks(request: &CheckedPdu, view: &StructView) -> Option<Finding> {
-    const ACKS: u16 = PRODUCE_REQUEST.ord("Acks");
-
-    let acks = view.int(ACKS)?;
+fn check_acks(request: &CheckedPdu, view: ProduceRequest) -> Option<Finding> {
+    let acks = view.acks()?;
     if (-1..=1).contains(&acks) {
         return None;
     }
     let mistake = say!("acks={acks}, but only -1, 0 and 1 are valid", acks);
-    Some(invalid(request, view.find(ACKS)?, mistake, INVALID_ACKS))
+    Some(invalid(request, view.acks_field()?, mistake, INVALID_ACKS))
 }
 
 fn check_isolation_level(request: &CheckedPdu, field: FoundValue) -> Option<Finding> {
@@ -92,28 +85,23 @@ pub(super) fn check_topic_id(request: &CheckedPdu, topic: FoundValue) -> Option<
 }
 
 /// Metadata has had topic ids since v10, but Kafka only looks them up from v12 on (KIP-516).
-fn check_topics_by_id(request: &CheckedPdu, view: &StructView) -> Option<Finding> {
-    const TOPICS: u16 = METADATA_REQUEST.ord("Topics");
-    const ID: u16 = METADATA_REQUEST.ord("Topics.Topic.TopicId");
-    const NAME: u16 = METADATA_REQUEST.ord("Topics.Topic.Name");
-
+fn check_topics_by_id(request: &CheckedPdu, view: MetadataRequest) -> Option<Finding> {
     if !(10..12).contains(&request.version()) {
         return None;
     }
-    let is_by_id = |topic: &StructView| topic.text(NAME).is_none() || topic.uuid(ID) != Some(NO_TOPIC_ID);
-    let topic = view.structs(TOPICS).find(is_by_id)?;
+    let is_by_id = |topic: &metadata_request::Topic| topic.name().is_none() || topic.topic_id() != Some(NO_TOPIC_ID);
+    let topic = view.topics().find(is_by_id)?;
     let mistake = say!("a topic id or a null name, which Kafka accepts only from v12 on");
-    Some(invalid(request, topic.find(ID)?, mistake, INVALID_REQUEST))
+    Some(invalid(request, topic.topic_id_field()?, mistake, INVALID_REQUEST))
 }
 
-fn check_software(request: &CheckedPdu, view: &StructView) -> Option<Finding> {
-    const FIELDS: [(u16, &str); 2] = [
-        (API_VERSIONS_REQUEST.ord("ClientSoftwareName"), "name"),
-        (API_VERSIONS_REQUEST.ord("ClientSoftwareVersion"), "version"),
+fn check_software(request: &CheckedPdu, view: ApiVersionsRequest) -> Option<Finding> {
+    let fields = [
+        (view.client_software_name_field(), "name"),
+        (view.client_software_version_field(), "version"),
     ];
-
-    for (ord, part) in FIELDS {
-        let field = view.find(ord)?;
+    for (field, part) in fields {
+        let field = field?;
         let text = field.text()?;
         if !is_valid_software_text(text) {
             let mistake = say!(

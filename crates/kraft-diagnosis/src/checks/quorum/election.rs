@@ -2,6 +2,7 @@
 
 use kraft_protocol::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
 use kraft_protocol::util::PduId;
+use kraft_protocol::views::View;
 use kraft_state::facts::{LeaderAndEpoch, QuorumContent, Vote, quorum};
 use kraft_state::raft::{follows_another_leader, named_leader, resigned_leader};
 use kraft_state::thresholds::STALE;
@@ -216,11 +217,9 @@ fn leader_resigned(context: &Context, out: &mut Recorder) {
     {
         return;
     }
-    let mut successors = quorum::preferred_successors(&context.message)
-        .into_iter()
-        .filter_map(|node| node.try_into().ok())
-        .peekable();
-    if successors.peek().is_none() {
+    let Some(request) = context.message.cast() else { return };
+    let successors = quorum::preferred_successors(request);
+    if successors.is_empty() {
         let cause = say!(
             "Node {node} resigns as leader, as in a shutdown, and names no successor",
             node
@@ -231,7 +230,7 @@ fn leader_resigned(context: &Context, out: &mut Recorder) {
     let cause = say!("Node {node} resigns as leader, as in a shutdown", node);
     let remedy = say!(
         "Its preferred successors are {successors}",
-        successors = Argument::nodes(successors)
+        successors = Argument::nodes(successors.into_iter())
     );
     out.report(LEADER_RESIGNED.says(cause, remedy));
 }

@@ -1,11 +1,9 @@
 //! Checks for the addresses at which controllers can be reached, and which responses name.
 
 use kraft_protocol::bytes::ByteRange;
-use kraft_protocol::schema::messages::{
-    BEGIN_QUORUM_EPOCH_RESPONSE as BEGUN, END_QUORUM_EPOCH_RESPONSE as ENDED, FETCH_RESPONSE as FETCHED,
-    FETCH_SNAPSHOT_RESPONSE as LOADED, VOTE_RESPONSE as VOTED,
-};
+use kraft_protocol::schema::messages::{FETCH_RESPONSE as FETCHED, FETCH_SNAPSHOT_RESPONSE as LOADED};
 use kraft_protocol::util::{Endpoint, NameKind, is_loopback};
+use kraft_protocol::views::{LogResponse, View};
 
 use super::context::{QuorumContext, quorum_of};
 use crate::checks::context::Context;
@@ -17,32 +15,6 @@ rules! {
     note SHARED_ADDRESS = "shared_address", Note, Response, "One address routes to several controllers";
 }
 
-/// The message, and the `ord`s of the endpoints, their node ids, hosts and ports.
-type EndpointFields = (u16, [u16; 4]);
-
-/// The layout of a message. All of them use the same names.
-macro_rules! layout {
-    ($message:ident) => {
-        (
-            $message.id,
-            [
-                $message.ord("NodeEndpoints"),
-                $message.ord("NodeEndpoints.NodeEndpoint.NodeId"),
-                $message.ord("NodeEndpoints.NodeEndpoint.Host"),
-                $message.ord("NodeEndpoints.NodeEndpoint.Port"),
-            ],
-        )
-    };
-}
-
-const LAYOUTS: [EndpointFields; 5] = [
-    layout!(FETCHED),
-    layout!(LOADED),
-    layout!(VOTED),
-    layout!(BEGUN),
-    layout!(ENDED),
-];
-
 /// Checks the address of the leader in a response.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     local_controller(context, out);
@@ -53,20 +25,20 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
 fn unreachable_controller(context: &Context) -> Option<(i32, Endpoint, ByteRange)> {
-    let (_, [endpoints, node, host, port]) = LAYOUTS.iter().find(|(message, _)| *message == context.kind.id)?;
+    let response: LogResponse = context.message.cast()?;
     // If all nodes run on the same machine, loopback addresses work.
     if context.is_local {
         return None;
     }
-    context.message.structs(*endpoints).find_map(|endpoint| {
-        let found = endpoint.find(*host)?;
-        let port = endpoint.int(*port)?.try_into().ok()?;
+    response.node_endpoints().find_map(|endpoint| {
+        let found = endpoint.host_field()?;
+        let port = endpoint.port()?.try_into().ok()?;
         let host = found.text().filter(|host| is_loopback(host))?;
         let machine = Endpoint {
             host: context.name(NameKind::Host, host),
             port,
         };
-        Some((endpoint.int(*node)?.try_into().ok()?, machine, found.range()))
+        Some((endpoint.node_id()?, machine, found.range()))
     })
 }
 

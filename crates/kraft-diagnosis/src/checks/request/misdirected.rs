@@ -2,6 +2,7 @@
 
 use foldhash::HashSet;
 use kraft_protocol::bytes::Severity;
+use kraft_protocol::views::View;
 use kraft_state::facts::redirects::{self, NOT_COORDINATOR, NOT_LEADER};
 use kraft_state::facts::{ClientKey, ResponseError};
 use kraft_state::thresholds::{REPEATED, STALE};
@@ -28,7 +29,8 @@ pub(super) fn on_redirects(context: &Context, out: &mut Recorder) {
     if has_shared_address(context) {
         return;
     }
-    for redirect in redirects::read(context.kind.id, &context.message, &context.errors.errors).take(MAX_PARTITIONS) {
+    let Some(response) = context.message.cast() else { return };
+    for redirect in redirects::read(response, &context.errors.errors).take(MAX_PARTITIONS) {
         let (Some(target), false) = (redirect.error.target(), is_ruled_out(context, redirect.leader)) else {
             continue;
         };

@@ -1,5 +1,6 @@
 //! The causes for records that a broker rejects. Some stay lost, even if it accepts later ones.
 
+use kraft_protocol::bytes::FieldId;
 use kraft_protocol::schema::error_codes::{ErrorCode, code};
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
 use kraft_state::facts::{Library, ResponseError};
@@ -139,18 +140,18 @@ fn is_in_future(context: &Context) -> bool {
 
 /// The server's message for the first invalid record, or else for the error. Often there is none.
 fn error_message(context: &Context, rejection: &ResponseError) -> Option<Sentence> {
-    const TOPICS: u16 = PRODUCE_RESPONSE.ord("Responses");
-    const ERROR: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
-    const OF_RECORD: u16 = PRODUCE_RESPONSE
-        .ord("Responses.Response.PartitionResponses.PartitionResponse.RecordErrors.RecordError.BatchIndexErrorMessage");
+    const ERROR: FieldId = PRODUCE_RESPONSE.id_of("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
+    const OF_RECORD: FieldId = PRODUCE_RESPONSE.id_of(
+        "Responses.Response.PartitionResponses.PartitionResponse.RecordErrors.RecordError.BatchIndexErrorMessage",
+    );
     let behind = context
         .message
-        .all_values(TOPICS)
+        .all_values()
         .take(SEARCHED)
         .skip_while(|(_, value)| value.at <= rejection.range.at);
     let of_record = behind
-        .take_while(|(ord, _)| *ord != ERROR)
-        .find(|(ord, _)| *ord == OF_RECORD);
+        .take_while(|(field, _)| *field != ERROR)
+        .find(|(field, _)| *field == OF_RECORD);
     let words = of_record.and_then(|(_, words)| words.text()).or(rejection.message)?;
     Some(say!("The broker says: {words}", words = said(context, words)))
 }

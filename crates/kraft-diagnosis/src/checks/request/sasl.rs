@@ -8,6 +8,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::text::truncate_utf8;
 use kraft_protocol::util::{Name, NameKind, TimeDelta};
+use kraft_protocol::views::{AnyMessage, SaslHandshakeResponse, View};
 use kraft_state::facts::{MessageContent, ResponseError};
 use kraft_state::thresholds::LATE_RESPONSE;
 
@@ -104,13 +105,10 @@ fn listener_without_sasl(context: &Context) -> Finding {
 
 /// The enabled mechanisms of the server, as one text.
 fn enabled(context: &Context) -> Option<Name> {
+    let response: SaslHandshakeResponse = context.message.cast()?;
+    let mechanisms = response.mechanisms().fields().take(MOST_MECHANISMS);
     let mut all = Vec::new();
-    for mechanism in context
-        .message
-        .values(SHAKEN.ord("Mechanisms"))
-        .take(MOST_MECHANISMS)
-        .filter_map(|found| found.text())
-    {
+    for mechanism in mechanisms.filter_map(|found| found.text()) {
         if !all.is_empty() {
             all.extend_from_slice(b", ");
         }
@@ -144,9 +142,8 @@ fn is_quorum_silent(context: &Context) -> bool {
 }
 
 fn login_refused(context: &Context) -> Finding {
-    let said = context
-        .message
-        .text(AUTHENTICATED.ord("ErrorMessage"))
+    let said = AnyMessage::from(context.message)
+        .error_message()
         .filter(|said| !said.is_empty());
 
     let user = context.session.user;

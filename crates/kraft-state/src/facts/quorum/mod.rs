@@ -5,8 +5,9 @@ mod responses;
 
 use kraft_protocol::bytes::{ByteRange, StructView};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use kraft_protocol::schema::{MessageSpec, error_codes};
+use kraft_protocol::schema::error_codes;
 use kraft_protocol::util::{Name, NameKind, NameTable};
+use kraft_protocol::views::{Array, TopicView};
 
 pub use requests::preferred_successors;
 pub(crate) use responses::replicas;
@@ -27,12 +28,12 @@ const RETRIABLE_ERRORS: [i64; 9] = [
     error_codes::code("POSITION_OUT_OF_RANGE"),
 ];
 
-/// Reads a quorum message. `message` is the id of the message type.
+/// Reads a quorum message.
 ///
 /// `has_quorum_request` is true for a response to a quorum request: after an error, such a response may not name the
 /// metadata log. Returns `None` if the message is not about the quorum, or if too little of it was captured.
-pub fn read<'a>(message: u16, view: &StructView<'a>, has_quorum_request: bool) -> Option<QuorumMessage<'a>> {
-    requests::read(message, view).or_else(|| responses::read(message, view, has_quorum_request))
+pub fn read(message: StructView<'_>, has_quorum_request: bool) -> Option<QuorumMessage<'_>> {
+    requests::read(message).or_else(|| responses::read(message, has_quorum_request))
 }
 
 /// A request or response of the quorum.
@@ -70,7 +71,7 @@ impl QuorumMessage<'_> {
             content: Some(self.content),
             node: self.content.sender(self.leader).filter(|id| *id >= 0),
             cluster: self.cluster.map(|id| names.intern(NameKind::Cluster, id)),
-            epoch: self.details.epoch,
+            epoch: self.details.epoch.map(i64::from),
             voter: voter.map(|id| (id, self.details.directory)),
         }
     }
@@ -80,7 +81,7 @@ impl QuorumMessage<'_> {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct QuorumRequestDetails {
     /// The leader epoch that the sender knows.
-    pub(crate) epoch: Option<i64>,
+    pub(crate) epoch: Option<i32>,
     /// The directory id of the voter that the request is addressed to or that it changes.
     pub(crate) directory: Option<[u8; 16]>,
 }
@@ -92,6 +93,16 @@ pub struct LeaderAndEpoch {
     pub node: Option<i32>,
     /// The leader epoch.
     pub epoch: i32,
+}
+
+impl LeaderAndEpoch {
+    /// Returns `None` if the epoch is missing or negative.
+    fn new(id: Option<i32>, epoch: Option<i32>) -> Option<LeaderAndEpoch> {
+        Some(LeaderAndEpoch {
+            node: node_id(id),
+            epoch: epoch.filter(|epoch| *epoch >= 0)?,
+        })
+    }
 }
 
 /// The type of a quorum message, with the fields that are specific to it.
@@ -238,69 +249,19 @@ pub struct PendingQuorumRequest {
     pub voter: Option<(i32, Option<[u8; 16]>)>,
 }
 
-/// Whether a topic is the metadata log. Depending on its version, a message has the name or the id, whose ordinals are
-/// `name` and `id`.
-pub(crate) fn is_metadata_topic(topic: &StructView, name: u16, id: u16) -> bool {
-    topic.text(name) == Some(METADATA_TOPIC) || topic.uuid(id) == Some(METADATA_TOPIC_ID)
-}
-
-/// Reads a field that must fit into 32 bits, such as a node id or an epoch.
-fn read_i32(view: &StructView, ord: u16) -> Option<i32> {
-    view.int(ord)?.try_into().ok()
-}
-
-/// Reads a node id. Returns `None` for -1, which means "no node".
-fn read_node_id(view: &StructView, ord: u16) -> Option<i32> {
-    read_i32(view, ord).filter(|id| *id >= 0)
-}
-
-/// The ordinals of a leader id and its epoch.
-struct LeaderFields {
-    id: u16,
-    epoch: u16,
-}
-
-impl LeaderFields {
-    /// Returns `None` if the epoch is missing or negative.
-    fn read(&self, view: &StructView) -> Option<LeaderAndEpoch> {
-        let epoch = read_i32(view, self.epoch).filter(|epoch| *epoch >= 0)?;
-        Some(LeaderAndEpoch {
-            node: read_node_id(view, self.id),
-            epoch,
-        })
+/// The first partition of the first topic, or `None` if that topic is not the metadata log. A quorum message has no other
+/// partition.
+fn log_partition<'a, T: TopicView<'a>>(mut topics: Array<'a, T>) -> Option<T::Partition> {
+    let topic = topics.next()?;
+    let [name, id] = topic.name_and_id();
+    let name_or_id = name.or(id)?;
+    if name_or_id.text() != Some(METADATA_TOPIC) && name_or_id.uuid() != Some(METADATA_TOPIC_ID) {
+        return None;
     }
+    topic.partition_array().next()
 }
 
-/// The ordinals that lead to the partition of the metadata log, which is the only partition in a quorum message.
-struct LogPartitionFields {
-    topics: u16,
-    topic_name: u16,
-    /// The topic id, which newer versions of Fetch have in range of the name.
-    topic_id: Option<u16>,
-    partitions: u16,
-}
-
-impl LogPartitionFields {
-    /// The fields of a message that has a `Topics` array, whose elements have their name at the path `name`.
-    const fn by_name(message: &'static MessageSpec, name: &str) -> LogPartitionFields {
-        LogPartitionFields {
-            topics: message.ord("Topics"),
-            topic_name: message.ord(name),
-            topic_id: None,
-            partitions: message.ord("Topics.Topic.Partitions"),
-        }
-    }
-
-    /// The first partition of the first topic, or `None` if that topic is not the metadata log.
-    fn find<'a>(&self, view: &StructView<'a>) -> Option<StructView<'a>> {
-        let topic = view.structs(self.topics).next()?;
-        let is_metadata_log = match self.topic_id {
-            Some(id) => is_metadata_topic(&topic, self.topic_name, id),
-            None => topic.text(self.topic_name) == Some(METADATA_TOPIC),
-        };
-        if !is_metadata_log {
-            return None;
-        }
-        topic.structs(self.partitions).next()
-    }
+/// Returns `None` for the node id -1, which means "no node".
+fn node_id(id: Option<i32>) -> Option<i32> {
+    id.filter(|id| *id >= 0)
 }
