@@ -7,12 +7,12 @@ use std::ffi::{CStr, c_int};
 use std::ptr;
 use std::sync::{LazyLock, Mutex};
 
-use kraft_protocol::bytes::FieldNode;
+use kraft_protocol::bytes::{FieldNode, FieldValue};
 use kraft_protocol::schema::subject::subject_of;
-use kraft_protocol::schema::{FieldSubject, FieldType, FilterId};
+use kraft_protocol::schema::{FieldSubject, FieldType, FilterId, generated};
 use smallvec::SmallVec;
 
-use self::AliasSource::{AnyPdu, Field, Generated, RecordField, Subject, Suffix};
+use self::AliasSource::{AnyPdu, Field, Filter, Generated, RecordField, Subject, Suffix};
 use super::panics::catch_panic;
 use super::registry::HeaderField;
 use super::{demand, sys};
@@ -32,6 +32,8 @@ pub(super) enum AliasSource {
     AnyPdu,
     /// The generated field with this filter name.
     Generated(&'static str),
+    /// All values of this filter, decoded or generated.
+    Filter(FilterId),
 }
 
 /// Filter names, each with the origins of its values.
@@ -161,7 +163,7 @@ const BUILTIN_NAMES: &AliasTable = &[
 /// A filter name that this Wireshark has, and the origins of its values.
 pub(super) struct Alias {
     pub(super) hf: HeaderField,
-    pub(super) sources: &'static [AliasSource],
+    pub(super) sources: Vec<AliasSource>,
 }
 
 // SAFETY: registered fields are never freed, and epan registers and dissects in a single thread.
@@ -170,23 +172,33 @@ unsafe impl Send for Alias {}
 unsafe impl Sync for Alias {}
 
 // They are first used in a dissection, when all fields are registered.
-static BUILTIN: LazyLock<Vec<Alias>> = LazyLock::new(|| look_up(BUILTIN_NAMES));
+static GUESSED: LazyLock<Vec<Alias>> = LazyLock::new(|| {
+    let names = generated::SHORT_NAMES.iter();
+    names
+        .filter_map(|(short, long)| look_up(short.name(), &[Filter(*long)]))
+        .collect()
+});
+static BUILTIN: LazyLock<Vec<Alias>> = LazyLock::new(|| {
+    let names = BUILTIN_NAMES.iter();
+    names.filter_map(|(name, sources)| look_up(name, sources)).collect()
+});
 
-fn look_up(table: &AliasTable) -> Vec<Alias> {
-    let mut aliases = Vec::new();
-    for (name, sources) in table {
-        aliases.extend(HeaderField::by_name(name).map(|hf| Alias { hf, sources }));
-    }
-    aliases
+fn look_up(name: &str, sources: &[AliasSource]) -> Option<Alias> {
+    Some(Alias {
+        hf: HeaderField::by_name(name)?,
+        sources: sources.to_vec(),
+    })
 }
 
 impl Alias {
     /// Whether the alias repeats the values of a field.
     pub(super) fn repeats(&self, node: &FieldNode, is_in_records: bool) -> bool {
         let field = node.spec();
+        let is_plain_bytes = matches!(node.value, Some(FieldValue::Bytes { .. }));
         self.sources.iter().any(|source| match (*source, is_in_records) {
-            // A decoded value may be the wrapper of compressed messages.
-            (RecordField(_), true) if node.value.is_none() && matches!(field.kind, FieldType::Bytes) => false,
+            (Filter(filter), _) => field.filter == Some(filter),
+            // The built-in names get only plain payloads. A decoded one may be the wrapper of compressed messages.
+            (RecordField(_), true) if matches!(field.kind, FieldType::Bytes) && !is_plain_bytes => false,
             (Field(name), false) | (RecordField(name), true) => field.filter_name() == Some(name),
             (Suffix(suffix), false) => field.filter_name().is_some_and(|name| name.ends_with(suffix)),
             (Subject(subject), false) => subject_of(field) == Some(subject),
@@ -196,12 +208,14 @@ impl Alias {
 
     /// Whether the alias repeats the values of a generated field.
     pub(super) fn repeats_generated(&self, filter: FilterId) -> bool {
-        self.sources
-            .iter()
-            .any(|source| matches!(source, Generated(name) if *name == filter.name()))
+        self.sources.iter().any(|source| match *source {
+            Generated(name) => name == filter.name(),
+            Filter(own) => own == filter,
+            _ => false,
+        })
     }
 
-    /// Whether records have to be decoded for the alias.
+    /// Whether records have to be decoded for an alias of the built-in dissector. The registry knows it for the others.
     pub(super) fn needs_records(&self) -> bool {
         self.sources.iter().any(|source| matches!(source, RecordField(_)))
     }
@@ -214,7 +228,8 @@ pub(super) fn referenced_aliases(packet: &sys::kraft_pdu) -> SmallVec<[&'static 
     } else {
         &[]
     };
-    builtin.iter().filter(|alias| alias.hf.is_referenced()).collect()
+    let all = GUESSED.iter().chain(builtin);
+    all.filter(|alias| alias.hf.is_referenced()).collect()
 }
 
 /// Warns once of each referenced field of the built-in dissector that has no alias. `protocol` is epan's id of that

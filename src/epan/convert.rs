@@ -231,15 +231,6 @@ pub(super) fn nonzero<T: Default + PartialEq>(number: T) -> Option<T> {
     if number == T::default() { None } else { Some(number) }
 }
 
-/// Converts nanoseconds to epan's type for times and durations.
-pub(super) fn nstime(nanos: i64) -> sys::nstime_t {
-    const NANOS_PER_SECOND: i64 = 1_000_000_000;
-    sys::nstime_t {
-        secs: nanos.div_euclid(NANOS_PER_SECOND),
-        nsecs: nanos.rem_euclid(NANOS_PER_SECOND) as c_int,
-    }
-}
-
 /// Converts an address of 4 or 16 bytes.
 fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
     if let Ok(v4) = <[u8; 4]>::try_from(bytes) {

@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use kraft_analysis::{Analysis, Summary};
 use kraft_protocol::bytes::Tape;
+use kraft_protocol::decode::avro::AvroDecoder;
 use kraft_report::{EvidenceLog, Marks, Taps};
 
 use super::diagnosis::DiagnosisWindow;
 use super::exports::Exports;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::object_list::ObjectList;
-use super::paint::PaintState;
 use super::panics::catch_panic;
 use super::proto_tree::TextBuffer;
 use super::stats_tree::StatsTrees;
@@ -47,6 +47,17 @@ pub(super) struct Plugin {
     pub(super) objects: ObjectList,
     /// The content of the Diagnosis window.
     pub(super) window: DiagnosisWindow,
+}
+
+/// The state of painting that outlasts a PDU.
+#[derive(Default)]
+pub(super) struct PaintState {
+    /// The decoder for the schema folder of the preference; `None` if that is not set.
+    pub(super) avro: Option<AvroDecoder>,
+    /// The number of tree items that are reserved for JSON in the current frame.
+    pub(super) json_items: u32,
+    /// A buffer for texts, to avoid an allocation for each.
+    pub(super) text: String,
 }
 
 impl Plugin {

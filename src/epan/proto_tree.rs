@@ -8,6 +8,7 @@
 //! - **longjmp.** epan throws if a range is outside its tvb, if a value does not fit the type of its field, or if the tree
 //!   is full. A longjmp across Rust frames is undefined behavior, so each function that can throw is called through its
 //!   wrapper in `guard.c`, which catches. The shim throws again after Rust has returned. Subdissectors are only queued.
+//!   The one exception is `proto_item_add_subtree`, which only throws for an id that is not registered. Callers pass no ids.
 //! - **Null.** Without a tree, and after an exception, items are null, which epan accepts. A tvb is only null after an
 //!   exception, when the wrappers no longer call epan. So painting simply goes on, without effect.
 //! - **Texts.** [`Packet::c_text`] terminates each text, and epan copies all texts and bytes before it returns.
@@ -21,7 +22,6 @@ use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::{FilterId, FilterValue};
 use kraft_protocol::util::TimeDelta;
 
-use super::convert::nstime;
 use super::registry::{HeaderField, RegisteredExpert, Registry, registry};
 use super::sys;
 
@@ -149,7 +149,8 @@ impl<'p> Packet<'p> {
     }
 }
 
-/// An item in the protocol tree. As in epan, it is also the parent of further items.
+/// An item in the protocol tree. As in epan, it is also the parent of further items, once it has a
+/// [subtree](Item::subtree) or an expert item.
 #[derive(Clone, Copy)]
 pub(super) struct Item<'p> {
     packet: &'p Packet<'p>,
@@ -338,6 +339,15 @@ fn write_lossy(bytes: &[u8], out: &mut String) {
     match std::str::from_utf8(bytes) {
         Ok(valid) => out.push_str(valid),
         Err(_) => out.push_str(&String::from_utf8_lossy(bytes)),
+    }
+}
+
+/// Converts nanoseconds to epan's type for times and durations.
+pub(super) fn nstime(nanos: i64) -> sys::nstime_t {
+    const NANOS_PER_SECOND: i64 = 1_000_000_000;
+    sys::nstime_t {
+        secs: nanos.div_euclid(NANOS_PER_SECOND),
+        nsecs: nanos.rem_euclid(NANOS_PER_SECOND) as c_int,
     }
 }
 

@@ -50,14 +50,14 @@ impl HeaderField {
         unsafe { (*self.0).type_ }
     }
 
-    /// Whether the value is a number, a link, a string or bytes, and the field has that type.
+    /// Whether the value is a number, a link, a string or bytes, and the field has that type. A secret is empty bytes.
     pub(crate) fn accepts(self, value: FilterValue) -> bool {
         use sys::{FT_INT8, FT_INT16, FT_INT32, FT_INT64, FT_UINT16, FT_UINT32};
         let kinds: &[sys::ftenum] = match value {
             FilterValue::Int(_) => &[FT_INT8, FT_INT16, FT_INT32, FT_INT64, FT_UINT16, FT_UINT32],
             FilterValue::Frame(_) => &[sys::FT_FRAMENUM],
             FilterValue::Text(_) => &[sys::FT_STRING],
-            FilterValue::Bytes(_) => &[sys::FT_BYTES],
+            FilterValue::Bytes(_) | FilterValue::Hidden => &[sys::FT_BYTES],
             _ => &[],
         };
         kinds.contains(&self.kind())

@@ -14,10 +14,10 @@ use kraft_report::not_read::describe_analysis_off;
 use kraft_report::{PduStats, ROOTS, RowLabel};
 use kraft_state::CopyStatus;
 
-use super::convert::nstime;
 use super::demand::warn_in_tshark;
 use super::panics::catch_panic;
 use super::plugin::with_plugin;
+use super::proto_tree::nstime;
 use super::stats_tree::OpenStatsTree;
 use super::sys;
 

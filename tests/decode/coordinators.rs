@@ -284,13 +284,13 @@ fn what_does_not_match_the_schema_gets_a_note_and_stays_bytes() {
             b"\0\x63\0\x01g",
             COMMIT_VALUE,
             RecordMismatch::UnknownType(99),
-            "key of 5 bytes, 24 bytes",
+            r"key of 5 bytes, 24 bytes: \x00\x03\x00\x00\x00\x00\x00\x00\x00\t\x00\x00\x00\x02\x00...",
         ),
         (
             &longer(COMMIT_KEY),
             COMMIT_VALUE,
             RecordMismatch::OtherFields,
-            "key of 13 bytes, 24 bytes",
+            r"key of 13 bytes, 24 bytes: \x00\x03\x00\x00\x00\x00\x00\x00\x00\t\x00\x00\x00\x02\x00...",
         ),
         (
             COMMIT_KEY,

@@ -3,7 +3,7 @@
 //!
 //! `UPDATE_EXPECT=1 cargo test docs` updates outputs and tables. Review the changes before you commit them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Once;
@@ -517,8 +517,8 @@ fn the_hidden_columns_of_the_profile_have_ports_broker_and_group() {
 #[test]
 fn the_profile_leaves_room_for_the_info_column() {
     const SCREEN_WIDTH: u32 = 1440;
-    /// Enough for the example of the README, up to `two brokers have node.`.
-    const INFO_WIDTH: u32 = 810;
+    /// What remains beside whole IPv4 addresses, Protocol and Length: about 80 characters.
+    const INFO_WIDTH: u32 = 625;
     let columns = read(&profile().join("preferences"));
     let widths = read(&profile().join("recent"));
     let formats = columns

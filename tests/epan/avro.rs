@@ -144,8 +144,8 @@ fn each_avro_field_covers_its_own_bytes_also_after_decompression() {
         let pdus = pdml::pdus(&on_batches(name, &schema, batch, &["-T", "pdml"]));
         let items: Vec<&pdml::Item> = pdus.values().flatten().flatten().collect();
         let value = items.iter().find(|item| item.filter == "kraft.record.value");
-        // The length of the value and the prefix come first.
-        let start = value.expect("the record has a value").at + 6;
+        // The Schema Registry prefix comes first.
+        let start = value.expect("the record has a value").at + 5;
         let avro = items.iter().filter(|item| item.filter.starts_with("kraft.avro"));
         let ranges: Vec<_> = avro
             .map(|item| (item.show.as_str(), item.at - start, item.len))

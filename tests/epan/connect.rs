@@ -68,6 +68,8 @@ fn the_secrets_of_connect_are_not_shown() {
     let (objects, _) = super::objects::export(&file, "objects-connect", "-q");
     assert!(objects.values().all(Vec::is_empty), "{objects:?}");
     let record_fields = [
+        "key",
+        "value",
         "record.key",
         "record.key.text",
         "record.value",

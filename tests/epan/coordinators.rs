@@ -20,11 +20,11 @@ fn fetched(filter: &str, fields: &[&str]) -> Vec<String> {
 
 #[test]
 fn a_filter_finds_an_offset_commit_in_replication() {
-    let filter = r#"kraft.consumer_offsets_record.type == "OffsetCommit" and kraft.offset == 3"#;
+    let filter = r#"kraft.consumer_offsets_record.type == "OffsetCommit" and kraft.offset_commit.offset == 3"#;
     let fields = [
         "kraft.offset_commit.topic",
         "kraft.offset_commit.partition",
-        "kraft.offset",
+        "kraft.offset_commit.offset",
     ];
     let commits = fetched(filter, &fields);
     assert!(commits.contains(&"letters\t0\t3".to_owned()), "{commits:?}");

@@ -98,7 +98,7 @@ fn a_state_has_no_count_and_its_filter_shows_the_component() {
     let capture = Path::new("captures/faults/report-poison-pill.pcap");
     let entry = &report_of(capture).problems[0];
     assert!(
-        entry.count.is_none() && entry.filter.starts_with("kraft.group_id == "),
+        entry.count.is_none() && entry.filter.starts_with("kraft.group == "),
         "{entry:?}"
     );
     assert_counts_agree(capture);

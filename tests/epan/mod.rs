@@ -33,6 +33,7 @@ mod record_offsets;
 mod records;
 pub mod report;
 mod secrets;
+mod short_names;
 mod statistics;
 mod tables;
 mod text;

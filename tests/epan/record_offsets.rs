@@ -149,12 +149,12 @@ fn a_produced_record_has_only_the_offset_that_the_broker_has_assigned() {
         &[
             "Records: 2 records in 1 batch, offsets 5 to 6",
             "Record Batch: offsets 5 to 6, 2 records",
-            "Record: offset 6, 1 byte",
+            "Record: offset 6, 1 byte: b",
             "Offset Delta: 1",
             "[Offset: 6]",
             "Records: 2 records in 1 batch",
             "Record Batch: 2 records",
-            "Record: offset delta 1, 1 byte",
+            "Record: offset delta 1, 1 byte: b",
             "Record Set: offsets 9 to 10, 2 records, gzip, 72 bytes uncompressed",
             "Apache Kafka (KRaft), Produce v3 Response, 2 partitions, 4 records (orders-1 offsets 70 to 71, orders-0 \
              offsets 5 to 6)",
@@ -179,7 +179,7 @@ fn old_message_formats_have_the_field_names_of_the_current_one() {
         &tree_lines(&file, "-n"),
         &[
             "Records: 3 records in 1 batch, offsets 40 to 42",
-            "Record Set: offset 40, key \"k\", 1 byte",
+            "Record Set: offset 40, key \"k\", 1 byte: a",
             "[Uncompressed Size: 72]",
             "Value: (empty)",
             "Records: none",

@@ -218,6 +218,8 @@ impl<'a> ExpectedTree<'a> {
                     let spec = schema::field(field).expect("a field of the schema");
                     if spec.filter.is_some() {
                         tree.add_node(spec, at, len, prefix, count, node_events(&events[i..]));
+                    }
+                    if !field.is_root() {
                         tree.add_findings_at(ByteRange { at, len });
                     }
                     tree.open.push(tree.current_buffer());
@@ -268,13 +270,31 @@ impl<'a> ExpectedTree<'a> {
     }
 
     fn add_node(&mut self, field: &FieldSpec, at: u32, len: u32, prefix: u8, count: u32, node: &[TapeEvent]) {
+        let skipped = self.add_length(field, at, len, prefix);
         let (len, show) = match field.kind {
             FieldType::Struct(_) => (if field.style == FieldStyle::Derived { 0 } else { len }, String::new()),
             FieldType::Bytes | FieldType::Records if contains_hidden(node) => (len, String::new()),
             FieldType::Bytes | FieldType::Records => (len, hex(payload(self.current_buffer(), at, len, prefix))),
             _ => (len, count.to_string()),
         };
-        self.add(filter_of(field), at, len, show);
+        self.add(filter_of(field), at + skipped, len - skipped, show);
+    }
+
+    /// Adds the item of the length prefix, if the field is a key or value of a record. Returns the size of that item.
+    fn add_length(&mut self, field: &FieldSpec, at: u32, len: u32, prefix: u8) -> u32 {
+        let filter = filter_of(field).replace("record_set", "record");
+        let is_payload = matches!(
+            filter.rsplit_once('.'),
+            Some(("kraft.record" | "kraft.record_header", "key" | "value"))
+        );
+        if !is_payload {
+            return 0;
+        }
+        let prefix = u32::from(prefix);
+        let is_null = prefix == 0;
+        let length = if is_null { -1 } else { i64::from(len - prefix) };
+        self.add(&format!("{filter}_length"), at, prefix, length.to_string());
+        prefix
     }
 
     /// Adds the items of a leaf, and returns whether findings can be attached to it.
@@ -282,7 +302,14 @@ impl<'a> ExpectedTree<'a> {
         let field = schema::field(id).expect("a field of the schema");
         let filter = filter_of(field);
         let pdu = self.current_buffer();
-        let len = if field.style == FieldStyle::Aspect { 0 } else { len };
+        let bytes = payload(pdu, at, len, value.prefix());
+        let skipped = self.add_length(field, at, len, value.prefix());
+        let at = at + skipped;
+        let len = if field.style == FieldStyle::Aspect {
+            0
+        } else {
+            len - skipped
+        };
         match value {
             FieldValue::Int(_) if matches!(field.kind, FieldType::Float64) => {
                 self.add(filter, at, len, ESCAPED.to_owned());
@@ -304,9 +331,8 @@ impl<'a> ExpectedTree<'a> {
                 };
                 self.add("kraft.null", at, len, String::new());
             }
-            FieldValue::Text { .. } => self.add(filter, at, len, text(payload_of(pdu, at, len, value))),
-            FieldValue::Bytes { prefix } => {
-                let bytes = payload(pdu, at, len, prefix);
+            FieldValue::Text { .. } => self.add(filter, at, len, text(bytes)),
+            FieldValue::Bytes { .. } => {
                 let len = if bytes.is_empty() && matches!(field.kind, FieldType::Records) {
                     0
                 } else {
@@ -321,10 +347,10 @@ impl<'a> ExpectedTree<'a> {
                 let is_named = field.style == FieldStyle::Secret || !matches!(field.kind, FieldType::String);
                 self.add(if is_named { filter } else { "kraft.secret" }, at, len, String::new());
                 if self.dissected.summary.sasl_token_field() == Some(id) {
-                    self.token(payload_of(pdu, at, len, value));
+                    self.token(bytes);
                 }
             }
-            FieldValue::Uuid => self.uuid(field, at, payload_of(pdu, at, len, value)),
+            FieldValue::Uuid => self.uuid(field, at, bytes),
         }
         field.style != FieldStyle::Aspect
             && field.style != FieldStyle::Derived
@@ -380,10 +406,6 @@ fn filter_of(field: &FieldSpec) -> &'static str {
         .map_or("", |filter| filter.name.to_str().expect("names are ASCII"))
 }
 
-fn payload_of(pdu: &[u8], at: u32, len: u32, value: FieldValue) -> &[u8] {
-    payload(pdu, at, len, value.prefix())
-}
-
 /// Returns the items of a finding: the expert item, the evidence for its cause, and its occurrences.
 fn finding_items(finding: &ExpertItem, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
@@ -431,7 +453,8 @@ fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
     if let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) {
         items.push(item("kraft.api_key", 0, 0, key.to_string()));
         items.push(item("kraft.api_version", 0, 0, version.to_string()));
-        let names_broker = schema::api(key)
+        let (innermost_key, _) = summary.inner.map_or((key, version), |forwarded| forwarded.api);
+        let names_broker = schema::api(innermost_key)
             .is_some_and(|api| api.request.root.children().iter().any(|field| field.name == "BrokerId"));
         let named = match summary.id {
             Some(id) if names_broker => analysis.state.capture.pdus.named_broker(id),

@@ -560,7 +560,7 @@ fn topics_and_clients_count_produced_and_consumed_records() {
     let topics = rows(&scenario, "topics", |_| true);
     assert_eq!(
         cells(&topics, &columns),
-        ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic.name == \"orders\""]
+        ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic == \"orders\""]
     );
     let throughput = cells(
         &topics,

@@ -2,11 +2,9 @@
 
 use kraft_diagnosis::ExpertItem;
 use kraft_protocol::bytes::{Fault, Severity, StructView, Tape, TapeEvent};
-use kraft_protocol::schema;
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
 use kraft_protocol::summary::{self, SentRecords, SummaryContext};
 use kraft_protocol::util::Direction;
-use kraft_protocol::util::text::write_number;
 use kraft_state::net::PduKind;
 use kraft_state::{RequestAppends, State};
 
@@ -31,8 +29,9 @@ impl Summary {
                 summary::sasl::write_token_claims(pdu.get(4..).unwrap_or_default(), out);
             }
             PduKind::Stray if has_fault(tape, |fault| matches!(fault, Fault::NotReassembled)) => {
-                out.push_str("Bytes outside of any known message, reassembly is off");
+                out.push_str("Continuation, reassembly is off");
             }
+            PduKind::Stray if has_fault(tape, |fault| matches!(fault, Fault::Unframed)) => out.push_str("Continuation"),
             PduKind::Stray => out.push_str("Bytes outside of any known message"),
         }
     }
@@ -78,15 +77,8 @@ impl Summary {
     }
 
     fn write_message_info(&self, pdu: &[u8], tape: &Tape, state: &State, out: &mut String) {
-        if let Some((key, version)) = self.api {
-            if let Some(name) = self.api_name() {
-                out.push_str(name);
-            } else {
-                out.push_str("API key ");
-                write_number(key, out);
-            }
-            out.push_str(" v");
-            write_number(version, out);
+        if let Some(api) = self.api {
+            summary::write_api(api, out);
             out.push(' ');
         }
         out.push_str(direction_name(self.direction));
@@ -115,14 +107,12 @@ impl Summary {
     /// Writes the message inside an Envelope: `: CreateTopics v7 Request, ...`.
     fn write_forwarded_info(&self, pdu: &[u8], tape: &Tape, context: &SummaryContext, out: &mut String) {
         let Some(inner) = self.inner else { return };
-        let (key, version) = inner.api;
-        let Some(api) = schema::api(key) else { return };
         let Some(view) = StructView::nested(tape.events(), pdu, inner.message.id) else {
             return;
         };
 
-        out.extend([": ", api.name, " v"]);
-        write_number(version, out);
+        out.push_str(": ");
+        summary::write_api(inner.api, out);
         out.push(' ');
         out.push_str(direction_name(self.direction));
         summary::write_message_summary(inner.message, &view, context, out);

@@ -32,15 +32,16 @@ use kraft_protocol::util::{Direction, FrameRef, Timestamp};
 /// A message has all fields that are on the wire, including those of records and of the message inside an Envelope. A
 /// null field is replaced by `kraft.null`. Secrets are [`Value::Hidden`].
 ///
-/// As in a display filter, a message has `kraft.request` or `kraft.response`, and `kraft.topic_name` has its topics.
+/// As in a display filter, a message has `kraft.request` or `kraft.response`, and the short names `kraft.topic`,
+/// `kraft.partition`, `kraft.group`, `kraft.key`, `kraft.value` and `kraft.offset` work.
 ///
-/// A message also has generated fields such as `kraft.error`, `kraft.topic.name`, `kraft.time` and `kraft.expert.NAME`.
+/// A message also has generated fields such as `kraft.error`, `kraft.time` and `kraft.expert.NAME`.
 /// As in tshark without `-2`, these depend only on earlier frames: a topic id has no name until a message has revealed
 /// it. The following fields never exist:
 ///
 /// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. Use
 ///   [`response`](Message::response) instead of the first.
-/// - `kraft.record.offset` in a Produce request, because only the response has the offsets.
+/// - `kraft.offset` in a Produce request, because only the response has the offsets.
 /// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](kraft_report::Report)
 ///   has these, and what `kraft.problem`, `kraft.warning` and `kraft.diagnosis` show.
 /// - `kraft.avro`, `kraft.avro.field`, the notes about Avro, and the `.text` and `.schema_id` of keys and values. Records
@@ -307,6 +308,8 @@ impl Message {
     /// All values with this filter name.
     #[track_caller]
     pub fn values(&self, name: &str) -> impl Iterator<Item = &Value> + use<'_> {
+        let alias = generated::SHORT_NAMES.iter().find(|(short, _)| short.name() == name);
+        let name = alias.map_or(name, |(_, long)| long.name());
         let fields = match self
             .content
             .fields
@@ -424,6 +427,9 @@ impl FieldCollector {
         for node in nodes {
             match node {
                 TapeNode::Field(field) => {
+                    if let Some((filter, length)) = field.length_prefix() {
+                        self.add(filter, Visibility::Shown, FilterValue::Int(length.into()));
+                    }
                     if let Some(filter) = field.filter() {
                         self.add(filter, Visibility::Shown, field.filter_value());
                     }

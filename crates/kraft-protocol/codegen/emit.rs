@@ -119,11 +119,23 @@ impl Emitter {
         let versions = versions_code(message.versions);
         let flexible = versions_code(message.flexible);
         let span = descendants + 1;
+        // A header is a subtree. The fields of any other message are directly below what contains it.
+        let mut filter = "None".to_owned();
+        if message.kind == "header" {
+            let index = self.add_filter(FilterEntry {
+                name: "header".to_owned(),
+                filter_type: "None",
+                value_names: "ValueNames::None",
+                unit: None,
+                is_array: false,
+            });
+            filter = format!("Some(FilterId({index}))");
+        }
 
         let root = format!(
             "FieldSpec {{ name: {name:?}, kind: FieldType::Struct(&super::parts::{fields}), versions: Versions::ALL, \
              nullable: Versions::NONE, tag: None, default: FieldDefault::Zero, names: ValueNames::None, \
-             style: FieldStyle::Plain, content: FieldContent::Nothing, classic: false, filter: None, span: {span} }}"
+             style: FieldStyle::Plain, content: FieldContent::Nothing, classic: false, filter: {filter}, span: {span} }}"
         );
         let _ = writeln!(self.messages, "    /// {name} {}.", versions_text(message.versions));
         let _ = writeln!(
@@ -732,7 +744,10 @@ fn lowercase_words(title: &str) -> String {
 /// The title that Wireshark shows for a filter: `Broker ID` for `broker_id`, `Throttle Time (ms)` for
 /// `throttle_time_ms`.
 fn title(filter: &str) -> String {
-    let last_part = filter.rsplit('.').next().unwrap_or(filter);
+    let last_part = match filter.strip_suffix("_entry") {
+        Some(name) if naming::RESERVED.contains(&name) => name,
+        _ => filter.rsplit('.').next().unwrap_or(filter),
+    };
     let words: Vec<String> = last_part
         .split('_')
         .filter(|word| !word.is_empty())
@@ -746,13 +761,9 @@ fn title_word(word: &str) -> String {
         "id" => "ID".to_owned(),
         "ids" => "IDs".to_owned(),
         "ms" => "(ms)".to_owned(),
-        "zk" | "api" | "isr" | "elr" | "acl" | "hmac" | "crc" => word.to_uppercase(),
+        "zk" | "api" | "isr" | "elr" | "acl" | "hmac" | "crc" | "2pc" => word.to_uppercase(),
         "acls" => "ACLs".to_owned(),
         "kraft" => "KRaft".to_owned(),
-        // Corrects the wrong singular of Batches and the spelling of Enable2Pc.
-        "batche" => "Batch".to_owned(),
-        "enable2" => "Enable".to_owned(),
-        "pc" => "2PC".to_owned(),
         word => capitalize(word),
     }
 }

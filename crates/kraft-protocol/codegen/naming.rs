@@ -17,7 +17,6 @@ const KEEPERS: &[(&str, &str)] = &[
     ("endpoint.port", "int"),
     ("epoch", "int64"),
     ("fenced", "bool"),
-    ("group", "struct"),
     ("id", "int"),
     ("in_controlled_shutdown", "bool"),
     ("leader", "int"),
@@ -25,15 +24,16 @@ const KEEPERS: &[(&str, &str)] = &[
     ("member.assignment", "struct"),
     ("node_endpoint.port", "int"),
     ("owner", "struct"),
-    ("partition", "struct"),
     ("protocol", "struct"),
     ("renewer", "struct"),
-    ("topic", "struct"),
     ("topic_partitions", "array"),
     ("type", "int"),
-    ("value", "struct"),
     ("version", "int"),
 ];
+
+/// The names that people guess, which `generated.json` declares as aliases. A struct with such a name gets the suffix
+/// `_entry`, and any other field the name of its message as a prefix.
+pub const RESERVED: [&str; 6] = ["group", "key", "offset", "partition", "topic", "value"];
 
 /// Fails the build if a short name is used for two types and is not in [`KEEPERS`].
 pub fn check_for_conflicts(messages: &[MessageDef]) {
@@ -46,7 +46,7 @@ pub fn check_for_conflicts(messages: &[MessageDef]) {
             let has_keeper = KEEPERS.iter().any(|(name, _)| *name == short);
             let first = *classes.entry(short.to_owned()).or_insert(class);
             assert!(
-                has_keeper || first == class,
+                has_keeper || RESERVED.contains(&short) || first == class,
                 "{}: {short} is {class} here and {first} elsewhere: add it to KEEPERS",
                 message.name
             );
@@ -73,12 +73,16 @@ pub fn element_filter(message: &MessageDef, path: &[String], array: &FieldDef) -
     disambiguate(message, short_element_name(path, array), type_class(array.base_type()))
 }
 
-/// Adds the name of the message as a prefix if another type keeps the short name.
+/// Adds the name of the message as a prefix if the short name is reserved, or if another type keeps it.
 fn disambiguate(message: &MessageDef, short: String, class: &str) -> String {
-    match KEEPERS.iter().find(|(name, _)| *name == short) {
-        Some((_, keeper)) if *keeper != class => format!("{}.{short}", snake_case(strip_message_suffix(&message.name))),
-        _ => short,
+    let is_reserved = RESERVED.contains(&short.as_str());
+    if is_reserved && class == "struct" {
+        return format!("{short}_entry");
     }
+    if is_reserved || KEEPERS.iter().any(|(name, keeper)| *name == short && *keeper != class) {
+        return format!("{}.{short}", snake_case(strip_message_suffix(&message.name)));
+    }
+    short
 }
 
 fn strip_message_suffix(name: &str) -> &str {
@@ -162,7 +166,7 @@ pub fn element_name(array: &FieldDef) -> String {
 
 /// The singular of a name, if it has a plural form.
 pub fn singular(name: &str) -> Option<String> {
-    for (plural, one) in [("Indexes", "Index"), ("ies", "y"), ("sses", "ss")] {
+    for (plural, one) in [("Indexes", "Index"), ("ies", "y"), ("sses", "ss"), ("ches", "ch")] {
         if let Some(stem) = name.strip_suffix(plural) {
             return Some(format!("{stem}{one}"));
         }
@@ -173,10 +177,10 @@ pub fn singular(name: &str) -> Option<String> {
     name.strip_suffix('s').map(str::to_owned)
 }
 
-/// Converts `BrokerId` to `broker_id`; `KRaft` is one word.
+/// Converts `BrokerId` to `broker_id`; `KRaft` and `2Pc` are one word each.
 pub fn snake_case(name: &str) -> String {
     let mut out = String::new();
-    for (i, c) in name.replace("KRaft", "Kraft").char_indices() {
+    for (i, c) in name.replace("KRaft", "Kraft").replace("2Pc", "_2pc").char_indices() {
         if c.is_ascii_uppercase() && i > 0 {
             out.push('_');
         }

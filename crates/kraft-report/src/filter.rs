@@ -54,7 +54,7 @@ pub(crate) fn of_component(
     let filter = match component {
         Component::Group(group)
         | Component::GroupPartition(group, _)
-        | Component::Reader(ReaderId::ShareGroup(group), _) => of_name("kraft.group_id", group, names),
+        | Component::Reader(ReaderId::ShareGroup(group), _) => of_name("kraft.group", group, names),
         Component::Client(client, _)
         | Component::Producer(client, _)
         | Component::Reader(ReaderId::Consumer(client), _) => of_client(client, shared_ids, names),
@@ -68,7 +68,7 @@ pub(crate) fn of_component(
         }
         Component::Quorum(_) => Some(or_evidence(of_elections())),
         Component::Partition(target) if target.topic.kind() == NameKind::Id => None,
-        Component::Partition(target) => of_name("kraft.topic.name", target.topic, names).map(or_evidence),
+        Component::Partition(target) => of_name("kraft.topic", target.topic, names).map(or_evidence),
     };
     filter.unwrap_or(frames)
 }
@@ -115,7 +115,7 @@ fn of_host(host: Name, names: &NameTable) -> Option<String> {
     Some(format!("{field} == {address}"))
 }
 
-/// The filter for a name: `kraft.group_id == "billing"`. Returns `None` if the name is long or has special characters.
+/// The filter for a name: `kraft.group == "billing"`. Returns `None` if the name is long or has special characters.
 fn of_name(field: &str, name: Name, names: &NameTable) -> Option<String> {
     let bytes = names.bytes(name);
     if !name.is_known() || !is_quotable(&bytes) {

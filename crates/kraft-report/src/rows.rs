@@ -559,7 +559,7 @@ pub(crate) fn json_key(column: &str) -> String {
     words.to_lowercase().replace([' ', '-'], "_")
 }
 
-/// Writes a display filter for a name: `kraft.group_id == "billing"`. Writes nothing if the name is long or has special
+/// Writes a display filter for a name: `kraft.group == "billing"`. Writes nothing if the name is long or has special
 /// characters.
 pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut RedactableText) {
     let bytes = analysis.state.names.bytes(name);

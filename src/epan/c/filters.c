@@ -1,6 +1,8 @@
 /* The entries in Analyze > Conversation Filter, which take the client or the group from the selected packet. */
 #include "parts.h"
 
+#include <string.h>
+
 #include <epan/conversation_filter.h>
 #include <epan/epan_dissect.h>
 #include <epan/to_str.h>
@@ -70,7 +72,13 @@ has_group(packet_info *pinfo USER_DATA_PARAMETER)
 static char *
 group_filter(packet_info *pinfo USER_DATA_PARAMETER)
 {
-    return filter_for(pinfo, "kraft.group_id");
+    /* The packet details have no item with the short name. */
+    const char *name = "kraft.group_id";
+    char *with_name = filter_for(pinfo, name);
+    char *filter = with_name ? g_strconcat("kraft.group", with_name + strlen(name), NULL) : NULL;
+
+    g_free(with_name);
+    return filter;
 }
 
 void

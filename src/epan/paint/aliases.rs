@@ -42,7 +42,6 @@ impl AliasItems<'_, '_> {
         for node in nodes.fields() {
             if self.alias.repeats(&node, is_in_records) {
                 match node.filter_value() {
-                    FilterValue::Null | FilterValue::Hidden => {}
                     topic_id @ FilterValue::Uuid(_) => {
                         pdu.read_name(topic_id, |name| self.add_value(FilterValue::Text(name)));
                     }
@@ -60,7 +59,7 @@ impl AliasItems<'_, '_> {
 
     fn add_value(&mut self, value: FilterValue) {
         let painter = &mut *self.painter;
-        // The built-in dissector has other types for some fields.
+        // Null is no value, and the built-in dissector has other types for some fields.
         if !self.alias.hf.accepts(value) {
             return;
         }

@@ -15,7 +15,8 @@ impl<'p> Painter<'p> {
     #[inline]
     pub(super) fn finish_item(&mut self, node: &FieldNode, item: Item<'p>) {
         self.last_item = Some((node.id, item));
-        if !self.packet.is_visible() {
+        // A header may have the same bytes as its correlation id.
+        if !self.packet.is_visible() || node.id.is_root() {
             return;
         }
         for (index, finding) in self.findings.iter().enumerate() {

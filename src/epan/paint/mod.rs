@@ -18,5 +18,4 @@ mod tree;
 mod values;
 
 pub(super) use self::marks::{paint_connection, paint_marks};
-pub(super) use self::painter::PaintState;
 pub(super) use self::pdu::{paint, paint_failure};

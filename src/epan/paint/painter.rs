@@ -38,17 +38,6 @@ const MIN_ITEMS: u32 = 100;
 /// group.
 pub(super) const ITEMS_PER_FAULT: u32 = 5;
 
-/// The state of painting that outlasts a PDU.
-#[derive(Default)]
-pub(in crate::epan) struct PaintState {
-    /// The decoder for the schema folder of the preference; `None` if that is not set.
-    pub(in crate::epan) avro: Option<AvroDecoder>,
-    /// The number of tree items that are reserved for JSON in the current frame.
-    pub(in crate::epan) json_items: u32,
-    /// A buffer for texts, to avoid an allocation for each.
-    pub(super) text: String,
-}
-
 /// The place in the tree where the children of a field go.
 #[derive(Clone, Copy)]
 pub(super) struct TreeLevel<'p> {
@@ -78,7 +67,7 @@ pub(super) struct Painter<'p> {
     /// The most severe expert item that was skipped because its text is not needed.
     pub(super) worst_skipped_expert: Option<RegisteredExpert>,
 
-    /// The parts of the [`PaintState`].
+    // The parts of the `PaintState`.
     pub(super) avro: Option<&'p mut AvroDecoder>,
     pub(super) json_items: &'p mut u32,
     pub(super) text: &'p mut String,

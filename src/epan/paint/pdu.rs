@@ -6,9 +6,10 @@ use kraft_analysis::AnnotatedPdu;
 use kraft_protocol::bytes::ByteRange;
 use smallvec::SmallVec;
 
-use super::painter::{PaintState, Painter, max_items};
+use super::painter::{Painter, max_items};
 use crate::epan::demand::warn_in_tshark;
 use crate::epan::frames::FrameNumbers;
+use crate::epan::plugin::PaintState;
 use crate::epan::proto_tree::{Item, Packet};
 use crate::epan::registry::INTERNAL_ERROR;
 

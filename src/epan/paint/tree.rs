@@ -5,7 +5,7 @@ use kraft_protocol::bytes::{
 };
 use kraft_protocol::decode::records::{DELTAS, OFFSET_DELTA, RECORD_BATCH};
 use kraft_protocol::schema::messages::{FRAME, TAGS};
-use kraft_protocol::schema::{FieldStyle, FieldType, FilterId};
+use kraft_protocol::schema::{FieldStyle, FieldType, FilterId, FilterValue};
 use kraft_protocol::summary;
 
 use super::painter::{Painter, TreeLevel};
@@ -73,8 +73,11 @@ impl<'p> Painter<'p> {
         node.id.message == TAGS.id || is_inner_struct(node) || registry.is_subtree_referenced(node.id, node.spec())
     }
 
-    /// Adds the item of a field, if it is needed. A message itself has none: its fields are directly below the protocol.
+    /// Adds the item of a field, if it is needed. A body has none: its fields are directly below the protocol.
     fn add_item(&mut self, node: &FieldNode, level: &TreeLevel<'p>) -> Option<Item<'p>> {
+        if let Some((filter, length)) = node.length_prefix() {
+            self.add_length_prefix(filter, length, node, level.parent);
+        }
         let filter = node.filter().filter(|filter| self.packet.needs(*filter))?;
         let value = node.filter_value();
         let item = values::add_field(level.parent, filter, node, value);
@@ -83,6 +86,22 @@ impl<'p> Painter<'p> {
         }
         self.item_count += 1;
         Some(item)
+    }
+
+    /// Adds the length of a record's key or value, if it is needed. Null has its own item for the same bytes.
+    fn add_length_prefix(&mut self, filter: FilterId, length: i32, node: &FieldNode, parent: Item) {
+        if !self.packet.needs(filter) {
+            return;
+        }
+        let range = ByteRange {
+            len: node.prefix.into(),
+            ..node.range
+        };
+        let item = parent.add(filter, range, FilterValue::Int(length.into()));
+        if node.value == Some(FieldValue::Null) {
+            item.hide();
+        }
+        self.item_count += 1;
     }
 
     /// Adds a field with children.
@@ -114,15 +133,17 @@ impl<'p> Painter<'p> {
             }
             _ => level.parent,
         };
-        let mut generated = self.generated_items(parent);
-        generated.range = node.range;
+        // The second name of a key or value stands beside it.
+        let role = PayloadRole::of(node);
+        let mut generated = self.generated_items(if role.is_some() { level.parent } else { parent });
+        generated.range = values::covered_bytes(node);
         self.pdu.list_value_fields(node, &mut generated);
         self.item_count += generated.count;
 
         if let Some(item) = item {
             self.finish_leaf(node, item);
         }
-        if let Some(role) = PayloadRole::of(node) {
+        if let Some(role) = role {
             self.add_payload(role, node, &TreeLevel { parent, ..*level });
         }
     }

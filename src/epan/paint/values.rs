@@ -36,7 +36,7 @@ pub(super) fn add_field<'p>(parent: Item<'p>, filter: FilterId, node: &FieldNode
 }
 
 /// The bytes that the item of a field covers.
-fn covered_bytes(node: &FieldNode) -> ByteRange {
+pub(super) fn covered_bytes(node: &FieldNode) -> ByteRange {
     let field = node.spec();
     let has_no_batches = matches!(field.kind, FieldType::Records)
         && match node.value {
@@ -46,7 +46,10 @@ fn covered_bytes(node: &FieldNode) -> ByteRange {
     if has_no_batches || matches!(field.style, FieldStyle::Aspect | FieldStyle::Derived) {
         return ByteRange { len: 0, ..node.range };
     }
-    node.range
+    match node.length_prefix() {
+        Some(_) => node.payload_range(),
+        None => node.range,
+    }
 }
 
 /// Completes the label of a field in a visible tree. `topic` is the name in the innermost struct around it that has one.
@@ -60,6 +63,9 @@ pub(super) fn set_label(
     let field = node.spec();
     let title = field.title();
     match (value, field.kind) {
+        _ if node.id.is_root() => {
+            item.set_label(|out| summary::write_header(node.view(), api_of_header(node, pdu), out));
+        }
         (FilterValue::Present, _) => item.set_label(|out| {
             let view = node.view();
             let is_labeled = summary::records::write_item(node.id, &view, is_produced(pdu), pdu.names(), out);
@@ -88,6 +94,16 @@ pub(super) fn set_label(
             });
         }
         _ => {}
+    }
+}
+
+/// The API key and version that a header belongs to. Any but the one behind the size prefix is inside an Envelope.
+fn api_of_header(header: &FieldNode, pdu: &AnnotatedPdu) -> Option<(i16, i16)> {
+    const SIZE_PREFIX: u32 = 4;
+    if header.range.at == SIZE_PREFIX {
+        pdu.summary.api
+    } else {
+        Some(pdu.summary.inner?.api)
     }
 }
 

@@ -33,8 +33,9 @@ pub(super) unsafe fn register_fields() -> &'static [sys::hf_register_info] {
     let mut value_strings = ValueStringCache::default();
     let mut fields = Vec::from_iter(FILTERS.iter().map(|filter| field_info(filter, &mut value_strings)));
     // A column then has the text of a payload, if it is printable. Filters and `-T fields` still get its bytes.
-    for id in [RECORD_KEY, RECORD_VALUE, RECORD_HEADER_VALUE, SET_KEY, SET_VALUE] {
-        fields[FilterId::of(id).index()].hfinfo.display |= sys::BASE_SHOW_UTF_8_PRINTABLE as c_int;
+    let payloads = [RECORD_KEY, RECORD_VALUE, RECORD_HEADER_VALUE, SET_KEY, SET_VALUE];
+    for filter in with_short_names(payloads.map(FilterId::of).into()) {
+        fields[filter.index()].hfinfo.display |= sys::BASE_SHOW_UTF_8_PRINTABLE as c_int;
     }
     // Like FRAMENUM_TYPE() in epan's proto.h: the number is passed as a pointer.
     fields[generated::RESPONSE_IN.index()].hfinfo.strings = ptr::without_provenance(sys::FT_FRAMENUM_RESPONSE as _);
@@ -72,7 +73,7 @@ pub(super) fn build_registry(
     mark_rows: [Vec<ExpertRow>; 2],
 ) -> Registry {
     let hf = |filter: FilterId| HeaderField::new(&fields[filter.index()]);
-    let mut record_fields: Vec<HeaderField> = record_filters().into_iter().map(hf).collect();
+    let mut record_fields: Vec<HeaderField> = with_short_names(record_filters()).map(hf).collect();
     record_fields.extend(FAULT_EXPERT_INFOS.iter().map(|fault| experts[fault.name].hf()));
     let mut avro_fields = vec![hf(generated::AVRO), hf(generated::AVRO_FIELD)];
     avro_fields.extend(AVRO_EXPERT_INFOS.iter().map(|note| experts[note.name].hf()));
@@ -81,13 +82,23 @@ pub(super) fn build_registry(
         filters: fields,
         subtrees,
         record_fields,
-        metadata_fields: metadata_filters().into_iter().map(hf).collect(),
+        metadata_fields: with_short_names(metadata_filters()).map(hf).collect(),
         ubiquitous_flags: ubiquitous_flags(fields),
         field_flags: field_flags(fields),
         experts,
         mark_rows,
         avro_fields,
     }
+}
+
+/// These filters, and their short names.
+fn with_short_names(mut filters: BTreeSet<FilterId>) -> impl Iterator<Item = FilterId> {
+    for (short, long) in generated::SHORT_NAMES {
+        if filters.contains(&long) {
+            filters.insert(short);
+        }
+    }
+    filters.into_iter()
 }
 
 /// The reference flag of each field in [`FIELDS`].
@@ -111,6 +122,7 @@ fn field_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
 fn ubiquitous_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
     let mut filters = filters_of_any_structure();
     filters.extend(generated::PAYLOAD_FIELDS);
+    filters.extend(generated::LENGTH_FIELDS);
     filters.extend([
         FieldSubject::Topic.filter(),
         generated::EVIDENCE,
@@ -162,6 +174,7 @@ fn record_filters() -> BTreeSet<FilterId> {
         .chain(whole_fields)
         .filter_map(|field| field.filter)
         .chain(generated::PAYLOAD_FIELDS)
+        .chain(generated::LENGTH_FIELDS)
         .chain(filters_of_any_structure())
         .collect()
 }

@@ -16,7 +16,7 @@ impl FilterId {
         FilterId(index as u16)
     }
 
-    /// The filter of a field, which must not be a message itself.
+    /// The filter of a field, which must have one.
     pub const fn of(field: FieldId) -> FilterId {
         FIELDS[field_index(field)].filter.expect("a field has a filter")
     }
@@ -80,7 +80,7 @@ impl<'a> FieldNode<'a> {
         FIELDS[field_index(self.id)]
     }
 
-    /// The filter under which the field is shown; `None` for a message itself.
+    /// The filter under which the field is shown; `None` for a message other than a header.
     #[inline]
     pub fn filter(&self) -> Option<FilterId> {
         let spec = self.spec();

@@ -7,6 +7,22 @@ pub use super::tables::generated_filters::*;
 pub const RESPONSE: FilterId = FilterId::named("kraft.response");
 /// An alias for the topics of any message. Some fields on the wire have this name, too.
 pub const TOPIC_ALIAS: FilterId = FilterId::named("kraft.topic_name");
+/// The names that people guess, each with the filter whose values it has.
+pub const SHORT_NAMES: [(FilterId, FilterId); 6] = [
+    (TOPIC, FilterId::named("kraft.topic.name")),
+    (PARTITION, FilterId::named("kraft.partition_id")),
+    (GROUP, FilterId::named("kraft.group_id")),
+    (KEY, FilterId::named("kraft.record.key")),
+    (VALUE, FilterId::named("kraft.record.value")),
+    (OFFSET, FilterId::named("kraft.record.offset")),
+];
+/// The length prefixes of a record's key and value, and of those of its headers.
+pub const LENGTH_FIELDS: [FilterId; 4] = [
+    RECORD_KEY_LENGTH,
+    RECORD_VALUE_LENGTH,
+    RECORD_HEADER_KEY_LENGTH,
+    RECORD_HEADER_VALUE_LENGTH,
+];
 /// The fields that show the report on its evidence, and therefore need the whole capture.
 pub const MARK_FIELDS: [&str; 5] = [
     PROBLEM.name(),

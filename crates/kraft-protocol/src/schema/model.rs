@@ -161,7 +161,7 @@ pub struct FieldSpec {
     pub content: FieldContent,
     /// True for strings that keep their int16 length in flexible versions.
     pub classic: bool,
-    /// The display filter field; `None` for the message itself.
+    /// The display filter field; `None` for a message other than a header.
     pub filter: Option<FilterId>,
     /// The number of fields in its subtree, including itself. The next field starts that many `ord`s later.
     pub span: u16,
@@ -187,18 +187,18 @@ impl FieldSpec {
         })
     }
 
-    /// The display filter field; `None` for the message itself.
+    /// The display filter field; `None` for a message other than a header.
     #[inline]
     pub fn filter(&self) -> Option<&'static FilterSpec> {
         self.filter.map(FilterId::spec)
     }
 
-    /// The filter name, such as `kraft.broker_id`; `None` for the message itself.
+    /// The filter name, such as `kraft.broker_id`; `None` for a message other than a header.
     pub fn filter_name(&self) -> Option<&'static str> {
         self.filter.map(FilterId::name)
     }
 
-    /// The name that Wireshark shows, such as `Broker ID`. For the message itself, this is Kafka's name.
+    /// The name that Wireshark shows, such as `Broker ID`. Without a filter, this is Kafka's name.
     #[inline]
     pub fn title(&self) -> &'static str {
         self.filter.map_or(self.name, FilterId::title)

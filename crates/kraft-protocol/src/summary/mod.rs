@@ -15,6 +15,7 @@ mod fetch;
 pub mod generic;
 mod group_heartbeats;
 mod groups;
+mod header;
 mod heartbeat;
 mod metadata_records;
 mod offsets;
@@ -33,6 +34,7 @@ mod transactions;
 mod versions;
 
 pub use context::{SentRecords, SummaryContext};
+pub use header::{write_api, write_header};
 pub use phrases::METADATA_TOPIC;
 
 use std::fmt::Write;

@@ -6,11 +6,12 @@ use super::batches::{EntryContent, batch_offsets, write_offsets};
 use super::phrases::{self, write_short};
 use super::{coordinator, metadata_records};
 use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
+use crate::decode::schema_registry::json_payload;
 use crate::schema::messages::{BATCHES, CONTROL_RECORDS, METADATA_RECORDS};
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, CoordinatorTopic, MessageSpec};
 use crate::util::NameTable;
-use crate::util::text::{write_number, write_text};
+use crate::util::text::{truncate_utf8, write_number, write_text};
 use crate::views::batches::{Record, RecordBatch, RecordHeader};
 use crate::views::control_records::ControlRecord;
 use crate::views::message_sets::RecordSet;
@@ -211,7 +212,7 @@ pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> boo
     has_records
 }
 
-/// Writes `Record: offset 4003, key "k1", 34 bytes`, or the decoded content of a record that Kafka has written. A
+/// Writes `Record: offset 4003, key "k1", 2 bytes: v1`, or the decoded content of a record that Kafka has written. A
 /// produced record whose offset is not known has its offset delta instead.
 fn write_record(record: Record, names: &NameTable, out: &mut String) {
     out.push_str("Record");
@@ -256,7 +257,7 @@ fn write_header(header: RecordHeader, out: &mut String) {
     }
 }
 
-/// Writes `, key "k1", 34 bytes`.
+/// Writes `, key "k1", 5 bytes: hello`. Of a secret, only the size is shown.
 fn write_key_and_value(key: Option<FoundValue>, value: Option<FoundValue>, out: &mut String) {
     if let Some(key) = key.filter(|key| key.value != FieldValue::Null) {
         let bytes = key.payload();
@@ -280,8 +281,33 @@ fn write_key_and_value(key: Option<FoundValue>, value: Option<FoundValue>, out: 
         Some(value) => {
             out.push_str(", ");
             phrases::write_count(value.size() as u64, "byte", "bytes", out);
+            write_value_start(value.payload(), out);
         }
         None => {}
+    }
+}
+
+/// Writes the start of a value: `: {"id":7...`, or `: \x00\x01abc` if it is not text. Writes nothing without bytes.
+fn write_value_start(value: &[u8], out: &mut String) {
+    // A label has 240 bytes, which the value shares with the key.
+    const MAX_TEXT: usize = 60;
+    const MAX_BINARY: usize = 15;
+
+    let value = json_payload(value);
+    if value.is_empty() {
+        return;
+    }
+    out.push_str(": ");
+    let start;
+    if printable_prefix(value).is_some() {
+        start = truncate_utf8(value, MAX_TEXT);
+        write_text(start, out);
+    } else {
+        start = &value[..value.len().min(MAX_BINARY)];
+        let _ = write!(out, "{}", start.escape_ascii());
+    }
+    if start.len() < value.len() {
+        out.push_str("...");
     }
 }
 
@@ -311,7 +337,7 @@ pub fn printable_prefix(bytes: &[u8]) -> Option<&str> {
     Some(text)
 }
 
-/// Writes a message of magic 0 or 1: `Record Set: offset 7, key "k1", 34 bytes`. If it wraps compressed messages: `Record
+/// Writes a message of magic 0 or 1: `Record Set: offset 7, key "k1", 2 bytes: v1`. If it wraps compressed messages: `Record
 /// Set: offsets 5 to 7, 3 records, gzip, 1234 bytes uncompressed`.
 fn write_legacy_message(set: RecordSet, out: &mut String) {
     out.push_str("Record Set");

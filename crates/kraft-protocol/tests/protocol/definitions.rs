@@ -7,7 +7,6 @@ use std::panic;
 
 use serde_json::{Value, json};
 
-const AROUND: &str = include_str!("../../src/schema/around.json");
 const MESSAGES: &str = include_str!("../../src/schema/messages.json");
 
 #[test]
@@ -169,7 +168,11 @@ fn build_error(change: impl Fn(&mut Vec<Value>)) -> Option<String> {
     let mut messages: Vec<Value> = serde_json::from_str(MESSAGES).expect("the definitions should be JSON");
     change(&mut messages);
     let messages = Value::from(messages).to_string();
-    let payload = panic::catch_unwind(|| build::tables(AROUND, &messages)).err()?;
+    let read = |file: &str| match file {
+        "messages.json" => messages.clone(),
+        _ => std::fs::read_to_string(format!("src/schema/{file}")).expect("the file should be readable"),
+    };
+    let payload = panic::catch_unwind(|| build::files(read)).err()?;
     if let Some(text) = payload.downcast_ref::<String>() {
         return Some(text.clone());
     }

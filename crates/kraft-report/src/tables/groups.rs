@@ -76,7 +76,7 @@ impl Row for GroupRow {
         total("Partitions", |row, _| row.partitions),
         data("Lag by partition", ColumnType::List(format_lags), GroupRow::lags),
         text("Filter", |row, analysis, out| {
-            write_filter("kraft.group_id", row.group, analysis, out);
+            write_filter("kraft.group", row.group, analysis, out);
         }),
         cluster(),
     ];

@@ -51,7 +51,7 @@ impl Row for OffsetRow {
         total("Lag", |row, _| row.lag()),
         optional_timestamp("Last fetch", |row| row.offsets.fetched_at),
         text("Filter", |row, analysis, out| {
-            write_filter("kraft.group_id", row.group, analysis, out);
+            write_filter("kraft.group", row.group, analysis, out);
         }),
         cluster(),
     ];

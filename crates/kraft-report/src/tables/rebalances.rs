@@ -50,7 +50,7 @@ impl Row for RebalanceRow {
             RebalanceRow::assignment,
         ),
         text("Filter", |row, analysis, out| {
-            write_filter("kraft.group_id", row.group, analysis, out);
+            write_filter("kraft.group", row.group, analysis, out);
         }),
         cluster(),
     ];

@@ -186,7 +186,7 @@ impl TopicRow {
 
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
         let Some(id) = self.unresolved_id.map(rfc4122) else {
-            write_filter("kraft.topic.name", self.topic, analysis, out);
+            write_filter("kraft.topic", self.topic, analysis, out);
             return;
         };
         for field in ["kraft.topic_produce_data", " or kraft.topic", " or kraft.response"] {

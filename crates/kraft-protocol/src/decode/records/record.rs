@@ -3,8 +3,9 @@
 use super::decoder::{BatchDecoder, LengthPrefix, read_varint};
 use super::fields;
 use super::layout::{CONTROL_BIT, LOG_APPEND_TIME_BIT};
-use crate::bytes::{BatchDefect, Fault, FieldValue, HasReader, StopReason, is_sound};
+use crate::bytes::{BatchDefect, ByteReader, Fault, FieldNode, FieldValue, HasReader, StopReason, is_sound};
 use crate::decode::context::RecordsWanted;
+use crate::schema::{FilterId, generated};
 
 /// The fields of a batch header that its records depend on.
 #[derive(Clone, Copy)]
@@ -256,6 +257,27 @@ impl BatchDecoder<'_, '_> {
             self.decode_bytes(fields::RECORD_HEADER_VALUE, value)?;
         }
         Ok(())
+    }
+}
+
+impl FieldNode<'_> {
+    /// For the key or value of a record or of its header: the filter of its length prefix, and that length in bytes, which
+    /// is negative for null. Unlike in other fields, this prefix is shown apart, so that users can save the payload.
+    #[inline]
+    pub fn length_prefix(&self) -> Option<(FilterId, i32)> {
+        let filter = match self.id {
+            fields::RECORD_KEY | fields::SET_KEY => generated::RECORD_KEY_LENGTH,
+            fields::RECORD_VALUE | fields::SET_VALUE => generated::RECORD_VALUE_LENGTH,
+            fields::RECORD_HEADER_KEY => generated::RECORD_HEADER_KEY_LENGTH,
+            fields::RECORD_HEADER_VALUE => generated::RECORD_HEADER_VALUE_LENGTH,
+            _ => return None,
+        };
+        let bytes = self.prefix_bytes();
+        let length = match self.id {
+            fields::SET_KEY | fields::SET_VALUE => i32::from_be_bytes(*bytes.first_chunk()?),
+            _ => read_varint(&mut ByteReader::new(bytes, bytes.len() as u32)).ok()?,
+        };
+        Some((filter, length))
     }
 }
 
