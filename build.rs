@@ -35,7 +35,7 @@ or run ./install.sh. (kraftshark alone does not need it: cargo build --no-defaul
     /// The parts of epan's API that need bindings. Their dependencies are included. A function that may throw an
     /// exception needs a wrapper in `guard.c` instead.
     const FUNCTIONS: &str = "proto_registrar_get_byname|dissector_handle_get_dissector_name|proto_item_add_subtree\
-        |proto_get_(first|next)_protocol_field|col_(append_str|set_str)|init_srt_table(_row)?|add_srt_table_data|kraft_.*";
+        |proto_get_(first|next)_protocol_field|col_(add|append|set)_str|init_srt_table(_row)?|add_srt_table_data|kraft_.*";
     const VARIABLES: &str = "WIRESHARK_VERSION_(MAJOR|MINOR)|ITEM_LABEL_LENGTH|BASE_SHOW_UTF_8_PRINTABLE|COL_(PROTOCOL|INFO)\
         |PI_(MALFORMED|PROTOCOL|UNDECODED|REQUEST_CODE|RESPONSE_CODE|SEQUENCE|CHAT|NOTE|WARN|ERROR)|proto_kraft\
         |MN_(INCREASE|SET|SET_FLAGS)|TAP_PACKET_(DONT_REDRAW|REDRAW)|KRAFT_(KAFKA|TLS|OTHER|RECORDS|MESSAGES|BASELINE)";

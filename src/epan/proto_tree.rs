@@ -114,8 +114,8 @@ impl<'p> Packet<'p> {
             return self.append_info(|out| out.extend(["; ", info]));
         }
         let text = self.c_text(|out| out.push_str(info));
-        // SAFETY: there are columns, and the shim reads the text with its NUL.
-        unsafe { sys::kraft_set_info(self.columns, text.as_ptr().cast(), len_without_nul(&text)) };
+        // SAFETY: the function does not throw.
+        unsafe { sys::col_add_str(self.columns, sys::COL_INFO as c_int, text.as_ptr().cast()) };
     }
 
     pub(super) fn append_info(&self, write: impl FnOnce(&mut String)) {
@@ -249,22 +249,18 @@ impl<'p> Item<'p> {
 
     /// Replaces the label. Control characters must be escaped.
     pub(super) fn set_label(self, write: impl FnOnce(&mut String)) {
-        self.replace_label(0, write);
+        let text = self.packet.c_text(write);
+        debug_assert!(text.find(char::is_control) == Some(text.len() - 1), "{text:?}");
+        // SAFETY: the call is guarded.
+        unsafe { sys::kraft_set_text(self.node, text.as_ptr().cast()) };
     }
 
-    /// Sets the label to `Title: value`. A column with details shows the part that `write_value` writes.
+    /// Sets the label to `Title: value`.
     pub(super) fn set_value_label(self, title: &str, write_value: impl FnOnce(&mut String)) {
-        self.replace_label(title.len() + ": ".len(), |out| {
+        self.set_label(|out| {
             out.extend([title, ": "]);
             write_value(out);
         });
-    }
-
-    fn replace_label(self, value_at: usize, write: impl FnOnce(&mut String)) {
-        let text = self.packet.c_text(write);
-        let len = len_without_nul(&text);
-        // SAFETY: the function does not throw. It reads the text with its NUL, and the value is inside the text.
-        unsafe { sys::kraft_set_label(self.node, text.as_ptr().cast(), len, len.min(value_at as u32)) };
     }
 
     pub(super) fn append_label(self, write: impl FnOnce(&mut String)) {
@@ -326,12 +322,6 @@ fn terminate(text: &mut String) {
         *text = text.replace('\0', "\u{2400}");
     }
     text.push('\0');
-}
-
-/// The length of a text without the NUL at its end, which must be its only control character.
-fn len_without_nul(text: &str) -> u32 {
-    debug_assert!(text.find(char::is_control) == Some(text.len() - 1), "{text:?}");
-    text.len() as u32 - 1
 }
 
 /// Writes a string from the wire without escapes. `from_utf8` is much faster than its lossy form.

@@ -243,8 +243,6 @@ gboolean kraft_is_tshark(void);
 void kraft_reference_field(int hf);
 void kraft_set_generated(proto_item *item);
 void kraft_set_hidden(proto_item *item);
-void kraft_set_label(proto_item *item, const char *label, guint32 length, guint32 value_at);
-void kraft_set_info(column_info *columns, const char *info, guint32 length);
 void kraft_prepend_info(column_info *columns, const char *text);
 dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key);
 void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start,
@@ -281,6 +279,7 @@ proto_item *kraft_add_bytes(proto_tree *tree, int hf, tvbuff_t *tvb, int start, 
     int value_length);
 proto_item *kraft_add_none(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *label);
 proto_item *kraft_add_protocol(proto_tree *tree, tvbuff_t *tvb, int length, const char *label);
+void kraft_set_text(proto_item *item, const char *text);
 void kraft_append_text(proto_item *item, const char *text);
 void kraft_set_origin(proto_item *item, tvbuff_t *tvb, guint32 start, guint32 length);
 void kraft_add_expert(packet_info *pinfo, proto_item *item, expert_field *expert, const char *text);

@@ -154,6 +154,13 @@ kraft_add_protocol(proto_tree *tree, tvbuff_t *tvb, int length, const char *labe
     RETURN_GUARDED(proto_tree_add_protocol_format(tree, proto_kraft, tvb, 0, length, "%s", label));
 }
 
+/* Replaces the label of an item. */
+void
+kraft_set_text(proto_item *item, const char *text)
+{
+    GUARDED(proto_item_set_text(item, "%s", text));
+}
+
 /* Appends to the label of an item. */
 void
 kraft_append_text(proto_item *item, const char *text)

@@ -74,8 +74,7 @@ pub(super) fn set_label(
                 summary::write_label(node.id, &view, topic, pdu.names(), out);
             }
         }),
-        (_, FieldType::Records) if node.value.is_none() => item.set_label(|out| {
-            out.extend([title, ": "]);
+        (_, FieldType::Records) if node.value.is_none() => item.set_value_label(title, |out| {
             summary::batches::write_field(node.events(), is_produced(pdu), out);
         }),
         // epan would label an empty value as missing.
