@@ -33,6 +33,7 @@ CAPTURES = {
 # Five rejected registrations with their requests, and a heartbeat of the broker that has the id.
 DUPLICATE_EVIDENCE = [92, 93, 95, 96, 122, 123, 152, 153, 182, 183, 212, 213]
 # Frames of the capture "stuck".
+JOIN_REQUEST = 36
 FETCH_REQUEST = 56
 FETCH_RESPONSE = 62
 
@@ -52,7 +53,8 @@ class Window(unittest.TestCase):
         os.mkfifo(self.home / "live")
         if AS_USER:
             subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", self.home], check=True)
-        server = self.start(["Xvfb", "-displayfd", "1", "-screen", "0", "1440x800x24"], stdout=subprocess.PIPE, text=True)
+        # By default, the server resets whenever xdotool leaves as its last client. Qt aborts if it connects just then.
+        server = self.start(["Xvfb", "-noreset", "-displayfd", "1", "-screen", "0", "1440x800x24"], stdout=subprocess.PIPE, text=True)
         self.env = {"PATH": os.environ["PATH"], "DISPLAY": f":{server.stdout.readline().strip()}", "QT_QPA_PLATFORM": "xcb"}
         self.env |= {"HOME": str(self.home), "XDG_RUNTIME_DIR": str(self.home), "LANG": "C.UTF-8"}
         self.env["WIRESHARK_PLUGIN_DIR"] = str(self.home / "none")  # hides a copy that is installed for all users
@@ -201,6 +203,12 @@ class Window(unittest.TestCase):
             self.press("stuck.pcap", "alt+a", *["Down"] * 5, "Right", "Up", "Return")
             self.assertEqual(self.display_filter("stuck.pcap"), 'kraft.client_id == "consumer-pill-1" and ip.addr == 10.77.0.26')
             self.press("stuck.pcap", "BackSpace", "Return")
+
+    def test_the_conversation_filter_of_a_group_has_the_short_name(self):
+        self.launch("-r", "stuck.pcap")
+        self.select("stuck.pcap", JOIN_REQUEST)
+        self.press("stuck.pcap", "alt+a", *["Down"] * 5, "Right", "Up", "Return")
+        self.assertEqual(self.display_filter("stuck.pcap"), 'kraft.group == "pill"')
 
     def test_this_group_on_a_fetch_shows_the_group_messages_of_its_client(self):
         self.launch("-r", "stuck.pcap")
