@@ -12,7 +12,7 @@ use kraft_protocol::schema::subject::subject_of;
 use kraft_protocol::schema::{FieldSubject, FieldType, FilterId, generated};
 use smallvec::SmallVec;
 
-use self::AliasSource::{AnyPdu, Field, Filter, Generated, RecordField, Subject, Suffix};
+use self::AliasSource::{AnyPdu, Field, Generated, RecordField, Subject, Suffix};
 use super::panics::catch_panic;
 use super::registry::HeaderField;
 use super::{demand, sys};
@@ -32,8 +32,6 @@ pub(super) enum AliasSource {
     AnyPdu,
     /// The generated field with this filter name.
     Generated(&'static str),
-    /// All values of this filter, decoded or generated.
-    Filter(FilterId),
 }
 
 /// Filter names, each with the origins of its values.
@@ -163,7 +161,9 @@ const BUILTIN_NAMES: &AliasTable = &[
 /// A filter name that this Wireshark has, and the origins of its values.
 pub(super) struct Alias {
     pub(super) hf: HeaderField,
-    pub(super) sources: Vec<AliasSource>,
+    /// For a short name: the filter of which it has all values, decoded or generated.
+    long_name: Option<FilterId>,
+    pub(super) sources: &'static [AliasSource],
 }
 
 // SAFETY: registered fields are never freed, and epan registers and dissects in a single thread.
@@ -175,18 +175,21 @@ unsafe impl Sync for Alias {}
 static GUESSED: LazyLock<Vec<Alias>> = LazyLock::new(|| {
     let names = generated::SHORT_NAMES.iter();
     names
-        .filter_map(|(short, long)| look_up(short.name(), &[Filter(*long)]))
+        .filter_map(|(short, long)| look_up(short.name(), Some(*long), &[]))
         .collect()
 });
 static BUILTIN: LazyLock<Vec<Alias>> = LazyLock::new(|| {
     let names = BUILTIN_NAMES.iter();
-    names.filter_map(|(name, sources)| look_up(name, sources)).collect()
+    names
+        .filter_map(|(name, sources)| look_up(name, None, sources))
+        .collect()
 });
 
-fn look_up(name: &str, sources: &[AliasSource]) -> Option<Alias> {
+fn look_up(name: &str, long_name: Option<FilterId>, sources: &'static [AliasSource]) -> Option<Alias> {
     Some(Alias {
         hf: HeaderField::by_name(name)?,
-        sources: sources.to_vec(),
+        long_name,
+        sources,
     })
 }
 
@@ -194,9 +197,11 @@ impl Alias {
     /// Whether the alias repeats the values of a field.
     pub(super) fn repeats(&self, node: &FieldNode, is_in_records: bool) -> bool {
         let field = node.spec();
+        if self.long_name.is_some() {
+            return field.filter == self.long_name;
+        }
         let is_plain_bytes = matches!(node.value, Some(FieldValue::Bytes { .. }));
         self.sources.iter().any(|source| match (*source, is_in_records) {
-            (Filter(filter), _) => field.filter == Some(filter),
             // The built-in names get only plain payloads. A decoded one may be the wrapper of compressed messages.
             (RecordField(_), true) if matches!(field.kind, FieldType::Bytes) && !is_plain_bytes => false,
             (Field(name), false) | (RecordField(name), true) => field.filter_name() == Some(name),
@@ -208,11 +213,8 @@ impl Alias {
 
     /// Whether the alias repeats the values of a generated field.
     pub(super) fn repeats_generated(&self, filter: FilterId) -> bool {
-        self.sources.iter().any(|source| match *source {
-            Generated(name) => name == filter.name(),
-            Filter(own) => own == filter,
-            _ => false,
-        })
+        let is_source = |source: &AliasSource| matches!(source, Generated(name) if *name == filter.name());
+        self.long_name == Some(filter) || self.sources.iter().any(is_source)
     }
 
     /// Whether records have to be decoded for an alias of the built-in dissector. The registry knows it for the others.

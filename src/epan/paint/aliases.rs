@@ -10,8 +10,11 @@ use crate::epan::aliases::{Alias, AliasSource, referenced_aliases};
 impl Painter<'_> {
     /// Adds all values of each alias that a filter, column or output option needs.
     pub(super) fn add_aliases(&mut self) {
-        let pdu = self.pdu;
-        for alias in referenced_aliases(self.packet) {
+        let aliases = &referenced_aliases(self.packet);
+        if aliases.is_empty() {
+            return;
+        }
+        for alias in aliases {
             if let [AliasSource::AnyPdu] = *alias.sources {
                 let range = ByteRange {
                     at: 0,
@@ -21,31 +24,31 @@ impl Painter<'_> {
                     .add_field(alias.hf, range, FilterValue::Present)
                     .generated()
                     .hide();
-                continue;
             }
-            let mut items = AliasItems { painter: self, alias };
-            items.add_fields(pdu.tape.nodes(pdu.pdu.captured), false);
-            pdu.list_message_fields(&mut items);
         }
+        let pdu = self.pdu;
+        let mut items = AliasItems { painter: self, aliases };
+        items.add_fields(pdu.tape.nodes(pdu.pdu.captured), false);
+        pdu.list_message_fields(&mut items);
     }
 }
 
-/// Repeats the decoded and generated fields of a PDU that are sources of one alias.
+/// Repeats the decoded and generated fields of a PDU that are sources of these aliases.
 struct AliasItems<'a, 'p> {
     painter: &'a mut Painter<'p>,
-    alias: &'a Alias,
+    aliases: &'a [&'a Alias],
 }
 
 impl AliasItems<'_, '_> {
     fn add_fields(&mut self, nodes: TapeNodes, is_in_records: bool) {
         let pdu = self.painter.pdu;
         for node in nodes.fields() {
-            if self.alias.repeats(&node, is_in_records) {
+            for alias in self.aliases.iter().filter(|alias| alias.repeats(&node, is_in_records)) {
                 match node.filter_value() {
                     topic_id @ FilterValue::Uuid(_) => {
-                        pdu.read_name(topic_id, |name| self.add_value(FilterValue::Text(name)));
+                        pdu.read_name(topic_id, |name| self.add_value(alias, FilterValue::Text(name)));
                     }
-                    value => self.add_value(value),
+                    value => self.add_value(alias, value),
                 }
             }
             if node.value.is_some() {
@@ -57,10 +60,10 @@ impl AliasItems<'_, '_> {
         }
     }
 
-    fn add_value(&mut self, value: FilterValue) {
+    fn add_value(&mut self, alias: &Alias, value: FilterValue) {
         let painter = &mut *self.painter;
         // Null is no value, and the built-in dissector has other types for some fields.
-        if !self.alias.hf.accepts(value) {
+        if !alias.hf.accepts(value) {
             return;
         }
         if painter.is_full() {
@@ -68,19 +71,22 @@ impl AliasItems<'_, '_> {
             return;
         }
         painter.item_count += 1;
-        let item = painter.root.add_field(self.alias.hf, ByteRange::WHOLE_PDU, value);
+        let item = painter.root.add_field(alias.hf, ByteRange::WHOLE_PDU, value);
         item.generated().hide();
     }
 }
 
 impl FieldSink for AliasItems<'_, '_> {
     fn wants(&self, filter: FilterId, _: Visibility) -> bool {
-        self.alias.repeats_generated(filter)
+        self.aliases.iter().any(|alias| alias.repeats_generated(filter))
     }
 
-    fn add(&mut self, _: FilterId, _: Visibility, value: FilterValue) {
-        if let Some(value) = self.painter.packet.renumber(value, self.painter.frames) {
-            self.add_value(value);
+    fn add(&mut self, filter: FilterId, _: Visibility, value: FilterValue) {
+        let Some(value) = self.painter.packet.renumber(value, self.painter.frames) else {
+            return;
+        };
+        for alias in self.aliases.iter().filter(|alias| alias.repeats_generated(filter)) {
+            self.add_value(alias, value);
         }
     }
 }
