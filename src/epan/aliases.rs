@@ -195,6 +195,7 @@ fn look_up(name: &str, long_name: Option<FilterId>, sources: &'static [AliasSour
 
 impl Alias {
     /// Whether the alias repeats the values of a field.
+    #[inline]
     pub(super) fn repeats(&self, node: &FieldNode, is_in_records: bool) -> bool {
         let field = node.spec();
         if self.long_name.is_some() {

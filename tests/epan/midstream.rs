@@ -99,6 +99,8 @@ fn a_request_is_found_inside_a_segment() {
     respond_to_burst(&mut writer, &mut connection);
     let file = tshark().write("inside.pcap", &writer.finish());
     assert_eq!((counts(&file), paired_ids(&file)), ([(7, 3); 3], vec![2, 3, 4]));
+    let info = tshark().run(&["-r", &file, "-Y", "kraft.expert.unframed", "-Tfields", "-e_ws.col.Info"]);
+    assert_eq!(info.lines().next(), Some("Continuation"));
 }
 
 #[test]

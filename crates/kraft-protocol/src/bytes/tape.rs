@@ -924,7 +924,7 @@ impl<'a> StructView<'a> {
 
     /// The integer in the field `ord`, or `None` if the field is absent or has another type.
     #[inline(always)]
-    pub fn int(&self, ord: u16) -> Option<i64> {
+    pub(crate) fn int(&self, ord: u16) -> Option<i64> {
         match self.events_from(ord)?.first()? {
             TapeEvent::Leaf {
                 value: FieldValue::Int(value),
@@ -935,7 +935,7 @@ impl<'a> StructView<'a> {
     }
 
     /// The boolean in the field `ord`, or `None` if the field is absent or has another type.
-    pub fn boolean(&self, ord: u16) -> Option<bool> {
+    pub(crate) fn boolean(&self, ord: u16) -> Option<bool> {
         match self.events_from(ord)?.first()? {
             TapeEvent::Leaf {
                 value: FieldValue::Bool(byte),
@@ -948,7 +948,7 @@ impl<'a> StructView<'a> {
     /// The string in the field `ord` without its length prefix, or `None` if it is absent, null, hidden or of another
     /// type.
     #[inline(always)]
-    pub fn text(&self, ord: u16) -> Option<&'a [u8]> {
+    pub(crate) fn text(&self, ord: u16) -> Option<&'a [u8]> {
         match *self.events_from(ord)?.first()? {
             TapeEvent::Leaf {
                 at,
