@@ -95,7 +95,7 @@ pub fn views(messages: &[MessageDef]) -> String {
         impl<'a> Body<'a> {{
             /// The typed view of a whole message.
             #[allow(clippy::too_many_lines)]
-            #[inline] pub fn new(view: StructView<'a>) -> Self {{
+            #[inline(never)] pub fn new(view: StructView<'a>) -> Self {{
                 match view.message() {{ {arms} _ => unreachable!(\"views are of the schema's messages\") }}
             }}
         }}",
@@ -184,7 +184,7 @@ impl ViewEmitter {
         let _ = writeln!(
             self.out,
             "/// A view of `{name}`.
-            #[derive(Clone, Copy, Debug)] pub struct {name}<'a>(pub(super) StructView<'a>);
+            #[derive(Clone, Copy)] pub struct {name}<'a>(pub(super) StructView<'a>);
             #[allow(clippy::needless_lifetimes)] impl<'a> {name}<'a> {{\n{items}}}
             impl<'a> Element<'a> for {name}<'a> {{
                 #[inline] fn read(view: StructView<'a>) -> Option<Self> {{ Some(Self(view)) }}
