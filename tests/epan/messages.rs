@@ -60,7 +60,8 @@ fn first_pass_messages_have_the_on_demand_fields() {
 }
 
 #[test]
-fn topic_name_and_response_have_the_values_of_tshark() {
+fn unlisted_fields_have_the_values_of_tshark() {
+    const MARKS: [&str; 3] = ["kraft.request", "kraft.response", "kraft.malformed"];
     for capture in [
         "records/shop.pcap",
         "records/coordinators.pcap",
@@ -68,7 +69,8 @@ fn topic_name_and_response_have_the_values_of_tshark() {
         "kafka/old-3.9.pcap",
     ] {
         let file = tshark().readable_copy(&Path::new("captures").join(capture));
-        let fields = ["-eframe.number", "-ekraft.topic_name", "-ekraft.response"];
+        let mut fields = vec!["-eframe.number", "-ekraft.topic_name", "-ekraft.time_ms"];
+        fields.extend(MARKS.iter().flat_map(|mark| ["-e", mark]));
         let json = tshark().run(&[&["-r", &file, "-Tjson"][..], &fields].concat());
         let packets: Vec<serde_json::Value> = serde_json::from_str(&json).expect("tshark prints JSON");
         let all: Vec<Message> = messages(capture).collect();
@@ -86,11 +88,16 @@ fn topic_name_and_response_have_the_values_of_tshark() {
                 .filter_map(serde_json::Value::as_str)
                 .filter(|topic| !topic.is_empty());
             assert_eq!(Vec::from_iter(ours), Vec::from_iter(theirs), "{capture}, frame {frame}");
-            assert_eq!(
-                library("kraft.response").count(),
-                plugin("kraft.response").count(),
-                "{capture}, frame {frame}"
-            );
+            let ours = library("kraft.time_ms").map(Value::to_string);
+            let theirs = plugin("kraft.time_ms").filter_map(serde_json::Value::as_str);
+            assert_eq!(Vec::from_iter(ours), Vec::from_iter(theirs), "{capture}, frame {frame}");
+            for mark in MARKS {
+                assert_eq!(
+                    library(mark).count(),
+                    plugin(mark).count(),
+                    "{mark} in {capture}, frame {frame}"
+                );
+            }
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Generated fields: values that are shown with a message, but are not in its bytes. This is their one list, for
-//! Wireshark's protocol tree and for the messages of the library.
+//! Generated fields: values that are shown with a message, but are not in its bytes. This lists all that
+//! Wireshark's protocol tree and the messages of the library share.
 
 use kraft_diagnosis::{Evidence, ExpertItem};
 use kraft_protocol::bytes::{FieldNode, FieldValue, Tape, payload};
@@ -16,7 +16,7 @@ use kraft_state::facts::HIGH_WATERMARK;
 use kraft_state::net::{NamedBroker, PduKind};
 use kraft_state::{CopyStatus, Timing};
 
-use self::Visibility::{Alias, Hidden, IfReferenced, Shown};
+use self::Visibility::{ByName, Hidden, IfReferenced, Shown};
 use super::Analysis;
 use super::pdu::{Pdu, Summary};
 
@@ -31,7 +31,7 @@ pub enum Visibility {
     /// Never, but exports of the whole tree have it.
     Hidden,
     /// Never, and it is only found by its name.
-    Alias,
+    ByName,
 }
 
 /// The receiver of generated fields.
@@ -166,7 +166,7 @@ impl<'a> AnnotatedPdu<'a> {
     pub fn list_message_fields(&self, sink: &mut impl FieldSink) {
         let AnnotatedPdu { summary, analysis, .. } = *self;
         let wants_subject = |subject: &FieldSubject| sink.wants(subject.filter(), Shown);
-        if FieldSubject::ALL.iter().any(wants_subject) || sink.wants(generated::TOPIC_ALIAS, Alias) {
+        if FieldSubject::ALL.iter().any(wants_subject) || sink.wants(generated::TOPIC_NAME, ByName) {
             self.list_subjects(sink);
         }
 
@@ -174,8 +174,8 @@ impl<'a> AnnotatedPdu<'a> {
             Direction::Request => (generated::REQUEST, generated::RESPONSE_IN),
             Direction::Response => (generated::RESPONSE, generated::RESPONSE_TO),
         };
-        sink.offer(generated::MALFORMED, Alias, || summary.is_malformed.then_some(Present));
-        sink.offer(direction, Alias, || {
+        sink.offer(generated::MALFORMED, ByName, || summary.is_malformed.then_some(Present));
+        sink.offer(direction, ByName, || {
             (summary.kind == PduKind::Message).then_some(Present)
         });
         if summary.direction == Direction::Response {
@@ -189,7 +189,7 @@ impl<'a> AnnotatedPdu<'a> {
 
         if let Some(time) = summary.response_time {
             sink.offer(generated::TIME, Shown, || Some(Duration(time)));
-            sink.offer(generated::TIME_MS, Alias, || Some(Int(time.rounded_millis().into())));
+            sink.offer(generated::TIME_MS, ByName, || Some(Int(time.rounded_millis().into())));
             let parts = || analysis.timing_of(summary)?.queue_and_service;
             sink.offer(generated::QUEUE_TIME, Shown, || {
                 parts().map(|(queue, _)| Duration(queue))
@@ -233,8 +233,8 @@ impl<'a> AnnotatedPdu<'a> {
                 _ if field.filter == Some(filter) => {}
                 _ => sink.offer(filter, visibility, || Some(value)),
             }
-            if subject == FieldSubject::Topic && field.filter != Some(generated::TOPIC_ALIAS) {
-                self.offer_name(generated::TOPIC_ALIAS, Alias, value, sink);
+            if subject == FieldSubject::Topic && field.filter != Some(generated::TOPIC_NAME) {
+                self.offer_name(generated::TOPIC_NAME, ByName, value, sink);
             }
         }
         for (subject, id) in self.analysis.implied_ids(self.summary) {

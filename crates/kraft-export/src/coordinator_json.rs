@@ -175,7 +175,7 @@ fn is_default(field: &FieldSpec, ord: u16, view: &StructView) -> bool {
         FieldType::Struct(_) => field
             .children_with_ords(ord)
             .all(|(ord, field)| is_default(field, ord, &node)),
-        FieldType::Array(_) => view.count(ord).is_some_and(|(count, _)| count == 0),
+        FieldType::Array(_) => view.count(ord) == Some(0),
         _ => false,
     };
     is_zero_by_default && is_zero

@@ -78,8 +78,8 @@ struct MessageData {
     api: Option<(i16, i16)>,
     info: String,
     fields: Vec<(Cow<'static, str>, Value)>,
-    /// The index of the first alias in `fields`. Aliases come last, and are only found by name.
-    aliases_start: usize,
+    /// The number of `fields` that are listed. The others come last, and are only found by name.
+    listed_count: usize,
     /// The object tree of the body, or why there is none.
     body: Result<DecodedField, &'static str>,
     /// An estimate of the memory that all this takes, in bytes.
@@ -101,8 +101,8 @@ impl Message {
             collector.add_expert(finding.rule, text);
             annotated.list_finding_fields(finding, &mut collector);
         }
-        let aliases_start = collector.fields.len();
-        collector.fields.append(&mut collector.aliases);
+        let listed_count = collector.fields.len();
+        collector.fields.append(&mut collector.unlisted);
 
         let mut info = String::new();
         annotated.write_line(&mut info);
@@ -126,7 +126,7 @@ impl Message {
             api,
             info,
             fields: collector.fields,
-            aliases_start,
+            listed_count,
             body,
             // The list of fields has the same values as the tree.
             memory_usage: size_of::<MessageData>() + pdu.captured.len() + 2 * (TREE_BUDGET - tree.budget),
@@ -331,9 +331,9 @@ impl Message {
 
     /// All fields with their filter names, in wire order. Generated fields about the whole message come last. As in
     /// the packet details, `kraft.response` and `kraft.topic_name` are only listed where they are on the wire, and
-    /// other aliases such as `kraft.time_ms` never.
+    /// `kraft.request`, `kraft.malformed` and `kraft.time_ms` never.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &Value)> {
-        let listed = &self.content.fields[..self.content.aliases_start];
+        let listed = &self.content.fields[..self.content.listed_count];
         listed.iter().map(|(name, value)| (&**name, value))
     }
 }
@@ -418,7 +418,7 @@ fn assert_is_filter_name(name: &str) {
 #[derive(Default)]
 struct FieldCollector {
     fields: Vec<(Cow<'static, str>, Value)>,
-    aliases: Vec<(Cow<'static, str>, Value)>,
+    unlisted: Vec<(Cow<'static, str>, Value)>,
 }
 
 impl FieldCollector {
@@ -458,7 +458,7 @@ impl FieldSink for FieldCollector {
     fn add(&mut self, filter: FilterId, visibility: Visibility, value: FilterValue) {
         let field = (filter.name().into(), Value::new(value, filter.spec().names));
         match visibility {
-            Visibility::Alias => self.aliases.push(field),
+            Visibility::ByName => self.unlisted.push(field),
             _ => self.fields.push(field),
         }
     }

@@ -503,6 +503,11 @@ fn write_generated_filters(out: &mut String, generated: Vec<GeneratedDef>, rows:
         description,
     } in generated
     {
+        let name = format!("name: c\"kraft.{filter}\"");
+        assert!(
+            !rows.iter().any(|row| row.contains(&name)),
+            "kraft.{filter} is in generated.json, and also the name of a field on the wire. Rename one of them"
+        );
         let constant = filter.to_uppercase().replace('.', "_");
         let index = rows.len();
         let _ = writeln!(
@@ -514,7 +519,7 @@ fn write_generated_filters(out: &mut String, generated: Vec<GeneratedDef>, rows:
             kind => (kind, "None"),
         };
         rows.push(format!(
-            "FilterSpec {{ name: c\"kraft.{filter}\", title: c{title:?}, description: c{description:?}, \
+            "FilterSpec {{ {name}, title: c{title:?}, description: c{description:?}, \
              filter_type: FilterType::{filter_type}, names: ValueNames::{names}, unit: None }}"
         ));
     }

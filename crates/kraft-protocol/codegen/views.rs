@@ -242,7 +242,7 @@ impl ViewEmitter {
             write_method("", &format!("Array<'a, {value_type}>"), &body);
         } else {
             write_method("", &format!("Option<{value_type}>"), &read_code(&value_type, &ord));
-            if first.fields.is_empty() {
+            if first.fields.is_empty() && value_type != "FoundValue<'a>" {
                 write_method("_field", "Option<FoundValue<'a>>", &format!("self.0.find({ord})"));
             }
             if first.base_type().ends_with("bytes") {

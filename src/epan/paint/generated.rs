@@ -75,7 +75,7 @@ impl FieldSink for GeneratedItems<'_> {
             _ => ByteRange { len: 0, ..self.range },
         };
         let item = self.parent.add(filter, range, value).generated();
-        if matches!(visibility, Visibility::Hidden | Visibility::Alias) {
+        if matches!(visibility, Visibility::Hidden | Visibility::ByName) {
             item.hide();
         } else if self.is_visible {
             self.set_label(item, filter, value);

@@ -282,8 +282,10 @@ impl BaselineBuilder {
 
     /// Adds the topics in a request or a response of Fetch or ShareFetch.
     fn add_fetched_topics(&mut self, client: Program, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
-        let message = summary.body.filter(|message| is_fetch_api(message.key));
-        let (Some(_), Some(body)) = (message, summary.evidence(pdu.captured, tape)) else {
+        if !summary.body.is_some_and(|message| is_fetch_api(message.key)) {
+            return;
+        }
+        let Some(body) = summary.evidence(pdu.captured, tape) else {
             return;
         };
         self.add(client, Behavior::Consumes(None));

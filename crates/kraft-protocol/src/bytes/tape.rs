@@ -891,11 +891,10 @@ impl<'a> StructView<'a> {
             })
     }
 
-    /// The declared number of elements of the array `ord` and the bytes of the array, or `None` if it is null or
-    /// absent.
-    pub fn count(&self, ord: u16) -> Option<(u32, ByteRange)> {
+    /// The declared number of elements of the array `ord`, or `None` if it is null or absent.
+    pub fn count(&self, ord: u16) -> Option<u32> {
         match *self.events_from(ord)?.first()? {
-            TapeEvent::Open { at, len, count, .. } => Some((count, ByteRange { at, len })),
+            TapeEvent::Open { count, .. } => Some(count),
             _ => None,
         }
     }

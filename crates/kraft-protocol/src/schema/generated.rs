@@ -5,8 +5,9 @@ pub use super::tables::generated_filters::*;
 
 /// Marks each response. Some structs on the wire have this name, too.
 pub const RESPONSE: FilterId = FilterId::named("kraft.response");
-/// An alias for the topics of any message. Some fields on the wire have this name, too.
-pub const TOPIC_ALIAS: FilterId = FilterId::named("kraft.topic_name");
+/// The topics of any message. Some fields on the wire have this name, too, so as one of the [`SHORT_NAMES`] it would have
+/// their values twice.
+pub const TOPIC_NAME: FilterId = FilterId::named("kraft.topic_name");
 /// The names that people guess, each with the filter whose values it has.
 pub const SHORT_NAMES: [(FilterId, FilterId); 6] = [
     (TOPIC, FilterId::named("kraft.topic.name")),

@@ -144,7 +144,7 @@ impl CoordinatorSummary<'_, '_> {
             let Some(&(_, part)) = PARTS.iter().find(|(name, _)| *name == field.name) else {
                 continue;
             };
-            let count = self.view.count(ord).map_or(0, |(count, _)| u64::from(count));
+            let count = self.view.count(ord).map_or(0, u64::from);
             match part {
                 SummaryPart::Labeled(label) => self.write_labeled(label, field, ord),
                 SummaryPart::Partition => self.write_partition(ord),

@@ -71,7 +71,7 @@ fn read_handshake(request: SaslHandshakeRequest, names: &NameTable) -> SaslStep 
 }
 
 fn read_token(request: SaslAuthenticateRequest, names: &NameTable) -> SaslStep {
-    let field = request.auth_bytes_field();
+    let field = request.auth_bytes();
     let token = field.map(|field| field.bytes_even_if_hidden()).unwrap_or_default();
 
     let user = match token_info(token) {
@@ -91,7 +91,7 @@ fn read_token(request: SaslAuthenticateRequest, names: &NameTable) -> SaslStep {
 
 fn read_response(response: SaslAuthenticateResponse) -> SaslStep {
     let token = response
-        .auth_bytes_field()
+        .auth_bytes()
         .map(|field| field.bytes_even_if_hidden())
         .unwrap_or_default();
     SaslStep::Response {
