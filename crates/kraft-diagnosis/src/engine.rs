@@ -133,7 +133,7 @@ impl Engine {
         let episodes = self.open.of(component).iter().rev();
         episodes
             .take_while(|episode| matches!(episode.detail, Detail::Target(_)))
-            .any(|episode| episode.persistence != Persistence::Damage)
+            .any(|episode| episode.persistence() != Persistence::Damage)
     }
 
     /// An open episode of a component as a whole with this symptom.
@@ -225,7 +225,7 @@ impl Engine {
             let sum = Rc::make_mut(&mut total);
             sum.end(next, length, recovery);
             // After a restart, a client is redirected for one partition after another.
-            if let (Detail::Target(_), Some(past), false) = (episode.detail, &mut sum.past, episode.is_redirect) {
+            if let (Detail::Target(_), Some(past), false) = (episode.detail, &mut sum.past, episode.is_redirect()) {
                 past.recurring_for = past.recurring_for.max(self.recurs_across_targets(&episode, length));
             }
             self.past.insert(total);

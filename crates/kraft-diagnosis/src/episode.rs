@@ -11,6 +11,7 @@ use kraft_state::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_BLIPS, PATIENCE, RE
 use kraft_state::{ClusterKey, Occurrences, Senders, State};
 use smallvec::SmallVec;
 
+use super::circumstance::{Circumstance, Circumstances, Effect};
 use super::component::{Component, ComponentKind, Involved};
 use super::finding::{Citation, FindingKey, Location, add_client, hash_of};
 use super::frames::FrameSet;
@@ -93,20 +94,14 @@ pub struct Failure {
     /// The number of failed attempts.
     pub(crate) attempts: u32,
     /// How long the failure speaks for its component.
-    pub(crate) persistence: Persistence,
+    persistence: Persistence,
     /// The time for which this is a normal step, such as a rebalance. A shorter episode does not count at all.
-    pub(crate) grace: TimeDelta,
-    /// Whether somebody may want this, as with a paused consumer or a quota.
-    pub(crate) may_be_intended: bool,
-    /// Whether the capture may lack the evidence that the component works.
-    pub(crate) is_uncertain: bool,
+    grace: TimeDelta,
+    circumstances: Circumstances,
     /// Whether the episode is serious however short it is, like a restart.
     pub(crate) is_setback: bool,
     /// Whether the failure passes by itself, like slowness or a retriable error.
-    pub(crate) fades: bool,
-    /// Whether the client goes on at another broker, so that it only fails if it keeps coming back: each attempt is
-    /// redirected, or its group has moved since.
-    pub(crate) is_redirect: bool,
+    fades: bool,
     /// Set if each attempt is a normal step, so that only a loop of them counts.
     pub(crate) repeat: Option<Box<Repeat>>,
 }
@@ -138,11 +133,9 @@ impl Failure {
             attempts: 1,
             persistence: Persistence::Transient,
             grace: TimeDelta::ZERO,
-            may_be_intended: false,
-            is_uncertain: false,
+            circumstances: Circumstances::default(),
             is_setback: false,
             fades: false,
-            is_redirect: false,
             repeat: None,
         }
     }
@@ -249,22 +242,22 @@ impl Failure {
         self
     }
 
-    /// Sets the time for which this is a normal step. With [`TimeDelta::MAX`], the episode never has a status, and its
-    /// cause is a note while it is open.
+    /// Sets the time for which this is a normal step.
     pub(crate) const fn normal_for(mut self, grace: TimeDelta) -> Failure {
         self.grace = grace;
         self
     }
 
-    /// Sets whether somebody may want this.
-    pub(crate) const fn may_be_intended(mut self, may_be_intended: bool) -> Failure {
-        self.may_be_intended = may_be_intended;
-        self
+    /// Adds a circumstance.
+    pub(crate) const fn given(self, circumstance: Circumstance) -> Failure {
+        self.given_if(true, circumstance)
     }
 
-    /// Sets whether the capture may lack the evidence that the component works.
-    pub(crate) const fn uncertain(mut self, is_uncertain: bool) -> Failure {
-        self.is_uncertain = is_uncertain;
+    /// Adds a circumstance if it `applies`.
+    pub(crate) const fn given_if(mut self, applies: bool, circumstance: Circumstance) -> Failure {
+        if applies {
+            self.circumstances.insert(circumstance);
+        }
         self
     }
 
@@ -286,14 +279,66 @@ impl Failure {
         self
     }
 
+    /// The facts that have changed the status.
+    pub fn circumstances(&self) -> impl Iterator<Item = Circumstance> + use<> {
+        self.circumstances.iter()
+    }
+
+    /// Whether a circumstance has this effect.
+    pub(crate) fn has(&self, effect: Effect) -> bool {
+        self.circumstances.have(effect)
+    }
+
+    /// How long the failure speaks for its component, given its circumstances.
+    pub(crate) fn persistence(&self) -> Persistence {
+        if self.has(Effect::Problem) || self.has(Effect::Final) {
+            Persistence::Final
+        } else {
+            self.persistence
+        }
+    }
+
+    /// The time for which this is a normal step, given its circumstances.
+    pub(crate) fn grace(&self) -> TimeDelta {
+        if self.has(Effect::Ignored) {
+            TimeDelta::MAX
+        } else if self.has(Effect::WarningIfLasting) {
+            BRIEF
+        } else if self.has(Effect::Immediate) {
+            TimeDelta::ZERO
+        } else {
+            self.grace
+        }
+    }
+
+    /// Whether the failure passes by itself, given its circumstances.
+    pub(crate) fn fades(&self) -> bool {
+        (self.fades || self.has(Effect::Fades)) && !self.has(Effect::Problem)
+    }
+
+    /// Whether the circumstances limit the failure to a note.
+    pub(crate) fn is_excused(&self) -> bool {
+        self.has(Effect::Note)
+    }
+
+    /// Whether the circumstances limit the failure to a warning.
+    pub(crate) fn is_mitigated(&self) -> bool {
+        (self.has(Effect::Warning) || self.has(Effect::WarningIfLasting)) && !self.has(Effect::Problem)
+    }
+
+    /// Whether the client goes on at another broker, so that it only fails if it keeps coming back.
+    pub(crate) fn is_redirect(&self) -> bool {
+        self.has(Effect::OnlyIfRepeated)
+    }
+
     /// Whether this is a stall that was recorded before the end of the capture.
     pub fn is_snapshot(&self) -> bool {
-        self.persistence == Persistence::Snapshot
+        self.persistence() == Persistence::Snapshot
     }
 
     /// Whether this is a past stall that may have been intended. It is no warning, however long it was.
     pub fn is_pause(&self) -> bool {
-        self.is_snapshot() && self.may_be_intended
+        self.is_snapshot() && self.is_mitigated()
     }
 
     /// Whether the attempts are repeats, but too few or too rare for a loop.
@@ -303,28 +348,28 @@ impl Failure {
 
     /// Whether the attempts are redirects after which the client has not kept coming back. Some libraries retry first.
     pub(crate) fn is_followed_redirect(&self) -> bool {
-        self.is_redirect && (self.attempts < REPEATED || self.seen().duration() < BRIEF)
+        self.is_redirect() && (self.attempts < REPEATED || self.seen().duration() < BRIEF)
     }
 
     /// Whether an episode of this length is no failure at all.
     pub(crate) fn is_normal_step(&self, length: TimeDelta) -> bool {
-        length < self.grace || self.is_routine()
+        length < self.grace() || self.is_routine()
     }
 
     /// Whether the episode is at most a warning: somebody may want it, or it is a loop with progress.
     pub(crate) fn is_tolerable(&self) -> bool {
         let has_progress = |repeat: &Repeat| repeat.has_progress(self.seen());
-        self.may_be_intended || self.repeat.as_deref().is_some_and(has_progress)
+        self.is_mitigated() || self.repeat.as_deref().is_some_and(has_progress)
     }
 
     /// Whether the last attempt no longer speaks for the time `now`. That of a loop does until the next one is overdue.
     pub(crate) fn is_stale(&self, now: Timestamp) -> bool {
         let silence = now - self.last.at.time;
-        match self.persistence {
+        match self.persistence() {
             Persistence::Transient if self.repeat.is_some() => silence > STALE.max(self.seen().mean_interval() * 2),
             Persistence::Transient => silence > STALE,
             // A client that has moved to another broker never shows the end of its slowness.
-            Persistence::Final => self.fades && silence > PATIENCE,
+            Persistence::Final => self.fades() && silence > PATIENCE,
             Persistence::Snapshot => true,
             Persistence::Held | Persistence::Damage => false,
         }
@@ -367,7 +412,7 @@ impl Failure {
         if self.is_followed_redirect() {
             return TimeDelta::ZERO;
         }
-        let end = match self.persistence {
+        let end = match self.persistence() {
             Persistence::Held => now,
             Persistence::Transient | Persistence::Snapshot | Persistence::Final | Persistence::Damage => {
                 self.last.at.time
@@ -498,6 +543,21 @@ impl Episode {
         self.past.is_none()
     }
 
+    /// Adds a circumstance that only the rest of the capture has shown.
+    pub(crate) const fn add_circumstance(&mut self, circumstance: Circumstance) {
+        self.failure.circumstances.insert(circumstance);
+    }
+
+    /// Removes a circumstance that the rest of the capture has refuted.
+    pub(crate) const fn refute(&mut self, circumstance: Circumstance) {
+        self.failure.circumstances.remove(circumstance);
+    }
+
+    /// Limits a held state to its evidence.
+    pub(crate) const fn release(&mut self) {
+        self.failure.persistence = Persistence::Transient;
+    }
+
     /// Takes back the end of a past episode, because its component has not worked since.
     pub(crate) fn reopen(&mut self) {
         self.past = None;
@@ -520,7 +580,7 @@ impl Episode {
 
     /// Whether the state at the end of the capture may change what a report says about the episode.
     pub fn may_be_revised(&self) -> bool {
-        let is_final_note = self.symptom.is_note() && self.persistence == Persistence::Damage;
+        let is_final_note = self.symptom.is_note() && self.persistence() == Persistence::Damage;
         !self.is_tally() && !self.is_routine() && !is_final_note && !self.symptom.needs_reaction
     }
 

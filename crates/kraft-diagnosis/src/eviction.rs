@@ -109,7 +109,7 @@ impl Engine {
         let past = self.past.get(episode.component, episode);
         let has_worked = self.has_worked(episode.component);
         // A client that has never worked may have given up, unless it was sent to another broker.
-        let has_passed = episode.has_expired(state.now) && (has_worked || episode.is_redirect);
+        let has_passed = episode.has_expired(state.now) && (has_worked || episode.is_redirect());
         match judge(open, past, has_worked, state.now, &state.capture.clock) {
             Some(judgment) if judgment.status <= Status::Degraded => Concern::Serious,
             _ if episode.is_open() && !has_passed => Concern::Undecided,

@@ -371,7 +371,7 @@ impl<'a> TimedEntry<'a> {
     /// Whether the failures of the entry had stopped well before an outage began.
     fn has_stopped_before(&self, began: Timestamp) -> bool {
         let main = self.group.main();
-        let is_held = main.is_ongoing && main.episode.persistence == Persistence::Held;
+        let is_held = main.is_ongoing && main.episode.persistence() == Persistence::Held;
         !is_held && !main.is_outage() && self.last_seen + STALE < began
     }
 

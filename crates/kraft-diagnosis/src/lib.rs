@@ -21,6 +21,7 @@
 #![forbid(unsafe_code)]
 
 pub mod checks;
+mod circumstance;
 mod component;
 mod depth;
 mod engine;
@@ -40,6 +41,7 @@ mod status;
 mod store;
 mod tense;
 
+pub use circumstance::Circumstance;
 pub use component::{Component, ComponentKind, Status};
 pub use depth::AnalysisDepth;
 pub use engine::Engine;

@@ -242,7 +242,7 @@ impl<'a> JudgedCapture<'a> {
 
         // The causes of a failure that no success has followed are worth a note, even if it cannot be judged. After a
         // redirect, that success is at another broker.
-        let Some(open) = open.filter(|open| open.words.is_some() && !open.is_redirect && !open.is_snapshot()) else {
+        let Some(open) = open.filter(|open| open.words.is_some() && !open.is_redirect() && !open.is_snapshot()) else {
             return;
         };
         let is_stale = open.is_stale(self.state.now);
@@ -284,7 +284,7 @@ impl<'a> JudgedCapture<'a> {
         let lacks_causes = episode.causes.len() == MAX_CAUSES
             || (self.engine.log.evictions > 0 && episode.causes.iter().any(|id| self.engine.log.get(*id).is_none()));
         // A finding that nothing can end, such as a wrong setting, has no words of a symptom.
-        let is_damage = episode.persistence == Persistence::Damage && symptom.is_some();
+        let is_damage = episode.persistence() == Persistence::Damage && symptom.is_some();
         let is_past_damage = is_damage && self.state.now - episode.last.at.time > PATIENCE;
         for mut headline in headlines {
             // The causes that remain would give a count that is too low.

@@ -10,6 +10,7 @@ use kraft_state::thresholds::{BRIEF, LONG};
 use kraft_state::{Occurrences, State};
 use smallvec::SmallVec;
 
+use super::circumstance::Circumstance;
 use super::component::Component;
 use super::engine::Engine;
 use super::episode::{Detail, Episode, Failure, Persistence};
@@ -118,7 +119,7 @@ impl<'a> Recorder<'a> {
     /// failure adds nothing to what is recorded.
     pub(crate) fn stall(&mut self, component: Component, failure: Failure) -> Option<OpenEpisode<'_, 'a>> {
         let length = failure.length(self.state.now, &self.state.capture.clock);
-        let is_alarm = !failure.is_uncertain && !failure.is_normal_step(length);
+        let is_alarm = !failure.is_excused() && !failure.is_normal_step(length);
         let earlier = self.open_stall(component, failure.detail).cloned();
         if !self.is_at_end {
             return if is_alarm {
@@ -142,7 +143,7 @@ impl<'a> Recorder<'a> {
         mut failure: Failure,
         earlier: Option<Rc<Episode>>,
     ) -> Option<OpenEpisode<'_, 'a>> {
-        if failure.persistence == Persistence::Held {
+        if failure.persistence() == Persistence::Held {
             failure.last = self.occasion.location;
         }
         // The words have the offsets of this stall, so it must not add up with others.
@@ -152,7 +153,7 @@ impl<'a> Recorder<'a> {
             .normal_for(LONG)
             .separate_for(start);
 
-        let weight = |stall: &Failure| (!stall.may_be_intended, stall.seen().duration());
+        let weight = |stall: &Failure| (!stall.is_mitigated(), stall.seen().duration());
         let mut causes = SmallVec::new();
         match earlier {
             Some(earlier) if !earlier.overlaps(&failure) => self.engine.end(earlier, None, &self.state.capture.clock),
@@ -171,7 +172,7 @@ impl<'a> Recorder<'a> {
     /// At the end of the capture, limits each held state to its evidence if the capture may lack its end.
     fn release_unconfirmed(&mut self) {
         let is_unconfirmed = |episode: &&Rc<Episode>| {
-            if episode.persistence != Persistence::Held {
+            if episode.persistence() != Persistence::Held {
                 false
             } else if let Detail::Server(_) = episode.detail {
                 // One connection shows this state and would show its end, so gaps in others do not matter.
@@ -185,7 +186,7 @@ impl<'a> Recorder<'a> {
         for mut episode in unconfirmed {
             self.engine.discard(&episode);
             if episode.seen().duration() >= BRIEF {
-                Rc::make_mut(&mut episode).failure.persistence = Persistence::Transient;
+                Rc::make_mut(&mut episode).release();
                 self.engine.end(episode, None, &self.state.capture.clock);
             }
         }
@@ -258,7 +259,7 @@ impl<'a> Recorder<'a> {
         if self.ignores_successes {
             return;
         }
-        let is_over = |episode: &&Rc<Episode>| episode.persistence != Persistence::Damage && is_over(episode);
+        let is_over = |episode: &&Rc<Episode>| episode.persistence() != Persistence::Damage && is_over(episode);
         while let Some(episode) = self.open.of_detail(component, detail).iter().find(is_over).cloned() {
             self.recover(episode);
         }
@@ -310,8 +311,23 @@ impl<'a> Recorder<'a> {
         self.engine.evicted_episodes.serious += 1;
     }
 
-    /// At the end of the capture, lets a check change the open and past episodes with these symptoms. It returns whether
-    /// to keep each.
+    /// At the end of the capture, adds a circumstance to the episodes with these symptoms to which it `applies`.
+    pub(crate) fn qualify(
+        &mut self,
+        symptoms: &[&Rule],
+        circumstance: Circumstance,
+        applies: impl Fn(&Episode, &Engine) -> bool,
+    ) {
+        self.revise(symptoms, |episode, engine| {
+            if applies(episode, engine) {
+                episode.add_circumstance(circumstance);
+            }
+            true
+        });
+    }
+
+    /// At the end of the capture, lets a check change the words, causes and circumstances of the open and past episodes with
+    /// these symptoms. It returns whether to keep each.
     pub(crate) fn revise(&mut self, symptoms: &[&Rule], revise: impl Fn(&mut Episode, &Engine) -> bool) {
         for mut episode in self.with_symptoms(symptoms) {
             self.engine.discard(&episode);

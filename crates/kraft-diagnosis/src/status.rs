@@ -31,7 +31,7 @@ impl Judgment {
         let min_length = if self.episode.is_setback { LATE_RESPONSE } else { BRIEF };
         self.status <= Status::Degraded
             || self.length >= min_length
-            || self.episode.persistence != Persistence::Transient
+            || self.episode.persistence() != Persistence::Transient
     }
 
     /// The words or the number for a placeholder.
@@ -87,7 +87,7 @@ pub(crate) fn judge(
     // A repeat is no failed attempt, and a loop has its own evidence of progress.
     let has_worked = has_worked || open.or(past).is_some_and(|episode| episode.repeat.is_some());
     // A client that has stopped coming back may work at the broker to which it was sent.
-    let has_worked = has_worked || open.is_some_and(|episode| episode.is_redirect && episode.is_stale(now));
+    let has_worked = has_worked || open.is_some_and(|episode| episode.is_redirect() && episode.is_stale(now));
     let at_end = open.and_then(|episode| {
         let length = episode.length(now, clock);
         Some(Judgment {
@@ -99,7 +99,7 @@ pub(crate) fn judge(
     });
 
     let with_open = open
-        .filter(|episode| episode.persistence != Persistence::Damage)
+        .filter(|episode| episode.persistence() != Persistence::Damage)
         .and_then(|episode| {
             let length = episode.final_length(None, clock)?;
             let mut total = Episode::clone(past.unwrap_or(episode));
@@ -130,14 +130,14 @@ pub(crate) fn judge(
 fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Timestamp) -> Option<Status> {
     let has_never_worked = !has_worked && episode.attempts >= REPEATED;
     let is_normal = episode.is_normal_step(length) || episode.is_followed_redirect();
-    let has_given_up = has_never_worked && episode.persistence == Persistence::Transient;
+    let has_given_up = has_never_worked && episode.persistence() == Persistence::Transient;
     if is_normal || (episode.is_stale(now) && !has_given_up) {
         return None;
     }
 
-    let is_beyond_retries = matches!(episode.persistence, Persistence::Final | Persistence::Damage);
+    let is_beyond_retries = matches!(episode.persistence(), Persistence::Final | Persistence::Damage);
     let is_failing = is_beyond_retries || length >= LONG || (has_never_worked && length >= BRIEF);
-    let status = if episode.is_uncertain {
+    let status = if episode.is_excused() {
         Status::Unsure
     } else if is_failing && !episode.is_tolerable() {
         Status::Failing
@@ -151,9 +151,9 @@ fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Ti
 
 /// The status for all episodes together.
 fn status_over_time(total: &Failure, past: &PastEpisodes, has_worked: bool, now: Timestamp) -> Status {
-    let is_unended_slowness = total.fades && total.persistence == Persistence::Final && past.recovered_at.is_none();
+    let is_unended_slowness = total.fades() && total.persistence() == Persistence::Final && past.recovered_at.is_none();
     let still_counts = (past.recurring_for.is_some() || is_unended_slowness) && !has_faded(total, has_worked, now);
-    if !total.is_uncertain && !total.is_pause() && (still_counts || past.has_lasted()) {
+    if !total.is_excused() && !total.is_pause() && (still_counts || past.has_lasted()) {
         Status::Degraded
     } else if past.recovered_at.is_some() && !keeps_recurring(total, past, now) {
         Status::Recovered
@@ -169,8 +169,8 @@ fn keeps_recurring(total: &Failure, past: &PastEpisodes, now: Timestamp) -> bool
 
 /// Whether a failure that passes by itself has stopped long ago. For a sender that has never worked, it has not passed.
 fn has_faded(episode: &Failure, has_worked: bool, now: Timestamp) -> bool {
-    let has_never_worked = episode.persistence == Persistence::Transient && !has_worked;
-    episode.fades && !has_never_worked && now - episode.last.at.time > LONG_AGO
+    let has_never_worked = episode.persistence() == Persistence::Transient && !has_worked;
+    episode.fades() && !has_never_worked && now - episode.last.at.time > LONG_AGO
 }
 
 #[cfg(test)]
@@ -179,6 +179,7 @@ mod tests {
     use kraft_state::State;
 
     use super::*;
+    use crate::circumstance::Circumstance;
     use crate::component::Component;
     use crate::engine::Engine;
     use crate::episode::Detail;
@@ -246,7 +247,7 @@ mod tests {
 
     #[test]
     fn what_may_be_intended_is_never_failing() {
-        let paused = attempt(0).lasting(Persistence::Held).may_be_intended(true);
+        let paused = attempt(0).lasting(Persistence::Held).given(Circumstance::MayBeIntended);
         assert_eq!(status_after(&[(vec![paused], None)], true, 600), Some(Status::Degraded));
     }
 

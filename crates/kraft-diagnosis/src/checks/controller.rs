@@ -20,7 +20,8 @@ use super::context::Context;
 use super::request::access::ACCESS_DENIED;
 use super::words::the_client;
 use crate::{
-    Argument, Component, Detail, Extent, Failure, Finding, Occasion, Persistence, Recorder, api_name, rules, say,
+    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, Occasion, Persistence, Recorder, api_name,
+    rules, say,
 };
 
 rules! {
@@ -131,7 +132,7 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
         None => failure.lasting(Persistence::Final),
         // The reader of the metadata log and the life cycle of a broker have symptoms of their own for these.
         Some(_) if [FETCH_RESPONSE.id, BROKER_REGISTRATION_RESPONSE.id].contains(&context.kind.id) => {
-            failure.normal_for(TimeDelta::MAX)
+            failure.given(Circumstance::JudgedElsewhere)
         }
         Some(grace) => failure.normal_for(grace),
     }

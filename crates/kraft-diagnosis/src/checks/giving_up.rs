@@ -10,7 +10,7 @@ use kraft_state::thresholds::{BRIEF, GIVING_UP, REPEATED};
 use kraft_state::{Connection, LEADER_NOT_AVAILABLE, State, UNKNOWN_TOPIC, is_ipv6, is_workload_api};
 
 use crate::checks::context::is_node;
-use crate::{Component, Engine, Episode, Failure, Persistence};
+use crate::{Component, Engine, Episode, Failure};
 
 /// The successes of the clients and their hosts by the end of the capture, and the hosts that are still trying.
 pub(super) struct Achievements<'a> {
@@ -80,7 +80,7 @@ impl<'a> Achievements<'a> {
 
     /// Whether the client or the host of an open episode has stopped trying.
     pub(super) fn has_given_up(&self, episode: &Episode) -> bool {
-        let counts = !episode.is_uncertain && episode.seen().duration() >= episode.grace;
+        let counts = !episode.is_excused() && episode.seen().duration() >= episode.grace();
         match episode.component {
             Component::Endpoint { client_host, .. } => counts && self.has_left_unserved(client_host, episode),
             Component::Client(client, _) => {
@@ -155,13 +155,6 @@ impl<'a> Achievements<'a> {
             .iter()
             .any(|kind| self.successful_kinds.contains(&(*kind, id)))
     }
-}
-
-/// Makes a failure a problem, however few its attempts, because no retry will follow.
-pub(super) const fn mark_given_up(failure: &mut Failure) {
-    failure.persistence = Persistence::Final;
-    failure.may_be_intended = false;
-    failure.fades = false;
 }
 
 /// Whether an error is a redirect, or has told a tool that it has to create a topic which now exists.

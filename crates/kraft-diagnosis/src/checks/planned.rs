@@ -13,7 +13,7 @@ use crate::checks::endpoint::unanswered::SLOW_RESPONSES;
 use crate::checks::quorum::fetch::{LOG_FETCH_FAILS, NODE_NOT_REGISTERED};
 use crate::checks::quorum::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::request::errors::REQUESTS_RETRIED;
-use crate::{Episode, Recorder, Rule};
+use crate::{Circumstance, Episode, Recorder, Rule};
 
 /// The symptoms of a server that is not running yet.
 static NOT_RUNNING: [&Rule; 4] = [&UNKNOWN_HOST, &CANNOT_CONNECT, &CLOSED_EARLY, &NO_FIRST_RESPONSE];
@@ -22,13 +22,6 @@ static NOT_RUNNING: [&Rule; 4] = [&UNKNOWN_HOST, &CANNOT_CONNECT, &CLOSED_EARLY,
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     excuse_restarts(state, out);
     excuse_first_start(state, out);
-}
-
-fn excuse(symptoms: &[&Rule], is_explained: impl Fn(&Episode) -> bool, out: &mut Recorder) {
-    out.revise(symptoms, |episode, _| {
-        episode.failure.is_uncertain |= is_explained(episode);
-        true
-    });
 }
 
 fn excuse_restarts(state: &State, out: &mut Recorder) {
@@ -43,15 +36,16 @@ fn excuse_restarts(state: &State, out: &mut Recorder) {
     };
     let symptoms = [&NOT_RUNNING[..], &[&DISCONNECTED, &REQUESTS_RETRIED]].concat();
     out.resolve(&symptoms, |episode, _| is_explained(episode));
-    excuse(&symptoms, is_explained, out);
+    out.qualify(&symptoms, Circumstance::PlannedRestart, |episode, _| {
+        is_explained(episode)
+    });
 
     // Any leader may wait for the broker as its follower, until that has caught up or the request times out.
-    let has_waited = |episode: &Episode| {
+    out.qualify(&[&SLOW_RESPONSES], Circumstance::PlannedRestart, |episode, _| {
         lies_within(episode, &restarts, PATIENCE, |broker| {
             episode.cluster(state) == Some(broker.cluster)
         })
-    };
-    excuse(&[&SLOW_RESPONSES], has_waited, out);
+    });
 }
 
 /// The nodes and the clients of a new cluster may be started in any order.
@@ -71,14 +65,14 @@ fn excuse_first_start(state: &State, out: &mut Recorder) {
             .filter(|(_, start)| episode.first.at.time < *start && episode.last.at.time <= *start + delay);
         is_wait && has_stopped && later.any(|(cluster, _)| episode.cluster(state) == Some(*cluster))
     };
-    excuse(&NOT_RUNNING, has_waited, out);
     let of_nodes = [
         &QUORUM_WITHOUT_LEADER,
         &LOG_FETCH_FAILS,
         &NODE_NOT_REGISTERED,
         &CANNOT_REGISTER,
     ];
-    excuse(&of_nodes, has_waited, out);
+    let symptoms = [NOT_RUNNING, of_nodes].concat();
+    out.qualify(&symptoms, Circumstance::FirstStart, |episode, _| has_waited(episode));
 }
 
 /// Whether an episode has begun during the restart of a broker that `is_concerned`, and has stopped at most `delay` after

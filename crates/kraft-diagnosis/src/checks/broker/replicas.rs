@@ -10,7 +10,7 @@ use kraft_state::{
 
 use crate::checks::context::Context;
 use crate::checks::words::counted;
-use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
+use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
@@ -226,7 +226,7 @@ fn out_of_sync(node: NodeId, Absences { target, replica, count }: Absences, stat
         more
     );
     let remedy = "It may be catching up. See kafka-topics.sh --describe --under-replicated-partitions";
-    failure.saying(text, remedy).uncertain(true)
+    failure.saying(text, remedy).given(Circumstance::Inconclusive)
 }
 
 /// Whether the capture shows that a replica has been behind for long, and still is.

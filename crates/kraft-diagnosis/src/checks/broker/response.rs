@@ -23,7 +23,8 @@ use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::checks::twins::{self, same_id};
 use crate::{
-    Argument, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Sentence, rules, say, seconds,
+    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Sentence, rules, say,
+    seconds,
 };
 
 rules! {
@@ -81,10 +82,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         check_registered(cluster, id, state, out);
     }
     // A broker that has retried its registration gets an epoch for each request, and normally goes on with the last one.
-    out.revise(&[&EPOCH_CHANGED], |episode, engine| {
+    out.qualify(&[&EPOCH_CHANGED], Circumstance::Inconclusive, |episode, engine| {
         let mut causes = engine.open_causes(episode.component, HEARTBEATS);
-        episode.failure.is_uncertain = !causes.any(|cause| *cause.rule == EPOCH_UNKNOWN);
-        true
+        !causes.any(|cause| *cause.rule == EPOCH_UNKNOWN)
     });
 }
 
@@ -120,7 +120,7 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
     if state.retrying_since(cluster, id).is_none() {
         let text = say!("The capture does not show that broker {id} was accepted", id);
         let remedy = "Capture for longer, or on the broker's host";
-        return Some(failure.saying(text, remedy).uncertain(true));
+        return Some(failure.saying(text, remedy).given(Circumstance::Inconclusive));
     }
     let Some(error) = broker.registration_error.map(Argument::Error) else {
         let text = say!(

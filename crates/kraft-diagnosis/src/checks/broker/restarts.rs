@@ -6,7 +6,8 @@ use kraft_state::{LifeCycleSteps, NodeId, StartSeries, StartStage, State};
 
 use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
 use crate::{
-    Argument, Citation, Component, Detail, Extent, Failure, Persistence, Recorder, Sentence, any_of, rules, say,
+    Argument, Circumstance, Citation, Component, Detail, Extent, Failure, Persistence, Recorder, Sentence, any_of,
+    rules, say,
 };
 
 rules! {
@@ -38,8 +39,8 @@ pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder)
         let failure = Failure::new(&BROKER_STOPS_AFTER_START, at)
             .saying(text, remedy)
             .lasting(Persistence::Final)
-            .may_be_intended(!is_repeated)
-            .uncertain(!is_repeated && start.down_since.is_none());
+            .given_if(!is_repeated, Circumstance::MayBeIntended)
+            .given_if(!is_repeated && start.down_since.is_none(), Circumstance::Inconclusive);
         out.failure(broker, failure);
     }
     if steps.has_registered {

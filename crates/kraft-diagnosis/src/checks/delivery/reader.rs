@@ -11,7 +11,8 @@ use kraft_state::{ReaderChange, ReaderId, ReaderKey, Rewind};
 use crate::checks::context::Context;
 use crate::checks::words::{consumer, counted};
 use crate::{
-    Component, Detail, Extent, Failure, Persistence, Recorder, Repeat, Rule, Sentence, any_of, measured, rules, say,
+    Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, Repeat, Rule, Sentence, any_of, measured,
+    rules, say,
 };
 
 rules! {
@@ -149,7 +150,7 @@ fn on_aborted(context: &Context, (reader, target): ReaderKey, records: u64, out:
 pub(super) fn damage(symptom: &'static Rule, at: PduRef) -> Failure {
     Failure::new(symptom, at)
         .lasting(Persistence::Damage)
-        .may_be_intended(true)
+        .given(Circumstance::MayBeIntended)
 }
 
 /// `offset 3 of orders-0`.

@@ -15,7 +15,7 @@ use kraft_state::{
 };
 
 use super::reader::offset_in;
-use crate::{Extent, Failure, Persistence, Sentence, measured, rules, say};
+use crate::{Circumstance, Extent, Failure, Persistence, Sentence, measured, rules, say};
 
 rules! {
     symptom OFFSET_STANDSTILL = "offset_standstill", "Group's committed offset does not advance while the log grows", state,
@@ -140,11 +140,11 @@ impl<'a> StandstillFinder<'a> {
             .saying(text, remedy)
             .since(since)
             .lasting(Persistence::Final)
-            .may_be_intended(!is_stuck);
+            .given_if(!is_stuck, Circumstance::MayBeIntended);
         let failure = match fetching {
             Fetching::Stopped(client) | Fetching::Uncommitted(client) => failure.of_client(client),
-            Fetching::Advancing(client) => failure.of_client(client).uncertain(true),
-            Fetching::Unknown => failure.uncertain(true),
+            Fetching::Advancing(client) => failure.of_client(client).given(Circumstance::MakesProgress),
+            Fetching::Unknown => failure.given(Circumstance::PartialView),
         };
         Some((committed.offset, failure))
     }

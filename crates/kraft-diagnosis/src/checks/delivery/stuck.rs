@@ -19,7 +19,8 @@ use super::standstill::{MAX_SEARCHED, STUCK_REMEDY, StandstillFinder};
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::{
-    Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Repeat, Sentence, any_of, measured, rules, say,
+    Circumstance, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Repeat, Sentence, any_of,
+    measured, rules, say,
 };
 
 rules! {
@@ -119,7 +120,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         if let Some((offset, failure)) = refetch_loop(client, target, consumed, state) {
             let reader = Component::Reader(ReaderId::Consumer(client), target);
             // The deliveries of the same record are this loop.
-            if !failure.is_uncertain {
+            if !failure.is_excused() {
                 out.retract(reader, &REDELIVERED);
             }
             out.failure(reader, failure)
@@ -150,7 +151,7 @@ impl Progress<'_> {
             self.commits_stopped(),
             standstills.find(self.target, self.progress),
         ];
-        let Some((offset, failure)) = evidence.into_iter().flatten().min_by_key(|(_, it)| it.is_uncertain) else {
+        let Some((offset, failure)) = evidence.into_iter().flatten().min_by_key(|(_, it)| it.is_excused()) else {
             return;
         };
         let Some(mut episode) = out.stall(Component::GroupPartition(self.name, self.target), failure) else {
@@ -199,7 +200,9 @@ impl Progress<'_> {
             .lasting(Persistence::Final);
         Some((
             committed.offset,
-            failure.uncertain(is_uncertain).may_be_intended(may_be_slow),
+            failure
+                .given_if(is_uncertain, Circumstance::Inconclusive)
+                .given_if(may_be_slow, Circumstance::MayBeIntended),
         ))
     }
 
@@ -267,7 +270,7 @@ impl Progress<'_> {
             .of_client(client)
             .lasting(Persistence::Final)
             .after_last_gap(client, self.state)?;
-        Some((offset, failure.uncertain(is_uncertain)))
+        Some((offset, failure.given_if(is_uncertain, Circumstance::Inconclusive)))
     }
 
     /// The consumers start at the same offset again and again.
@@ -351,8 +354,10 @@ impl Progress<'_> {
             .saying(text, remedy)
             .of_client(client);
         let is_over = self.state.now - commits.last.time >= PATIENCE;
-        let failure = failure.lasting(Persistence::Damage).may_be_intended(is_over);
-        Some(failure.uncertain(commits.count < REPEATED))
+        let failure = failure
+            .lasting(Persistence::Damage)
+            .given_if(is_over, Circumstance::MayBeIntended);
+        Some(failure.given_if(commits.count < REPEATED, Circumstance::Inconclusive))
     }
 }
 
@@ -413,7 +418,12 @@ fn not_fetched(
         .since(last.response)
         .of_client(client);
     let component = Component::GroupPartition(name, target);
-    Some((component, failure.may_be_intended(true).without_gap(component, state)?))
+    Some((
+        component,
+        failure
+            .given(Circumstance::MayBeIntended)
+            .without_gap(component, state)?,
+    ))
 }
 
 /// The offset and the failure of a consumer that keeps going back to the same records.
@@ -440,7 +450,10 @@ fn refetch_loop(
         .saying(text, STUCK_REMEDY)
         .looping(Repeat::at_same_offset())
         .lasting(Persistence::Final);
-    Some((offset, failure.uncertain(occurrences.duration() < PATIENCE)))
+    Some((
+        offset,
+        failure.given_if(occurrences.duration() < PATIENCE, Circumstance::Inconclusive),
+    ))
 }
 
 /// Whether something still happens at its pace, for as long as a consumer fetches.

@@ -9,7 +9,7 @@ use kraft_state::thresholds::{PATIENCE, STALE};
 use kraft_state::{ConsumedPartition, ReaderId, RepeatedOffset, State};
 
 use crate::checks::context::Context;
-use crate::{Component, Detail, Episode, Failure, Persistence, Recorder, any_of, measured, rules, say};
+use crate::{Circumstance, Component, Detail, Episode, Failure, Persistence, Recorder, any_of, measured, rules, say};
 
 rules! {
     symptom TRANSACTION_OPEN = "transaction_open", "Open transaction blocks read_committed consumers", state;
@@ -60,7 +60,7 @@ pub(super) fn on_fetch_response(context: &Context, out: &mut Recorder) {
         let is_writing = owners.get(&(target, open.offset)).is_some_and(|owner| owner.is_writing);
         let failure = ended_transaction(target, open, length, context.pdu_ref());
         let reader = Component::Reader(ReaderId::Consumer(context.client), target);
-        out.stall(reader, failure.may_be_intended(is_writing));
+        out.stall(reader, failure.given_if(is_writing, Circumstance::MayBeIntended));
         out.recovery(reader, Detail::Whole, any_of(&[&TRANSACTION_OPEN]));
     }
 }
@@ -76,7 +76,9 @@ fn compare_with_later(ended: &mut Episode, state: &State) -> bool {
     let seen = ended.seen();
     // The next one is still open, and may take as long.
     let open = consumed.open_transaction.as_ref();
-    ended.failure.may_be_intended |= open.is_some_and(|open| open.occurrences.first.time - seen.last.time < STALE);
+    if open.is_some_and(|open| open.occurrences.first.time - seen.last.time < STALE) {
+        ended.add_circumstance(Circumstance::MayBeIntended);
+    }
 
     let usual = consumed.usual_transaction;
     !(usual.since <= seen.last.time && seen.last.time < usual.confirmed_at)
@@ -115,11 +117,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         );
         let failure = with_stable_offset(Failure::repeated(&TRANSACTION_OPEN, open.occurrences), target, open)
             .saying(text, remedy)
-            .lasting(Persistence::Final);
-        out.failure(
-            component,
-            failure.uncertain(is_writing || !is_blocked || length < PATIENCE),
-        );
+            .lasting(Persistence::Final)
+            .given_if(is_writing || !is_blocked, Circumstance::MakesProgress)
+            .given_if(length < PATIENCE, Circumstance::Inconclusive);
+        out.failure(component, failure);
     }
 }
 

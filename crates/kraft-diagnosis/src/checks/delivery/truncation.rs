@@ -6,7 +6,7 @@ use kraft_state::State;
 use kraft_state::facts::TopicPartition;
 
 use crate::checks::context::Context;
-use crate::{Component, Failure, Finding, Persistence, Recorder, measured, rules, say};
+use crate::{Circumstance, Component, Failure, Finding, Persistence, Recorder, measured, rules, say};
 
 rules! {
     symptom LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
@@ -73,7 +73,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 to = measured(truncation.to)
             );
             let remedy = "The capture does not show that both are in the same cluster. If they are, records were lost: check unclean.leader.election.enable, min.insync.replicas and acks";
-            failure = failure.saying(text, remedy).uncertain(true);
+            failure = failure.saying(text, remedy).given(Circumstance::PartialView);
         }
         out.failure(Component::Partition(target), failure)
             .because(election.map(|election| unclean_election(election.leader, target, truncation.to, true)));

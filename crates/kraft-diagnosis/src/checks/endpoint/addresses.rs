@@ -16,9 +16,9 @@ use super::encrypted;
 use super::step::{CANNOT_CONNECT, FailedStep, UNKNOWN_HOST};
 use super::unidentified::is_serious;
 use crate::checks::context::{Context, EventContext, is_node};
-use crate::checks::giving_up::{Achievements, mark_given_up};
+use crate::checks::giving_up::Achievements;
 use crate::checks::words::{describe_shared_address, the_client};
-use crate::{Component, Detail, Episode, Failure, Finding, Persistence, Recorder, any_of, rules, say};
+use crate::{Circumstance, Component, Detail, Episode, Failure, Finding, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
@@ -58,12 +58,9 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
     for (host, lookups) in state.endpoints.lookups.failures() {
         unresolved_name(host, lookups, &hosts, state, out);
     }
-    out.revise(&[&UNKNOWN_HOST, &CANNOT_CONNECT], |episode, _| {
+    out.qualify(&[&UNKNOWN_HOST, &CANNOT_CONNECT], Circumstance::GaveUp, |episode, _| {
         let progress = origin_at_unreached_address(episode, state).and_then(|origin| hosts.get(&origin).copied());
-        if progress.is_some_and(HostProgress::has_given_up) {
-            mark_given_up(&mut episode.failure);
-        }
-        true
+        progress.is_some_and(HostProgress::has_given_up)
     });
 
     judge_unused_addresses(state, achievements, out);
@@ -79,7 +76,7 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
 fn judge_unused_addresses(state: &State, achievements: &Achievements, out: &mut Recorder) {
     let serious = out
         .episodes()
-        .filter(|episode| is_serious(episode) && !episode.may_be_intended);
+        .filter(|episode| is_serious(episode) && !episode.is_mitigated());
     let failing: HashSet<Origin> = serious
         .filter_map(|episode| origin_at_unreached_address(episode, state))
         .collect();
@@ -105,7 +102,9 @@ fn judge_unused_addresses(state: &State, achievements: &Achievements, out: &mut 
             return false;
         }
         let keeps_asking = !episode.causes.is_empty();
-        episode.failure.may_be_intended = !keeps_asking;
+        if !keeps_asking {
+            episode.add_circumstance(Circumstance::FewAttempts);
+        }
         // Docker forwards a published port from localhost, so there that address is right.
         let is_forwarded =
             achievements.has_begun_work(client) || working_paths.contains(&(client.host, episode.involved.server));
@@ -219,7 +218,7 @@ fn unresolved_name(
         if seen.duration() < RESTART {
             return None;
         }
-        failure.may_be_intended = true;
+        failure = failure.given(Circumstance::WorksElsewhere);
         remedy = "Check whether that broker is down: Kubernetes and Docker then remove its name. Otherwise check advertised.listeners";
     } else if state.now - seen.first.time >= BRIEF {
         // Resolvers cache the failure, so the client may keep trying without another query.
@@ -387,5 +386,9 @@ fn at_controller(key: ClientKey, client: &Client, state: &State) -> Option<Failu
     );
     let remedy = "Use a broker's port in `bootstrap.servers`";
     let failure = Failure::repeated(&CLIENT_AT_CONTROLLER, seen).saying(text, remedy);
-    Some(failure.lasting(Persistence::Final).uncertain(!has_stopped))
+    Some(
+        failure
+            .lasting(Persistence::Final)
+            .given_if(!has_stopped, Circumstance::Inconclusive),
+    )
 }

@@ -16,7 +16,8 @@ use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
 use crate::{
-    Argument, Component, Detail, Engine, Episode, Extent, Failure, Finding, Persistence, Recorder, api_name, rules, say,
+    Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, Finding, Persistence, Recorder,
+    api_name, rules, say,
 };
 
 rules! {
@@ -179,11 +180,13 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 .connections_of(client)
                 .any(|connection| connection.usage.is_one_way)
         });
-        let is_transient = episode.is_open() && episode.persistence != Persistence::Final;
+        let is_transient = episode.is_open() && episode.persistence() != Persistence::Final;
         if is_transient && !is_one_way && !may_follow_from_stop(episode, state) && !engine.has_worked(episode.component)
         {
-            episode.failure.persistence = Persistence::Final;
-            episode.failure.may_be_intended = episode.attempts < REPEATED;
+            episode.add_circumstance(Circumstance::NeverWorked);
+            if episode.attempts < REPEATED {
+                episode.add_circumstance(Circumstance::FewAttempts);
+            }
         }
         true
     });

@@ -64,7 +64,7 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
         let is_replaced = context
             .hosts()
             .has_other_controller_responded(context.server, now - BRIEF, now);
-        failure.grace = if known.is_up && !is_replaced { RESTART } else { PATIENCE };
+        failure = failure.normal_for(if known.is_up && !is_replaced { RESTART } else { PATIENCE });
     }
     // Nodes retry within a second, so a longer pause lies between two outages.
     let may_be_controller = servers

@@ -9,7 +9,9 @@ use super::encrypted;
 use super::waiting::{given_up, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::{Component, Detail, Extent, Failure, Finding, Involved, Persistence, Recorder, any_of, rules, say};
+use crate::{
+    Circumstance, Component, Detail, Extent, Failure, Finding, Involved, Persistence, Recorder, any_of, rules, say,
+};
 
 rules! {
     symptom IDLE_CONNECTION_LOST = "idle_connection_lost", "Request is lost on a connection that was idle";
@@ -91,8 +93,8 @@ fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> O
         .failure(&IDLE_CONNECTION_LOST)
         .saying(text, remedy)
         .lasting(Persistence::Damage)
-        .may_be_intended(true)
-        .uncertain(loss == IdleLoss::Reset && !is_repeated);
+        .given(Circumstance::MayBeIntended)
+        .given_if(loss == IdleLoss::Reset && !is_repeated, Circumstance::Inconclusive);
     failure = with_lost_request(failure, context);
     failure.outcome = match encrypted::replaced_connection(context) {
         Some(old) if is_counted(old, endpoint, out) => None,

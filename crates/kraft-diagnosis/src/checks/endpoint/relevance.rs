@@ -16,9 +16,9 @@ use super::step::{
 };
 use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
-use crate::checks::giving_up::{Achievements, mark_given_up};
+use crate::checks::giving_up::Achievements;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::{Component, Episode, Failure, Persistence, Recorder, Rule};
+use crate::{Circumstance, Component, Episode, Failure, Persistence, Recorder, Rule};
 
 /// The symptoms that are recorded for any server that may be Kafka's.
 static OF_ANY_SERVER: [&Rule; 9] = [
@@ -47,14 +47,15 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
     });
 
     // Once the backlog of a server that hangs is full, its host ignores SYNs. That is still the same outage.
-    out.revise(&[&NO_FIRST_RESPONSE], |episode, engine| {
-        let connects = engine.current(episode.component, &CANNOT_CONNECT);
-        let goes_on = connects.is_some_and(|connects| connects.outcome == Some(NO_RESPONSE_OUTCOME));
-        if goes_on && episode.is_open() && episode.seen().duration() >= BRIEF {
-            episode.failure.persistence = Persistence::Final;
-        }
-        true
-    });
+    out.qualify(
+        &[&NO_FIRST_RESPONSE],
+        Circumstance::ServerStillDown,
+        |episode, engine| {
+            let connects = engine.current(episode.component, &CANNOT_CONNECT);
+            let goes_on = connects.is_some_and(|connects| connects.outcome == Some(NO_RESPONSE_OUTCOME));
+            goes_on && episode.is_open() && episode.seen().duration() >= BRIEF
+        },
+    );
 
     let of_setup = [
         &CANNOT_CONNECT,
@@ -62,11 +63,8 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
         &NO_FIRST_RESPONSE,
         &ENCRYPTED_UNANSWERED,
     ];
-    out.revise(&of_setup, |episode, _| {
-        if episode.is_open() && is_conclusive(episode, state) && achievements.has_given_up(episode) {
-            mark_given_up(&mut episode.failure);
-        }
-        true
+    out.qualify(&of_setup, Circumstance::GaveUp, |episode, _| {
+        episode.is_open() && is_conclusive(episode, state) && achievements.has_given_up(episode)
     });
 }
 
@@ -135,11 +133,11 @@ fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_hos
     if servers.works_over_ipv4(server, episode.last.at.time, &state.names) {
         return false;
     }
-    let counts = episode.grace < TimeDelta::MAX;
+    let counts = episode.grace() < TimeDelta::MAX;
     // A failed handshake only lacks a cause if its host has completed another one.
     let may_have_exited = *episode.symptom == HANDSHAKE_FAILED && episode.causes.is_empty();
     let is_served = is_host_served || may_have_exited;
-    if counts && weigh_by_host(&mut episode.failure, client_host, server, is_served, state) {
+    if counts && weigh_by_host(episode, client_host, server, is_served, state) {
         return true;
     }
 
@@ -151,13 +149,11 @@ fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_hos
     let may_be_behind_proxy = are_all_unanswered && state.capture.ports.is_server_port(server.port);
     let is_refused = episode.outcome == Some(REFUSED_OUTCOME);
     if counts && (may_be_behind_proxy || is_assumed(client_host, server, is_refused, state)) {
-        // A port proves nothing, so this is a warning at most, and only if it lasts.
-        episode.failure.may_be_intended = true;
-        episode.failure.grace = BRIEF;
+        episode.add_circumstance(Circumstance::PortAssumed);
         return true;
     }
     // The episode does not count, but its cause is still worth a note.
-    episode.failure.grace = TimeDelta::MAX;
+    episode.add_circumstance(Circumstance::NotKafka);
     !episode.causes.is_empty()
 }
 
@@ -204,7 +200,7 @@ fn has_kafka_client(episode: &Failure, server: Endpoint, state: &State) -> bool 
 
 /// Adapts an episode that has not ended to what else its host has reached. Returns whether it is about Kafka at all.
 fn weigh_by_host(
-    episode: &mut Failure,
+    episode: &mut Episode,
     client_host: Name,
     server: Endpoint,
     is_host_served: bool,
@@ -215,18 +211,20 @@ fn weigh_by_host(
     let is_node = is_node_at_controller(episode, server, state);
     if is_host_served {
         // A list of bootstrap servers may have spare addresses.
-        episode.may_be_intended |= !has_kafka_client && !is_node && !is_known_as_kafka(client_host, server, state);
+        if !has_kafka_client && !is_node && !is_known_as_kafka(client_host, server, state) {
+            episode.add_circumstance(Circumstance::WorksElsewhere);
+        }
         return has_kafka_client || is_node || is_kafka(client_host, server, state);
     }
 
     // All attempts of this host have failed, which is worth a warning however short the capture is.
     if is_handshake {
-        episode.persistence = Persistence::Final;
-    } else if has_kafka_client && episode.attempts < REPEATED && episode.persistence == Persistence::Transient {
-        episode.persistence = Persistence::Final;
-        episode.may_be_intended = true;
+        episode.add_circumstance(Circumstance::NeverWorked);
+    } else if has_kafka_client && episode.attempts < REPEATED && episode.persistence() == Persistence::Transient {
+        episode.add_circumstance(Circumstance::NeverWorked);
+        episode.add_circumstance(Circumstance::FewAttempts);
     } else if is_node && !state.path_facts(client_host, server).has_responses {
-        episode.grace = TimeDelta::ZERO;
+        episode.add_circumstance(Circumstance::NoController);
     }
     has_kafka_client || is_node || is_kafka(client_host, server, state) || has_broker_port(server, episode.symptom)
 }

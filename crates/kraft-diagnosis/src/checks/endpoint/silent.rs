@@ -7,7 +7,7 @@ use kraft_state::{Connection, State};
 
 use crate::checks::context::{EventContext, is_node};
 use crate::checks::words::the_client;
-use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, rules, say};
+use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, rules, say};
 
 rules! {
     warning CLIENT_SILENT = "client_silent", "Client sends no request after ApiVersions or its authentication", state;
@@ -31,7 +31,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             .involved
             .server
             .map(|server| state.endpoints.servers.get(server));
-        episode.failure.is_uncertain = server.is_some_and(|server| server.is_broker);
+        if server.is_some_and(|server| server.is_broker) {
+            episode.add_circumstance(Circumstance::PartialView);
+        }
         episode
             .component
             .client()

@@ -16,7 +16,8 @@ use super::waiting::{given_up, is_response_under_way, request_of_client, why_lat
 use crate::checks::context::{Context, EventContext};
 use crate::checks::words::{NO_RESPONSE_OUTCOME, SEE_BREAKDOWN, sender, the_client};
 use crate::{
-    Argument, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Rule, any_of, api_name, rules, say,
+    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Rule, any_of, api_name,
+    rules, say,
 };
 
 rules! {
@@ -162,10 +163,9 @@ fn fade_abandoned(state: &State, out: &mut Recorder) {
             *last = breakdown.exchanges.last.frame.max(*last);
         }
     }
-    out.revise(&[&SLOW_RESPONSES], |episode, _| {
+    out.qualify(&[&SLOW_RESPONSES], Circumstance::ServerWorks, |episode, _| {
         let last_exchange = episode.server().and_then(|server| last_exchanges.get(&server));
-        episode.failure.fades |= last_exchange.is_some_and(|frame| *frame > episode.last.at.frame);
-        true
+        last_exchange.is_some_and(|frame| *frame > episode.last.at.frame)
     });
 }
 
@@ -221,7 +221,7 @@ pub(super) fn weigh(failure: Failure, step: Step, context: &EventContext) -> Opt
     }
     // The client may just be impatient, so this only counts for a cause.
     let may_get_cause = step == Step::Sasl || (context.is_unanswered() && is_for_controller(context));
-    may_get_cause.then(|| failure.separate_for("early").normal_for(TimeDelta::MAX))
+    may_get_cause.then(|| failure.separate_for("early").given(Circumstance::ImpatientClient))
 }
 
 /// The frame of the request that waits, if its response is late.
@@ -461,7 +461,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
         .saying(text, remedy)
         .of(Detail::Server(server))
         .lasting(Persistence::Held)
-        .uncertain(is_doubtful && !is_retransmitted);
+        .given_if(is_doubtful && !is_retransmitted, Circumstance::Inconclusive);
     if is_retransmitted {
         failure = failure.outcome(NO_RESPONSE_OUTCOME);
     }

@@ -20,7 +20,7 @@ use kraft_state::{
 use super::step::{Ending, FailedStep, Step, UNKNOWN_HOST};
 use super::tls::cause_of;
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::{Component, Detail, Episode, Failure, Finding, Persistence, Recorder, Sentence, rules, say};
+use crate::{Circumstance, Component, Detail, Episode, Failure, Finding, Persistence, Recorder, Sentence, rules, say};
 
 rules! {
     note NAME_UNRESOLVED = "name_unresolved", "Without readable Kafka: a host name does not resolve", state;
@@ -76,8 +76,8 @@ impl Observation<'_> {
         failure.outcome = None;
         failure
             .lasting(Persistence::Final)
-            .may_be_intended(true)
-            .uncertain(!self.is_warning(state))
+            .given(Circumstance::Unidentified)
+            .given_if(!self.is_warning(state), Circumstance::Inconclusive)
     }
 }
 
@@ -185,8 +185,8 @@ fn is_covered(observation: &Observation, state: &State, out: &Recorder) -> bool 
 /// Whether an episode of failed connections is enough for a warning.
 pub(super) fn is_serious(episode: &Episode) -> bool {
     let length = episode.seen().duration();
-    let is_lasting = episode.attempts >= REPEATED || length >= BRIEF || episode.persistence == Persistence::Final;
-    episode.words.is_some() && !episode.is_uncertain && length >= episode.grace && is_lasting
+    let is_lasting = episode.attempts >= REPEATED || length >= BRIEF || episode.persistence() == Persistence::Final;
+    episode.words.is_some() && !episode.is_excused() && length >= episode.grace() && is_lasting
 }
 
 fn record(observation: &Observation, state: &State, out: &mut Recorder) {

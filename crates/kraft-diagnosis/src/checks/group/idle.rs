@@ -12,7 +12,7 @@ use kraft_state::{Client, Connection, GroupMember, State};
 use super::leaving::is_settled;
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
-use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
+use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;
@@ -55,7 +55,10 @@ pub(super) fn on_success(
         let failure = Failure::new(&MEMBER_WITHOUT_PARTITION, context.pdu_ref())
             .saying(text, remedy)
             .of_client(context.client);
-        out.failure(Component::Group(group), failure.normal_for(STALE).may_be_intended(true));
+        out.failure(
+            Component::Group(group),
+            failure.normal_for(STALE).given(Circumstance::MayBeIntended),
+        );
     }
 }
 
@@ -153,8 +156,9 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     Some(
         failure
             .lasting(Persistence::Final)
-            .may_be_intended(true)
-            .uncertain(!is_visible || (pause < PATIENCE && client.fetches.is_some())),
+            .given(Circumstance::MayBeIntended)
+            .given_if(!is_visible, Circumstance::PartialView)
+            .given_if(pause < PATIENCE && client.fetches.is_some(), Circumstance::Inconclusive),
     )
 }
 

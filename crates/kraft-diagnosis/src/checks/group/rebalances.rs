@@ -8,7 +8,9 @@ use kraft_state::{ClientOccurrences, ConsumerGroup, GroupMember, State};
 
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
-use crate::{Argument, Component, Detail, Extent, Failure, Persistence, Recorder, Repeat, any_of, rules, say};
+use crate::{
+    Argument, Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, Repeat, any_of, rules, say,
+};
 
 rules! {
     symptom REBALANCE_STUCK = "rebalance_stuck", "Group does not finish its rebalance", state;
@@ -200,6 +202,6 @@ fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
         failure
             .lasting(Persistence::Final)
             .normal_for(PATIENCE + time_of_first_joins)
-            .uncertain(may_be_deployed),
+            .given_if(may_be_deployed, Circumstance::MakesProgress),
     )
 }

@@ -8,7 +8,7 @@ use kraft_state::thresholds::{LONG, PATIENCE};
 use kraft_state::{ConsumerGroup, GroupMember, State};
 
 use crate::checks::words::consumer;
-use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
+use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom MEMBER_SILENT = "member_silent", "Consumer stays connected, but neither sends heartbeats nor rejoins", state;
@@ -42,9 +42,9 @@ fn check(name: Name, group: &ConsumerGroup, id: MemberId, member: &GroupMember, 
     if !is_silent(member, state) {
         return;
     }
-    let mut failure = overdue_step(name, member);
     // The machine of a consumer may vanish without closing its connections. Others then take its partitions.
-    failure.may_be_intended |= group.members.is_any_live_except(Some(id), state.now);
+    let has_others = group.members.is_any_live_except(Some(id), state.now);
+    let failure = overdue_step(name, member).given_if(has_others, Circumstance::MayBeIntended);
     if let Some(failure) = failure.without_gap(Component::Group(name), state) {
         out.stall(Component::Group(name), failure);
     }
@@ -98,5 +98,5 @@ fn overdue_step(name: Name, member: &GroupMember) -> Failure {
         .of(Detail::Client(member.client))
         .lasting(Persistence::Held)
         .normal_for(patience)
-        .may_be_intended(may_be_intended)
+        .given_if(may_be_intended, Circumstance::MayBeIntended)
 }

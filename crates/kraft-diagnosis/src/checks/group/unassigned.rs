@@ -8,7 +8,7 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::{EPISODE_GAP, PATIENCE, STALE, WINDOW};
 use kraft_state::{Assignment, ConsumerGroup, GroupMember, ProducedPartition, State};
 
-use crate::{Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
+use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom PARTITION_UNASSIGNED = "partition_unassigned", "Partition is assigned to no member of a group", state;
@@ -28,10 +28,13 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     // A consumer that has exited early was no batch job if the next one keeps running.
     out.revise(&[&GROUP_ABANDONED], |episode, _| {
         if let Some(group) = episode.component.group().and_then(|name| state.groups.all.get(&name)) {
-            episode.failure.may_be_intended &= group
+            if group
                 .members
                 .recent()
-                .all(|(_, member)| has_lived_at_most(member, WINDOW));
+                .any(|(_, member)| !has_lived_at_most(member, WINDOW))
+            {
+                episode.refute(Circumstance::MayBeIntended);
+            }
         }
         true
     });
@@ -69,7 +72,10 @@ pub(super) fn before_rebalance(name: Name, group: &ConsumerGroup, state: &State,
     {
         // Added partitions wait until the leader refreshes its metadata: by default, for up to five minutes.
         let may_await_refresh = failure.seen().duration() <= WINDOW;
-        out.stall(component, failure.may_be_intended(may_await_refresh));
+        out.stall(
+            component,
+            failure.given_if(may_await_refresh, Circumstance::MayBeIntended),
+        );
     }
 }
 
@@ -187,7 +193,10 @@ fn unassigned_since(
         .of_client(member.client)
         .lasting(Persistence::Final)
         .normal_for(STALE)
-        .uncertain(member.last_request.time - since.time < PATIENCE)
+        .given_if(
+            member.last_request.time - since.time < PATIENCE,
+            Circumstance::Inconclusive,
+        )
 }
 
 /// The partitions to which records were produced.
@@ -281,7 +290,7 @@ impl<'a> Abandoned<'a> {
         );
         self.failure()
             .saying(text, "Unless it was stopped on purpose, see the end of its log")
-            .may_be_intended(has_lived_at_most(self.member, WINDOW))
+            .given_if(has_lived_at_most(self.member, WINDOW), Circumstance::MayBeIntended)
     }
 
     fn failure(&self) -> Failure {

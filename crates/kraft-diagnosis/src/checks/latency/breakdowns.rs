@@ -9,8 +9,8 @@ use kraft_state::{
 
 use crate::checks::words::{SEE_BROKER, the_client};
 use crate::{
-    Argument, Component, Detail, Engine, Extent, Failure, Finding, Location, Persistence, Recorder, measured, rules,
-    say,
+    Argument, Circumstance, Component, Detail, Engine, Extent, Failure, Finding, Location, Persistence, Recorder,
+    measured, rules, say,
 };
 
 rules! {
@@ -58,7 +58,7 @@ impl Bottleneck {
             .since(seen.first)
             .lasting(Persistence::Final)
             .fading()
-            .may_be_intended(self.may_be_intended)
+            .given_if(self.may_be_intended, Circumstance::MayBeIntended)
     }
 }
 

@@ -14,7 +14,7 @@ use kraft_state::{Senders, State};
 use super::context::quorum_state_of;
 use crate::checks::context::Context;
 use crate::checks::controller::CONTROLLER_ERROR;
-use crate::{Argument, Detail, Episode, Finding, Recorder, rules, say};
+use crate::{Argument, Circumstance, Detail, Episode, Finding, Recorder, rules, say};
 
 rules! {
     cause VOTER_EXISTS = "duplicate_voter", Error, Response, "Voter is already in the voter set";
@@ -58,12 +58,11 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     });
 
     // A node that has stopped trying may have been added in a gap of the capture.
-    out.revise(&[&CONTROLLER_ERROR], |episode, _| {
+    out.qualify(&[&CONTROLLER_ERROR], Circumstance::CaptureGap, |episode, _| {
         let last = episode.last.at;
         let has_gap = |cluster| state.gap_after(Senders::Nodes(cluster), last).is_some();
         let may_be_over = state.now - last.time > STALE && episode.cluster(state).is_some_and(has_gap);
-        episode.failure.is_uncertain |= episode.is_open() && is_missing_voter(episode) && may_be_over;
-        true
+        episode.is_open() && is_missing_voter(episode) && may_be_over
     });
 }
 

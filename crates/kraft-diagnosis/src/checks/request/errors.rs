@@ -16,10 +16,10 @@ use kraft_state::{State, UNKNOWN_TOPIC, is_regular_api};
 use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
 use crate::checks::context::{Context, is_node};
-use crate::checks::giving_up::{Achievements, mark_given_up};
+use crate::checks::giving_up::Achievements;
 use crate::{
-    Component, Detail, Engine, Episode, Failure, Finding, Location, OpenEpisode, PeerReaction, Persistence, Recorder,
-    any_of, rules,
+    Circumstance, Component, Detail, Engine, Episode, Failure, Finding, Location, OpenEpisode, PeerReaction,
+    Persistence, Recorder, any_of, rules,
 };
 
 rules! {
@@ -100,7 +100,7 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
         let known_cause = irreversible::on_error(context, &error, out).or(timeout);
         let violation = violation_behind(context, error.code, out);
         let failure = failure(context, &error, reaction);
-        if failure.is_redirect {
+        if failure.is_redirect() {
             // The success that would end an earlier error is now up to another broker.
             out.lapse(context.requests(), Some(failure.detail), &REQUESTS_REJECTED);
         }
@@ -179,11 +179,10 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         .fading();
 
     if REDIRECTS.contains(&error.code) && !misdirected::has_shared_address(context) {
-        failure.is_redirect = true;
-        failure = failure.separate_for("redirect");
+        failure = failure.given(Circumstance::Redirected).separate_for("redirect");
     }
     if reaction == ClientReaction::Expected {
-        return failure.normal_for(TimeDelta::MAX);
+        return failure.given(Circumstance::ExpectedError);
     }
     // Brokers get retriable errors whenever a partition moves. They retry at once, and mostly succeed at another broker.
     if is_node(context.client, context.state) {
@@ -281,21 +280,25 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
         if let (UNKNOWN_TOPIC, Some(cause), true) = (code, missing, episode.is_open()) {
             episode.add_cause(*cause);
         }
-        if episode.grace == TimeDelta::ZERO {
+        if episode.grace() == TimeDelta::ZERO {
             // A consumer may go on asking for a topic that was retired, while it reads its other ones.
             let was_consumed = episode
                 .involved
                 .target
                 .is_some_and(|target| state.partitions.consumed_topics.get(&target.topic).is_some());
-            episode.failure.is_uncertain = code == UNKNOWN_TOPIC
-                && was_consumed
-                && episode.is_open()
-                && is_consuming(client, episode.first, state);
-            episode.failure.may_be_intended = CREATION_ERRORS.contains(&code) && episode.seen().duration() < LONG;
+            if code == UNKNOWN_TOPIC && was_consumed && episode.is_open() && is_consuming(client, episode.first, state)
+            {
+                episode.add_circumstance(Circumstance::MakesProgress);
+            }
+            if CREATION_ERRORS.contains(&code) && episode.seen().duration() < LONG {
+                episode.add_circumstance(Circumstance::TopicCreation);
+            }
         }
-        episode.failure.is_redirect |= has_group_moved_since(episode, state);
+        if has_group_moved_since(episode, state) {
+            episode.add_circumstance(Circumstance::Redirected);
+        }
         if episode.is_open() && achievements.has_given_up(episode) {
-            mark_given_up(&mut episode.failure);
+            episode.add_circumstance(Circumstance::GaveUp);
         }
         true
     });

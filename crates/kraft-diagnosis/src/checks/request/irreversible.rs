@@ -10,7 +10,7 @@ use kraft_state::thresholds::EPISODE_GAP;
 use super::unexplained::error_failure;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::topic;
-use crate::{Argument, Component, Finding, Persistence, Recorder, rules, say};
+use crate::{Argument, Circumstance, Component, Finding, Persistence, Recorder, rules, say};
 
 rules! {
     symptom IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";
@@ -38,7 +38,7 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
     // A consumer may seek to an offset that does not exist.
     let failure = error_failure(&IRREVERSIBLE_ERROR, context, error.code, error.target())
         .lasting(Persistence::Damage)
-        .may_be_intended(error.code == OUT_OF_RANGE);
+        .given_if(error.code == OUT_OF_RANGE, Circumstance::MayBeIntended);
     out.failure(context.requests(), failure).because(cause)
 }
 

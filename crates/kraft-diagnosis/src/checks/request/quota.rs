@@ -6,7 +6,7 @@ use kraft_state::is_fetch_api;
 use kraft_state::thresholds::SAME_EVENT;
 
 use crate::checks::context::Context;
-use crate::{Argument, Component, Detail, Extent, Failure, Recorder, any_of, api_name, rules, say};
+use crate::{Argument, Circumstance, Component, Detail, Extent, Failure, Recorder, any_of, api_name, rules, say};
 
 rules! {
     symptom THROTTLED = "throttled", "Broker throttles the client";
@@ -65,7 +65,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
 
     let failure = Failure::new(&THROTTLED, context.pdu_ref())
         .saying(text, remedy)
-        .may_be_intended(true);
+        .given(Circumstance::MayBeIntended);
     // A client that is throttled for long gets few responses, so each of them counts.
     if pause >= SAME_EVENT {
         out.episode(context.requests(), failure.setback()).because(cause);
