@@ -23,7 +23,7 @@ NOBODY = 65534
 AS_USER = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"] if os.geteuid() == 0 else []
 TITLE = "Diagnosis"
 BUTTONS = ["Previous problem", "Next problem", "Show packets", "Refresh", "Mask", "Copy", "Save HTML"]
-TWO_BROKERS = "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094."
+TWO_BROKERS = "Two brokers have node.id 1: 127.0.0.1:19092 and 127.0.0.1:19094."
 CAPTURES = {
     "duplicate": "faults/problem-duplicate-id.pcap",
     "address": "faults/clients-wrong-address.pcap",
@@ -166,9 +166,9 @@ class Window(unittest.TestCase):
 
     def test_the_buttons_lead_through_the_problems_and_to_their_packets(self):
         self.open("address.pcap", "-r", "address.pcap")
-        self.assertIn("\nNotes\n", self.copied("Problem 1 of 1\n  localhost:9999 refuses connections from clients"))
+        self.assertIn("\nNote 1, ", self.copied("Problem 1 of 1, ongoing: localhost:9999 refuses connections from clients"))
         self.click("Next problem")
-        self.assertIn("\nProblems\n", self.copied("Note 1 of 2\n  Brokers 1, 2 advertise the same address"))
+        self.assertIn("\nProblem 1, ", self.copied("Note 1 of 2, last seen: Brokers 1, 2 advertise the same address"))
         self.click("Next problem", "Next problem", "Show packets")
         self.assertIn("Brokers 1, 2 advertise", self.copied("Problem 1 of 1"), "a display filter hides nothing of the report")
         self.assertRegex(self.display_filter("address.pcap"), r"^frame\.number in \{\d+, \d+, 17, 19, .*\}$", "Metadata, then the resets")
@@ -307,7 +307,7 @@ class Window(unittest.TestCase):
             self.click("Save HTML")
             self.press("Save the report", "Return")
             page = self.until(name, lambda: (self.home / name).exists() and (self.home / name).read_text())
-            self.assertIn("change one: host-1:19092 and host-1:19094", page)
+            self.assertIn("node.id 1: host-1:19092 and host-1:19094", page)
             self.assertNotIn("127.0.0.1", page)
             self.assertNotIn("duplicate.pcap", page)
         # The name that the dialog offers is taken meanwhile.

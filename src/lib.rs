@@ -63,7 +63,7 @@ pub use kraft_capture::{
     Decoder, Extract, ExtractTarget, IncrementalReader, Messages, ReadStep, Reader, ReaderProgress, RecordReader,
     Records, WrittenMessages, baseline, decode, messages, records, report, report_from,
 };
-pub use kraft_diagnosis::{Certainty, ComponentKind, Status};
+pub use kraft_diagnosis::{Certainty, Circumstance, ComponentKind, EntryState, Status};
 pub use kraft_export::{
     Baseline, Decoded, DecodedKind, DecodedMessage, Diagnostic, Message, Record, RecordDirection, RecordHeader,
     RecordStatus, TimestampType, Validity,

@@ -40,7 +40,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('-v', '-v', [CompletionResultType]::ParameterName, 'Also print the resolved problems, the notes and the whole overview')
             [CompletionResult]::new('--verbose', '--verbose', [CompletionResultType]::ParameterName, 'Also print the resolved problems, the notes and the whole overview')
             [CompletionResult]::new('--verify', '--verify', [CompletionResultType]::ParameterName, 'Decompress and check the records of every batch')
-            [CompletionResult]::new('--follow', '--follow', [CompletionResultType]::ParameterName, 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report')
+            [CompletionResult]::new('--follow', '--follow', [CompletionResultType]::ParameterName, 'Print each incident when it opens and when it closes; Ctrl+C prints the report')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('-V', '-V ', [CompletionResultType]::ParameterName, 'Print version')
@@ -75,7 +75,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('-v', '-v', [CompletionResultType]::ParameterName, 'Also print the resolved problems, the notes and the whole overview')
             [CompletionResult]::new('--verbose', '--verbose', [CompletionResultType]::ParameterName, 'Also print the resolved problems, the notes and the whole overview')
             [CompletionResult]::new('--verify', '--verify', [CompletionResultType]::ParameterName, 'Decompress and check the records of every batch')
-            [CompletionResult]::new('--follow', '--follow', [CompletionResultType]::ParameterName, 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report')
+            [CompletionResult]::new('--follow', '--follow', [CompletionResultType]::ParameterName, 'Print each incident when it opens and when it closes; Ctrl+C prints the report')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break

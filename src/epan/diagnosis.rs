@@ -93,9 +93,9 @@ impl DiagnosisWindow {
         lines.write(&mut text).ok()?;
         let entries = entries_of(&report).count() as u32;
         let mut evidence = self.marks.frames_of(self.selected);
-        // The first occurrence says most, unless the check has chosen other evidence.
+        // Evidence from before the incident is only context.
         let first = entries_of(&report).nth(self.selected).map(|entry| entry.first_frame);
-        let marked = first.filter(|frame| evidence.contains(frame));
+        let marked = evidence.iter().copied().find(|frame| Some(*frame) >= first);
         let frame = marked.or(evidence.first().copied()).unwrap_or(0);
         // If not all frames fit, the proof does.
         if let (Some(entry), true) = (

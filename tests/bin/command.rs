@@ -163,11 +163,10 @@ fn follow_prints_a_problem_during_the_capture_and_ctrl_c_prints_the_report() {
     // The capture has written half a packet, and stays open.
     let mut capture = child.stdin.take().expect("the stream should be piped");
     capture.write_all(&[0; 7]).expect("the command should read its input");
-    // The number of attempts, in the middle of the line, depends on when the command polls for updates.
+    // The number of attempts, at the end of the line, depends on when the command polls for updates.
     let line = read_line(&mut child);
     assert!(
-        line.starts_with("Problem since 21:04:34 UTC: Broker 1 got DUPLICATE_BROKER_REGISTRATION (101)")
-            && line.ends_with("have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094.\n"),
+        line.starts_with("Incident 1 opened, ongoing: Broker 1 got DUPLICATE_BROKER_REGISTRATION (101)"),
         "{line}"
     );
     assert!(send_signal(child.id(), "INT"));
@@ -205,12 +204,16 @@ fn follow_exits_early_if_stdout_is_closed_and_check_is_off() {
 fn follow_does_not_change_the_json_output() {
     let Outcome { stdout, stderr, .. } = run(&["--follow", "--json", WITH_PROBLEM]);
     assert_eq!(stdout, run(&["--json", WITH_PROBLEM]).stdout);
-    assert!(stderr.contains("have node.id 1, change one"), "{stderr}");
+    assert!(
+        stderr.contains("have node.id 1: 127.0.0.1:19092 and 127.0.0.1:19094.\n"),
+        "{stderr}"
+    );
+    assert_eq!(stderr.matches("Incident ").count(), 1, "{stderr}");
 }
 
 #[test]
 fn a_warning_does_not_pass_the_check_without_kafka_messages() {
     let outcome = wait_for(start(&["--check", "captures/faults/tls-rejected-on-9090.pcap"]));
-    assert!(outcome.stdout.contains("\nWarnings\n"), "{}", outcome.stdout);
+    assert!(outcome.stdout.contains("\nWarning 1, ongoing: "), "{}", outcome.stdout);
     assert_eq!(outcome.status, 3);
 }

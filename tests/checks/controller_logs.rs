@@ -35,7 +35,7 @@ const REGISTRATION_ERRORS: &[RegistrationError] = &[
         log: "DuplicateBrokerRegistrationException in {} microseconds. Exception message: Another broker is registered \
               with that broker id.",
         rule: "duplicate_registration",
-        text_part: "Two brokers likely have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094.",
+        text_part: "Two brokers likely have node.id 1: 127.0.0.1:19092 and 127.0.0.1:19094.",
         evidence_info: Some("BrokerRegistration v4 Request, broker 1, "),
         predicted_by: &["second_process"],
     },
@@ -45,7 +45,7 @@ const REGISTRATION_ERRORS: &[RegistrationError] = &[
         log: "DuplicateBrokerRegistrationException in {} microseconds. Exception message: Another broker is registered \
               with that broker id.",
         rule: "duplicate_registration",
-        text_part: "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094",
+        text_part: "Two brokers have node.id 1: 127.0.0.1:19092 and 127.0.0.1:19094",
         evidence_info: Some("BrokerHeartbeat v1 Request, broker 1, "),
         predicted_by: &["second_process"],
     },
@@ -53,7 +53,7 @@ const REGISTRATION_ERRORS: &[RegistrationError] = &[
         capture: "problem-fast-restart.pcap",
         log: "Another broker is registered with that broker id.",
         rule: "duplicate_registration",
-        text_part: "Broker 1 has likely restarted: wait until its old session times out (default 9 s).",
+        text_part: "Broker 1 has likely restarted. Wait until its old session times out (default 9 s).",
         evidence_info: Some("BrokerRegistration v4 Request, broker 1, "),
         predicted_by: &[],
     },

@@ -168,7 +168,7 @@ fn a_broken_link_between_brokers_is_one_entry() {
     let outage = only_alarm(&report);
     assert_eq!(
         &*outage.text,
-        "10.83.0.2:9091 receives Fetch requests but does not respond to them in time"
+        "10.83.0.2:9091 does not respond to Fetch requests in time, or its responses are lost"
     );
     assert!(outage.remedy.starts_with("Check the network"), "{outage}");
     for victim in ["cannot commit offsets", "cannot produce"] {
@@ -181,16 +181,17 @@ fn a_broken_link_between_brokers_is_one_entry() {
 }
 
 #[test]
-fn an_outage_that_is_over_is_told_in_the_past_tense() {
+fn an_outage_that_is_over_has_ended() {
     let report = report_until("broken-link", 60);
     let outage = only_alarm(&report);
     assert_eq!(
         &*outage.text,
-        "10.83.0.2:9091 received Fetch requests but did not respond to them in time. It works again at the end of the capture"
+        "10.83.0.2:9091 does not respond to Fetch requests in time, or its responses are lost"
     );
+    assert_eq!(outage.state, kraft::EntryState::Ended);
     assert_eq!(
         &*outage.related[0].text,
-        "Client orders-metrics-mailer could not commit offsets for group orders-metrics-mailer: no broker could act as its coordinator"
+        "Client orders-metrics-mailer cannot commit offsets for group orders-metrics-mailer: a request failed at 10.83.0.1:9092 after 5.0 s"
     );
 }
 
@@ -211,13 +212,14 @@ fn what_goes_on_comes_before_what_is_over() {
 }
 
 #[test]
-fn a_server_with_a_later_outage_is_not_said_to_work_again() {
-    let works_again = |seconds| {
+fn a_later_outage_leaves_the_times_of_an_earlier_one_as_they_are() {
+    let periods = |seconds| {
         let report = report_until("two-outages", seconds);
         assert_eq!(report.warnings[0].rule, "controller_unresponsive", "{report}");
-        report.warnings[0].text.contains("It works again")
+        assert_eq!(report.warnings[0].state, kraft::EntryState::Ended);
+        report.warnings[0].periods.clone()
     };
-    assert_eq!([60, 180].map(works_again), [true, false]);
+    assert_eq!(periods(60), periods(180));
 }
 
 #[test]

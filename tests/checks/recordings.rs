@@ -379,7 +379,7 @@ fn a_fault_that_only_looks_like_a_known_one_is_not_blamed_on_its_cause() {
         (
             "offsets-partition-offline",
             "cannot be created",
-            &[(Problems, "replica_out_of_sync"), (Problems, "retriable_error")],
+            &[(Problems, "replica_out_of_sync")],
         ),
     ] {
         let report = report_of_case(&format!("lookalike-{name}"));
@@ -394,11 +394,9 @@ fn a_fault_that_only_looks_like_a_known_one_is_not_blamed_on_its_cause() {
 #[test]
 fn the_groups_that_lack_a_coordinator_for_one_reason_are_one_entry() {
     let report = report_of_case("lookalike-offsets-partition-offline");
-    let related = report.problems[1].related.iter();
-    let related: Vec<_> = related
-        .map(|entry| (entry.rule.as_str(), &*entry.component.name.text))
-        .collect();
-    assert_eq!(related, [("retriable_error", "audit-reader, FindCoordinator")]);
+    let related = report.problems[0].related.iter();
+    let related: Vec<_> = related.map(|entry| (entry.rule.as_str(), entry.redundant)).collect();
+    assert_eq!(related, [("retriable_error", false), ("retriable_error", true)]);
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn a_warning_that_has_ended_outlasts_resolved_problems_whose_loss_leaves_the_rep
         (Verdict::Warnings, 1),
         "{report}"
     );
-    assert!(report.warnings[0].text.contains("refused"), "{report}");
+    assert!(report.warnings[0].text.contains("refuses"), "{report}");
     assert!(report.not_read.is_empty(), "{report}");
     // An eighth is evicted, which includes one tally.
     assert_eq!(report.rows_omitted["episodes"], 1_299);

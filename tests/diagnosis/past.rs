@@ -1,4 +1,4 @@
-//! Appends healthy traffic to faults. Their entries must stay, in the past tense.
+//! Appends healthy traffic to faults. Their entries must stay, with their state.
 
 use expect_test::expect;
 use kafka_protocol::messages::alter_partition_response::{PartitionData, TopicData};
@@ -15,7 +15,7 @@ use crate::support::scenes::progress::{TOPIC_ID, append, ids, records, reported_
 
 const NOT_ENOUGH_REPLICAS: i16 = 19;
 
-/// The problems, the warnings and the resolved entries, each with the time from its start to its end.
+/// The problems, the warnings and the resolved entries, each with its state and the lengths of its periods.
 fn entries(scenario: &Scenario) -> String {
     let report = report(scenario);
     let sections = [
@@ -27,8 +27,9 @@ fn entries(scenario: &Scenario) -> String {
     for (section, entries) in sections {
         for entry in entries {
             assert!(!entry.ongoing, "{}", entry.text);
-            let seconds = (entry.last_time - entry.first_time).as_secs_f64();
-            lines.push(format!("{section}, {seconds:.0} s: {}", entry.text));
+            let lengths = entry.periods.iter().map(|[first, last]| (*last - *first).as_secs_f64());
+            let seconds = Vec::from_iter(lengths);
+            lines.push(format!("{section}, {}, {seconds:.0?} s: {}", entry.state, entry.text));
         }
     }
     lines.join("\n")
@@ -61,7 +62,7 @@ fn a_group_that_was_stuck_stays_a_warning() {
     consumer.fetch(3, records(3..9), 9);
     consumer.repeat(20, 5, |consumer, _| consumer.fetch(9, Vec::new(), 9).commit(3));
     assert_eq!(reported_rules(consumer.scenario), ["group_stuck"]);
-    expect!["warning, 95 s: Group billing was stuck at offset 3 of orders-0, with 7 records waiting: worker kept committing this offset for 95 s. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut consumer, 9));
+    expect!["warning, ended, [95] s: Group billing is stuck at offset 3 of orders-0, with 7 records waiting: worker has kept committing this offset for 95 s"].assert_eq(&entries_after_recovery(&mut consumer, 9));
 }
 
 #[test]
@@ -74,7 +75,7 @@ fn a_stall_that_a_restart_ends_stays_a_warning() {
 
     let mut next = Consumer::join(&mut scenario, 1);
     next.fetch_committed_offset(Some(3)).fetch(3, records(3..23), 23);
-    expect!["warning, 95 s: Group billing was stuck at offset 3 of orders-0, with 20 records waiting: worker fetched, but did not commit for 95 s. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut next, 23));
+    expect!["warning, ended, [95] s: Group billing is stuck at offset 3 of orders-0, with 20 records waiting: worker fetches, but has not committed for 95 s"].assert_eq(&entries_after_recovery(&mut next, 23));
 }
 
 #[test]
@@ -88,7 +89,7 @@ fn one_stall_does_not_excuse_the_next() {
         reported_rules(consumer.scenario),
         ["commits_stopped", "[commits_stopped]"]
     );
-    expect!["warning, 1085 s: Group billing was stuck at offset 3 of orders-0, with 21 records waiting: worker fetched, but did not commit for 100 s. It was seen from 22:13:40 to 22:15:20 and from 22:30:05 to 22:31:45. It was over by 22:31:45"].assert_eq(&entries_after_recovery(&mut consumer, 220));
+    expect!["warning, ended, [100, 100] s: Group billing is stuck at offset 3 of orders-0, with 21 records waiting: worker fetches, but has not committed for 100 s"].assert_eq(&entries_after_recovery(&mut consumer, 220));
 }
 
 #[test]
@@ -98,7 +99,7 @@ fn the_time_without_a_consumer_stays_a_warning() {
     scenario.pause(120_000);
     append(&mut scenario, 90);
     assert_eq!(reported_rules(&scenario), ["group_abandoned"]);
-    expect!["warning, 120 s: Group billing had no consumer for 120 s after worker exited without leaving, while records were produced to orders-0. It was over by 22:22:50"].assert_eq(&entries_after_recovery(&mut Consumer::join(&mut scenario, 1), 90));
+    expect!["warning, ended, [120] s: Group billing had no consumer for 120 s after worker exited without leaving, while records were produced to orders-0"].assert_eq(&entries_after_recovery(&mut Consumer::join(&mut scenario, 1), 90));
 }
 
 #[test]
@@ -143,7 +144,7 @@ fn a_hanging_transaction_stays_a_warning() {
     consumer.repeat(20, 5, |consumer, _| consumer.fetch(3, Vec::new(), 4));
     assert_eq!(reported_rules(consumer.scenario), ["transaction_open"]);
     consumer.last_stable_offset = None;
-    expect!["warning, 100 s: An open transaction blocked orders-0 at offset 3 for at least 95 s: consumers with read_committed had to wait for it to end. It was over by 22:15:20"].assert_eq(&entries_after_recovery(&mut consumer, 3));
+    expect!["warning, ended, [100] s: An open transaction blocked orders-0 at offset 3 for at least 95 s: consumers with read_committed had to wait for it to end"].assert_eq(&entries_after_recovery(&mut consumer, 3));
 }
 
 #[test]
@@ -152,13 +153,13 @@ fn a_pause_that_may_be_intended_is_resolved_and_counted_in_the_headline() {
     let mut consumer = working(&mut scenario);
     consumer.repeat(36, 5, |consumer, _| consumer);
     assert_eq!(reported_rules(consumer.scenario), ["[member_idle]"]);
-    expect!["resolved, 185 s: Consumer worker sent heartbeats to group billing, but the capture has no Fetch from it for 185 s. It was over by 22:16:40"].assert_eq(&entries_after_recovery(&mut consumer, 3));
+    expect!["resolved, ended, [185] s: Consumer worker sends heartbeats to group billing, but the capture has no Fetch from it for 185 s"].assert_eq(&entries_after_recovery(&mut consumer, 3));
 
     let report = report(&scenario);
     for text in [report.to_string(), verbose(&report)] {
         assert_eq!(
             text.lines().next(),
-            Some("No problems detected. 1 pause is listed under Resolved.")
+            Some("No problems detected. 1 pause is listed as resolved.")
         );
     }
 }
@@ -197,8 +198,8 @@ fn start_broker(seconds_rejected: u32, seconds_fenced: u32) -> Scenario {
 #[test]
 fn a_start_that_was_held_up_stays_a_warning() {
     assert_eq!(entries(&start_broker(3, 25)), "");
-    expect!["warning, 49 s: Broker 1 could not register: it tried 50 times in 49 s, and the last error was NOT_CONTROLLER (41). It was over by 22:14:10"].assert_eq(&entries(&start_broker(50, 0)));
-    expect!["warning, 89 s: Broker 1 registered, but was not unfenced for 89 s. It was over by 22:14:50"]
+    expect!["warning, ended, [49] s: Broker 1 cannot register: it has tried 50 times in 49 s, and the last error was NOT_CONTROLLER (41)"].assert_eq(&entries(&start_broker(50, 0)));
+    expect!["warning, ended, [89] s: Broker 1 has registered, but has not been unfenced for 89 s"]
         .assert_eq(&entries(&start_broker(0, 90)));
 }
 
@@ -215,19 +216,19 @@ fn an_isr_that_was_short_for_long_stays_a_warning() {
         scenario.request(connection, 2, &AlterPartitionRequest::default());
         scenario.respond(connection, &AlterPartitionResponse::default().with_topics(vec![topic]));
     }
-    expect!["warning, 90 s: The in-sync replicas (ISR) of AAAAEAAAAAAAAAAAAAAAAA-0 shrank to 1 replica, and did not recover for 90 s. It was over by 22:16:20"].assert_eq(&entries(&scenario));
+    expect!["warning, ended, [90] s: The in-sync replicas (ISR) of AAAAEAAAAAAAAAAAAAAAAA-0 shrank to 1 replica, and have not recovered for 90 s"].assert_eq(&entries(&scenario));
 }
 
 /// A producer with one connection.
-struct Producer {
-    scenario: Scenario,
-    connection: ConnectionHandle,
+pub(super) struct Producer {
+    pub(super) scenario: Scenario,
+    pub(super) connection: ConnectionHandle,
     next_offset: i64,
 }
 
 impl Producer {
     /// A producer that has worked for ten seconds.
-    fn new() -> Producer {
+    pub(super) fn new() -> Producer {
         let mut scenario = Scenario::new();
         scenario.client_id = "shop";
         let connection = scenario.connect(HOST_2);
@@ -241,7 +242,7 @@ impl Producer {
     }
 
     /// Sends `count` requests, each a second after the previous response.
-    fn send(&mut self, count: u32, error: i16, latency_ms: i64) -> &mut Producer {
+    pub(super) fn send(&mut self, count: u32, error: i16, latency_ms: i64) -> &mut Producer {
         for _ in 0..count {
             self.scenario.pause(1000);
             self.scenario.request(self.connection, 9, &produce_request());
@@ -254,11 +255,11 @@ impl Producer {
         self
     }
 
-    fn work(&mut self, seconds: u32) -> &mut Producer {
+    pub(super) fn work(&mut self, seconds: u32) -> &mut Producer {
         self.send(seconds, 0, 0)
     }
 
-    fn fail(&mut self, seconds: u32) -> &mut Producer {
+    pub(super) fn fail(&mut self, seconds: u32) -> &mut Producer {
         self.send(seconds, NOT_ENOUGH_REPLICAS, 0)
     }
 }
@@ -271,14 +272,15 @@ fn only_short_retriable_errors_fade() {
 
 #[test]
 fn late_responses_stay_a_warning() {
-    expect!["warning, 234 s: Client shop waited too long for the Produce response from [::]:9093 (10 times in 259 s, the last time for 25.0 s)"].assert_eq(&entries(&Producer::new().send(10, 0, 25_000).work(3600).scenario));
+    expect!["warning, ended, [259] s: Requests to [::]:9093 are slow: responses take up to 25.0 s (Produce from shop)"]
+        .assert_eq(&entries(&Producer::new().send(10, 0, 25_000).work(3600).scenario));
 }
 
 #[test]
 fn outages_that_are_far_apart_keep_their_own_times() {
     let mut producer = Producer::new();
     producer.fail(2).work(600).fail(60).work(600);
-    expect!["warning, 59 s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 (60 times in 59 s). It works again at the end of the capture"].assert_eq(&entries(&producer.scenario));
+    expect!["warning, ended, [59] s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 (60 times in 59 s)"].assert_eq(&entries(&producer.scenario));
     producer.fail(40).work(600);
-    expect!["warning, 699 s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 (repeatedly). It was seen from 22:23:33 to 22:24:32 and from 22:34:33 to 22:35:12. It works again at the end of the capture"].assert_eq(&entries(&producer.scenario));
+    expect!["warning, ended, [59, 39] s: Client shop got NOT_ENOUGH_REPLICAS (19) in the Produce response for orders-0 (repeatedly)"].assert_eq(&entries(&producer.scenario));
 }

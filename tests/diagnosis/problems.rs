@@ -60,7 +60,7 @@ fn one_cause_that_hits_many_producers_is_one_entry() {
         (None, 2000),
         "too many frames for a filter"
     );
-    assert!(entry.headline().ends_with(" and 1997 more"), "{entry}");
+    assert!(entry.affected.ends_with(" and 1997 more"), "{entry}");
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn the_report_says_if_a_response_has_more_errors_than_are_followed() {
 #[test]
 fn one_fault_is_one_entry_with_one_piece_of_advice() {
     for (name, rule, consequences) in [
-        ("acl-stops-replication", "access_denied", 6),
+        ("acl-stops-replication", "access_denied", 2),
         ("compacted-tail", "group_stuck", 2),
     ] {
         let report = report_of_recording(name);

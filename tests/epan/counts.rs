@@ -5,6 +5,7 @@ use std::path::Path;
 use kraft::{Entry, Report};
 
 use crate::support::corpus::{every_capture, in_parallel, name, sample};
+use crate::support::recordings::filtered_frames;
 use crate::support::tshark::tshark;
 
 /// All entries of a report, including those that are folded under others.
@@ -66,10 +67,10 @@ fn assert_counts_agree(capture: &Path) -> usize {
         assert!(found > 0, "the filter finds nothing in {context}");
         let Some(count) = entry.count else { continue };
         assert_eq!(found, count, "{context}");
-        let start = format!("frame.number in {{{}", entry.first_frame);
-        let end = format!("{}}}", entry.last_frame);
+        // The incident may have begun before the first occurrence, with a request or with a related entry.
+        let mut frames = filtered_frames(entry).into_iter();
         assert!(
-            entry.filter.starts_with(&start) && entry.filter.ends_with(&end),
+            frames.all(|frame| (entry.first_frame..=entry.last_frame).contains(&frame)),
             "{context}"
         );
         for stated in stated_counts(&format!("{} {}", entry.text, entry.headline())) {

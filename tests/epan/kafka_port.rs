@@ -30,10 +30,7 @@ fn assert_only_guessed_port_differs(on_9092: &(String, String), on_other: &(Stri
     // There, the connections are not dissected either, so the proof lacks the ClientHello in frame 32.
     assert!(on_other.0.contains("{6, 20, 34}"), "{}", on_other.0);
     let with_hello = on_other.0.replace("{6, 20, 34}", "{6, 20, 32, 34}");
-    assert_eq!(
-        first_entry(&on_9092.0, "Problems"),
-        first_entry(&with_hello, "Warnings")
-    );
+    assert_eq!(first_entry(&on_9092.0, "Problem"), first_entry(&with_hello, "Warning"));
     // The first close only gets an expert item on 9092. The third has the cause on both ports.
     let mut events = on_9092.0.lines().rev();
     assert_eq!(events.next(), on_other.0.lines().last());
@@ -97,15 +94,18 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
     );
 }
 
-/// The indented lines below a heading of a text report.
-fn first_entry<'a>(report: &'a str, heading: &str) -> Vec<&'a str> {
+/// The lines of the first entry of a kind in a text report, from its state on.
+fn first_entry<'a>(report: &'a str, kind: &str) -> Vec<&'a str> {
     let (_, section) = report
-        .split_once(&format!("\n{heading}\n"))
-        .expect("the report should have this section");
-    section.lines().take_while(|line| line.starts_with(' ')).collect()
+        .split_once(&format!("\n{kind} 1, "))
+        .expect("the report should have this entry");
+    let mut lines = section.lines();
+    let mut entry = Vec::from_iter(lines.next());
+    entry.extend(lines.take_while(|line| line.starts_with(' ')));
+    entry
 }
 
-/// Asserts that the first frame of each problem and warning has its sentences in sharkd, which reads a file as the GUI does.
+/// Asserts that the last frame in the proof of each problem and warning has its sentences in sharkd, which reads a file as the GUI does.
 fn assert_window_marks_the_entries(file: &str, report: &Report) {
     let entries: Vec<&Entry> = report.problems.iter().chain(&report.warnings).collect();
     let beyond = format!(
@@ -115,7 +115,10 @@ fn assert_window_marks_the_entries(file: &str, report: &Report) {
     );
     let mut requests = vec![("load", json!({"file": file})), ("frames", json!({"filter": beyond}))];
     for entry in &entries {
-        requests.push(("frame", json!({"frame": entry.first_frame, "proto": true})));
+        requests.push((
+            "frame",
+            json!({"frame": entry.proof.last().map(|item| item.frame), "proto": true}),
+        ));
     }
     let (results, _) = tshark().sharkd_results(&[], &requests);
     assert_eq!(results[1], json!([]), "{file}: the window has more entries");

@@ -9,6 +9,7 @@ use serde_json::json;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{all_captures, in_parallel, name, sample, sample_if_quick};
 use crate::support::produce;
+use crate::support::recordings::filtered_frames;
 use crate::support::tshark::tshark;
 
 const DUPLICATE_ID: &str = "captures/faults/problem-duplicate-id.pcap";
@@ -60,7 +61,10 @@ fn the_proof_of_each_entry_has_its_number_and_severity_and_no_other_number_occur
                 let printed: BTreeSet<u32> = numbers.filter_map(|number| number.parse().ok()).collect();
                 assert!((1..=5).contains(&printed.len()) && printed.is_subset(frames), "{entry}");
                 // The check of a state chooses its own evidence.
-                assert!(entry.count.is_none() || frames.contains(&entry.first_frame), "{entry}");
+                assert!(
+                    entry.count.is_none() || filtered_frames(entry).iter().all(|frame| frames.contains(frame)),
+                    "{entry}"
+                );
             }
         }
     });

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use expect_test::expect;
 use kraft::Certainty;
+use kraft::EntryState;
 use kraft_protocol::util::TimeDelta;
 use kraft_report::{EVENTS_TAP, Entry, Report, Style, Tap, Verdict};
 
@@ -43,7 +44,13 @@ fn only_a_healthy_report_begins_with_no_problems_detected() {
         let report = tshark_report(capture);
         let beginning: &str = match report.verdict {
             Verdict::Warnings if report.capture.messages == 0 => {
-                &format!("{}.\nNo Kafka message was read.\nKafka, ", report.warnings[0].text)
+                let first = &report.warnings[0];
+                let title = if first.certainty == Certainty::Proven {
+                    first.headline()
+                } else {
+                    &first.text
+                };
+                &format!("{title}.\nNo Kafka message was read.\nKafka, ")
             }
             Verdict::Ok => "No problems detected.\nKafka, ",
             Verdict::Incomplete => "No problems in the traffic that could be read.\nKafka, ",
@@ -57,7 +64,7 @@ fn only_a_healthy_report_begins_with_no_problems_detected() {
             assert!(text.lines().nth(1).unwrap().starts_with("Kafka, "), "{text}");
         }
         assert_eq!(
-            report.to_string().contains("\nProblems\n"),
+            report.to_string().contains("\nProblem 1, "),
             report.verdict == Verdict::Problems,
             "{report}"
         );
@@ -70,23 +77,26 @@ fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
         let report = tshark_report(capture);
         let text = verbose(&report);
         let timeline = text.split_once("\nTimeline").map_or("", |(_, timeline)| timeline);
-        let numbered = [&report.problems, &report.warnings].map(|entries| (1..).map(Some).zip(entries));
-        let others = report.resolved.iter().chain(&report.notes).map(|entry| (None, entry));
-        for (number, entry) in numbered.into_iter().flatten().chain(others) {
-            let margin = number.map_or_else(|| "  ".to_owned(), |number: u32| format!("  {number}. "));
-            let follows_cause = entry
-                .cause
-                .as_ref()
-                .is_some_and(|cause| cause.certainty == Certainty::Proven);
-            let margin = if follows_cause {
-                " ".repeat(margin.len())
-            } else {
-                margin
+        let lists = [
+            ("Problem", &report.problems),
+            ("Warning", &report.warnings),
+            ("Resolved problem", &report.resolved),
+            ("Note", &report.notes),
+        ];
+        let entries = lists
+            .into_iter()
+            .flat_map(|(kind, list)| (1..).map(move |number| format!("{kind} {number}")).zip(list));
+        for (name, entry) in entries {
+            let title = format!("\n{name}, {}: ", entry.state);
+            let (first, observation) = match &entry.cause {
+                Some(cause) if cause.certainty == Certainty::Proven => (&cause.text, format!("     {}.\n", entry.text)),
+                _ => (&entry.text, format!("{title}{}.\n", entry.text)),
             };
             let parts = [
-                format!("\n{margin}{}.\n", entry.text),
+                format!("{title}{first}"),
+                observation,
                 entry.remedy.to_string(),
-                format!("Rule: {}. Filter: {}\n", entry.rule, entry.proof_filter),
+                format!("  {}  (rule {})\n", entry.proof_filter, entry.rule),
             ];
             assert!(parts.iter().all(|part| text.contains(part)), "{entry}\n{text}");
             assert!(!timeline.contains(&format!("{} (", entry.text)), "{entry}\n{text}");
@@ -149,7 +159,7 @@ fn thousands_of_problems_and_events_are_counted_but_not_printed() {
     for (style, shown) in [(Style::PLAIN, 50), (SCREEN, 10)] {
         let text = text_of(&report, style);
         assert_eq!(text.matches("Upgrade this broker").count(), shown);
-        let problems = format!("\n  {} more problems: --json, or tshark -z kraft,json\n", 5000 - shown);
+        let problems = format!("\n{} more problems: --json, or tshark -z kraft,json\n", 5000 - shown);
         let events = "\n  2992 more events: --table events, or tshark -z kraft,events\n";
         assert!(text.contains(&problems) && text.contains(events), "{text}");
     }
@@ -160,22 +170,20 @@ fn thousands_of_problems_and_events_are_counted_but_not_printed() {
 fn times_have_a_date_if_the_capture_goes_past_midnight() {
     let mut report = tshark_report(Path::new("captures/faults/problem-duplicate-id.pcap"));
     assert!(
-        report
-            .to_string()
-            .contains("\n     21:04:34 to 21:04:42. Rule: duplicate_registration."),
+        report.to_string().contains("\n  When     21:04:34 to 21:04:42 (8 s)\n"),
         "{report}"
     );
     report.capture.end = report.capture.end.map(|end| end + TimeDelta::from_secs(86_400));
     for part in [
         "21:04:30 to 2026-12-01 21:04:42 UTC",
-        "\n     2026-11-30 21:04:34 to 2026-11-30 21:04:42. Rule",
+        "\n  When     2026-11-30 21:04:34 to 2026-11-30 21:04:42 (8 s)\n",
     ] {
         assert!(report.to_string().contains(part), "{report}");
     }
 }
 
 #[test]
-fn updates_show_when_a_problem_begins_and_is_resolved() {
+fn updates_show_when_an_incident_opens_and_closes() {
     let problem = tshark_report(Path::new("captures/faults/problem-duplicate-id.pcap"))
         .problems
         .remove(0);
@@ -185,18 +193,32 @@ fn updates_show_when_a_problem_begins_and_is_resolved() {
         remedy: "Mend it".to_owned().into(),
         ..problem
     };
-    let update = [None, Some(problem.last_time)].map(|resolved_at| kraft::ProblemUpdate {
-        problem: problem.clone(),
-        resolved_at,
-        has_recovered: resolved_at.is_some(),
-    });
-    let update = update.map(|update| written(|out| update.write_text(Style::PLAIN, out)));
+    let update = |is_closed, state| {
+        let problem = Entry {
+            state,
+            ..problem.clone()
+        };
+        written(|out| {
+            kraft::ProblemUpdate {
+                number: 3,
+                problem,
+                is_closed,
+            }
+            .write_text(Style::PLAIN, out)
+        })
+    };
+    let when = "It fails.\n  When  21:04:34 to 21:04:42 UTC (8 s), 5 times\n";
     assert_eq!(
-        update,
-        [
-            "Problem since 21:04:34 UTC: It fails.\n  Mend it.\n",
-            "Resolved at 21:04:42 UTC: It fails.\n"
-        ]
+        update(false, EntryState::Ongoing),
+        format!("Incident 3 opened, ongoing: {when}  Fix   Mend it.\n")
+    );
+    assert_eq!(
+        update(true, EntryState::Ended),
+        format!("Incident 3 closed, ended: {when}")
+    );
+    assert_eq!(
+        update(true, EntryState::Ongoing),
+        format!("Incident 3 downgraded, ongoing: {when}")
     );
 }
 
@@ -215,8 +237,8 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
         let update = written(|out| {
             kraft::ProblemUpdate {
                 problem: report.problems[0].clone(),
-                resolved_at: None,
-                has_recovered: false,
+                number: 1,
+                is_closed: false,
             }
             .write_text(style, out)
         });
@@ -255,7 +277,7 @@ fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
     let size = "cols 100 rows 30";
     let colored = on_terminal(size, &["TERM=xterm"]);
     assert!(
-        colored.contains("\n\x1b[31m  1. Broker 2: The broker supports"),
+        colored.contains("\n\x1b[31mProblem 1, ongoing: Broker 2: The broker supports"),
         "{colored:?}"
     );
     assert_eq!(colored, text_of(&report, Style { color: true, ..large }));

@@ -601,7 +601,7 @@ fn expert_statistics_have_complete_texts() {
         .expect("the capture should exist");
     let output = tshark().run(&["-q", "-z", "expert", "-r", &tshark().readable_copy(&capture)]);
     assert!(
-        output.contains("   4   Response              KRaft  Broker 1 has likely restarted: wait until"),
+        output.contains("   4   Response              KRaft  Broker 1 has likely restarted. Wait until"),
         "{output}"
     );
     assert!(

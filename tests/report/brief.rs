@@ -21,7 +21,12 @@ fn count_lines(report: &Report) -> usize {
 
 fn headings(text: &str) -> Vec<&str> {
     let is_heading = |line: &&str| line.starts_with(char::is_uppercase) && !line.contains(['.', ':']);
-    text.lines().filter(is_heading).collect()
+    // The first line of an entry begins with its name.
+    let starts = text.lines().map(|line| match line.split_once(", ") {
+        Some((name, _)) if name.starts_with("Problem ") || name.starts_with("Note ") => name,
+        _ => line,
+    });
+    starts.filter(is_heading).collect()
 }
 
 #[test]
@@ -40,7 +45,7 @@ fn beside_a_problem_the_notes_and_the_overview_need_verbose_or_a_name() {
     let file = "captures/faults/clients-wrong-address.pcap";
     let report = kraft::report(file).expect("a capture");
     let brief = report.to_string();
-    assert_eq!(headings(&brief), ["Problems"]);
+    assert_eq!(headings(&brief), ["Problem 1"]);
     assert!(brief.starts_with("1 problem.\n"), "{brief}");
     assert_eq!(
         brief.lines().last(),
@@ -49,8 +54,9 @@ fn beside_a_problem_the_notes_and_the_overview_need_verbose_or_a_name() {
     assert_eq!(
         headings(&verbose(&report)),
         [
-            "Problems",
-            "Notes",
+            "Problem 1",
+            "Note 1",
+            "Note 2",
             "Clients",
             "Errors",
             "Failed connections",

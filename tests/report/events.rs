@@ -1,5 +1,7 @@
 //! Tests `kraft_report::events`.
 
+use kraft::Importance;
+
 use crate::support::batches::{fence, unfence};
 use crate::support::recordings::report_of_recording;
 use crate::support::reports::{report, timeline};
@@ -62,4 +64,23 @@ fn the_timeline_counts_responses_and_not_their_partitions() {
         .iter()
         .filter(|event| event.text.to_string().contains("ClusterAction"));
     assert_eq!(denied.map(|event| event.count).collect::<Vec<_>>(), [58, 58]);
+}
+
+#[test]
+fn a_second_fencing_is_routine() {
+    let mut scenario = Scenario::new();
+    let broker = register_broker(&mut scenario, &registration(1), 7);
+    exchange_heartbeat(&mut scenario, broker, &heartbeat(1, 7), &unfenced());
+    let reader = scenario.connect(HOST_1);
+    fetch_records(
+        &mut scenario,
+        reader,
+        1000,
+        &[fence(1, 7), fence(1, 7), unfence(1, 7), fence(1, 7)],
+    );
+
+    let events = report(&scenario).events;
+    let fencings = events.iter().filter(|event| event.text.contains(" fenced"));
+    let ranks: Vec<_> = fencings.map(|event| event.importance).collect();
+    assert_eq!(ranks, [Importance::Fencing, Importance::Routine, Importance::Fencing]);
 }

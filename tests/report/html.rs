@@ -167,13 +167,14 @@ fn a_resolved_problem_looks_different_from_an_open_one() {
     let mut report = report_of("faults/report-poison-pill");
     let mut ended = report.problems[0].clone();
     ended.ongoing = false;
+    ended.state = kraft::EntryState::Ended;
     report.resolved = vec![ended.clone()];
     report.warnings = vec![ended];
     let text = page(&report);
 
     let heading = |id: &str| between(&text, &format!("<article id=\"{id}\""), "</h3>");
-    assert!(heading("problem-1").contains(">open<"));
-    assert!(!heading("warning-1").contains(">open<"));
+    assert!(heading("problem-1").contains(">ongoing<"));
+    assert!(heading("warning-1").contains(">ended<"));
     assert!(heading("resolved-problem-1").starts_with(" class=\"resolved\""));
     assert!(text.contains("class=\"stripe error\"") && text.contains("class=\"stripe resolved\""));
 }

@@ -142,10 +142,7 @@ fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
         "{group:?}"
     );
     assert!(report.timeline.lags[0].group == "group-1" && report.tables["topics"][0]["topic"] == "topic-1");
-    assert_eq!(
-        problem.filter,
-        format!("frame.number in {{{}, {}}}", problem.first_frame, problem.last_frame)
-    );
+    assert_eq!(problem.filter, "frame.number in {62, 67, 68, 165, 167}");
     assert_eq!(
         all_output(&report).matches("The capture itself is not").count(),
         2,
@@ -163,9 +160,6 @@ fn problem_updates_use_the_same_masked_names_as_the_final_report() {
     while reading.step() != ReadStep::End {}
     let updates = reading.problem_updates();
     let text = updates[0].problem.headline();
-    assert_eq!(
-        *text,
-        "Two brokers have node.id 1, change one: host-1:19092 and host-1:19094"
-    );
+    assert_eq!(*text, "Two brokers have node.id 1: host-1:19092 and host-1:19094");
     assert_eq!(*text, *reading.report().problems[0].headline());
 }

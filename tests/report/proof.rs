@@ -67,7 +67,7 @@ fn a_wrong_address_shows_who_advertises_it() {
 #[test]
 fn a_rewind_shows_the_higher_commit_and_the_lower_one() {
     expect![[r#"
-        Group thumbnails moved its committed offset for uploads-0 backward 38 times in 57 s, so records may be consumed twice. Also affects uploads-1
+        Group thumbnails moved its committed offset for uploads-0 backward 38 times in 57 s, so records may be consumed twice
         1555 | Fetch v16 response: 1 record of uploads | thumbnails receives records of the affected topic
         1585 | OffsetCommit v9 response | The group is at offset 111 of uploads-0
         1591 | OffsetCommit v9 response | The group goes back to offset 102 of uploads-0

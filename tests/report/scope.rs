@@ -85,7 +85,7 @@ fn a_narrowed_report_keeps_the_numbers_of_its_problems_and_says_what_it_hides() 
         assert!(text.starts_with(&format!(
             "1 problem.\nNarrowed to client {client}, which hides 1 problem.\n"
         )));
-        assert!(text.contains(&format!("Problems\n  {number}. ")), "{text}");
+        assert!(text.contains(&format!("\nProblem {number}, ")), "{text}");
     }
 }
 

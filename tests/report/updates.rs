@@ -1,5 +1,6 @@
 //! Tests the problem updates that are emitted while a capture is read.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use kraft::{Entry, ProblemUpdate, ReadStep, Reader, Report};
@@ -31,7 +32,7 @@ fn a_problem_has_an_update_each_time_it_begins_or_is_resolved() {
         let (updates, _) = follow(Path::new("captures/faults/down-twice.pcap"), frames);
         let updated_rules: Vec<_> = updates
             .iter()
-            .map(|update| (&*update.problem.rule, update.resolved_at.is_some()))
+            .map(|update| (&*update.problem.rule, update.is_closed))
             .collect();
         let rule = "broker_unreachable";
         assert_eq!(
@@ -42,23 +43,21 @@ fn a_problem_has_an_update_each_time_it_begins_or_is_resolved() {
     }
 }
 
-/// As in the report, the episode that goes on stands for a symptom, so the earlier one has no update.
 #[test]
 fn a_problem_that_has_returned_before_the_first_poll_has_one_update() {
     let (updates, report) = follow(Path::new("captures/faults/down-twice.pcap"), usize::MAX);
     let [update] = &updates[..] else { panic!("{updates:#?}") };
-    assert_eq!(update.resolved_at, None);
+    assert!(!update.is_closed);
     for entry in [&update.problem, &report.problems[0]] {
         assert_eq!((&*entry.rule, entry.first_frame), ("broker_unreachable", 84));
     }
 }
 
 #[test]
-fn a_long_episode_that_has_ended_between_two_polls_has_an_update() {
+fn an_incident_that_was_never_seen_open_has_no_update() {
     let (updates, report) = follow(Path::new("captures/faults/tls-hangs-sarama.pcap"), usize::MAX);
     assert!(report.problems.is_empty() && !report.warnings.is_empty(), "{report}");
-    let recoveries: Vec<bool> = updates.iter().map(|update| update.has_recovered).collect();
-    assert_eq!(recoveries, [true]);
+    assert_eq!(updates, []);
 }
 
 #[test]
@@ -67,43 +66,38 @@ fn updates_agree_with_the_report_however_rarely_they_are_polled() {
         let (updates, report) = follow(path, frames);
         let context = format!("{}, polled every {frames} frames", name(path));
 
-        let mut open = Vec::new();
-        let mut recovered = Vec::new();
-        for (index, update) in updates.iter().enumerate() {
-            assert!(!updates[..index].contains(update), "{context}: repeats {update:#?}");
+        let mut opened = Vec::new();
+        let mut open = BTreeMap::new();
+        for update in &updates {
+            if update.is_closed {
+                assert!(
+                    open.remove(&update.number).is_some(),
+                    "{context}: no start of {update:#?}"
+                );
+                continue;
+            }
             let (mut rule, component) = rule_and_component(&update.problem);
             for (file, early_rule, final_rule) in EXPLAINED_LATER {
                 if frames < usize::MAX && file == name(path) && rule == early_rule {
                     rule = final_rule;
                 }
             }
-            let problem = (rule, component);
-            if update.resolved_at.is_none() {
-                open.push(problem);
-                continue;
-            }
-            // An episode that was never seen as a problem only has an update for its recovery.
-            let has_begun = remove_one(&mut open, &problem);
-            assert!(has_begun || update.has_recovered, "{context}: {problem:?} has no start");
-            if update.has_recovered {
-                recovered.push(problem);
-            }
+            opened.push((rule, component));
+            assert_eq!(update.number, opened.len() as u64, "{context}");
+            open.insert(update.number, (rule, component));
         }
 
-        for problem in report.resolved.iter().map(rule_and_component) {
-            assert!(
-                remove_one(&mut recovered, &problem),
-                "{context}: {problem:?} has no recovery"
-            );
+        // An incident may have opened with a headline that is now related.
+        for entry in &report.problems {
+            let is_announced = entry.with_related().map(rule_and_component).any(|problem| {
+                open.values().any(|other| *other == problem) || (!entry.ongoing && opened.contains(&problem))
+            });
+            assert!(is_announced, "{context}: {entry} is not among {open:?}");
         }
-        for problem in report.problems.iter().map(rule_and_component) {
-            assert!(open.contains(&problem), "{context}: {problem:?} is not open");
-        }
-        // Each open problem needs an entry of its own, which may be folded under another one.
         for entry in report.problems.iter().flat_map(Entry::with_related) {
-            remove_one(&mut open, &rule_and_component(entry));
+            open.retain(|_, problem| *problem != rule_and_component(entry));
         }
-        assert_eq!(open, [], "{context}: the report lacks these problems");
+        assert!(open.is_empty(), "{context}: the report lacks {open:?}");
     }
 }
 
@@ -113,10 +107,10 @@ fn a_problem_is_followed_once_although_its_words_change() {
         let (updates, _) = follow(&bundled(&format!("{name}.pcap")), 20);
         let ends: Vec<_> = updates
             .iter()
-            .map(|update| (&update.problem.rule, update.resolved_at))
+            .map(|update| (&update.problem.rule, update.is_closed))
             .collect();
         assert!(
-            !ends.is_empty() && ends.iter().all(|(_, end)| end.is_none()),
+            !ends.is_empty() && ends.iter().all(|(_, is_closed)| !is_closed),
             "{name}: {ends:?}"
         );
     }
@@ -146,13 +140,4 @@ pub fn follow(path: &Path, frames: usize) -> (Vec<ProblemUpdate>, Report) {
 
 fn rule_and_component(entry: &Entry) -> (&str, &str) {
     (&entry.rule, &entry.component.name.text)
-}
-
-/// Removes the first occurrence of `item`. Returns whether there was one.
-fn remove_one<T: PartialEq>(items: &mut Vec<T>, item: &T) -> bool {
-    let Some(index) = items.iter().position(|other| other == item) else {
-        return false;
-    };
-    items.remove(index);
-    true
 }

@@ -119,8 +119,9 @@ fn a_healthy_group_does_not_hide_its_stuck_namesake() {
     assert_eq!(
         only_alarm(&report).text,
         "Group north-workers is stuck at offset 345 of reviews.changes-0, with 205 records waiting: north-worker \
-         fetches, but has not committed for 36 s. In cluster cGgA2OcEagm5O1qur89jyQ"
+         fetches, but has not committed for 36 s"
     );
+    assert_eq!(only_alarm(&report).affected, "cluster cGgA2OcEagm5O1qur89jyQ");
     assert_eq!(report.tables["groups"].len(), 2, "{report}");
 }
 
@@ -139,5 +140,5 @@ fn an_entry_about_brokers_with_the_same_id_names_their_clusters() {
     let report = report_of_sorted(frames);
     let mut shutdowns = report.notes.iter().filter(|note| note.rule == "broker_shut_down");
     let note = shutdowns.next().expect("the brokers of both clusters shut down");
-    assert!(note.text.contains("controlled shutdown. In clusters "), "{report}");
+    assert!(note.affected.starts_with("clusters "), "{report}");
 }

@@ -8,7 +8,7 @@ use crate::support::batches::fetch_response;
 use crate::support::consumer::Consumer;
 use crate::support::reports::{cells, report, rows};
 use crate::support::scenario::{HOST_1, Scenario};
-use crate::support::scenes::progress::{TOPIC_ID, report_isr, reported_rules};
+use crate::support::scenes::progress::{TOPIC_ID, records, report_isr, reported_rules};
 
 /// The client `worker` fetches by topic id from offset 20, every 5 s and with `read_committed`.
 fn fetch_by_id(scenario: &mut Scenario, times: usize, result: PartitionData) {
@@ -72,4 +72,26 @@ fn the_commits_by_name_and_the_fetches_by_id_are_one_partition() {
     assert_eq!(group(&scenario), [" | "]);
     name_topic(&mut scenario);
     assert_eq!(group(&scenario), ["1 | 5"]);
+}
+
+#[test]
+fn no_name_is_inferred_from_truncated_messages() {
+    let partitions = |is_cut| {
+        let mut scenario = Scenario::new();
+        let mut consumer = Consumer::join(&mut scenario, 1);
+        if is_cut {
+            consumer.scenario.cut_segment(consumer.connection);
+        }
+        fetch_by_id(
+            consumer.scenario,
+            1,
+            ending_at(30).with_records(Some(records(20..30).into())),
+        );
+        for offset in 21..30 {
+            consumer.commit(offset);
+        }
+        cells(&rows(&scenario, "groups", |_| true), &["Partitions"])
+    };
+    assert_eq!(partitions(false), ["1"]);
+    assert_eq!(partitions(true), [""]);
 }

@@ -59,7 +59,8 @@ pub fn offset_commit(member: &'static str, offset: i64, error: i16) -> (OffsetCo
 pub struct Consumer<'t> {
     /// The scenario that the consumer's messages are added to.
     pub scenario: &'t mut Scenario,
-    connection: ConnectionHandle,
+    /// The connection for all its requests.
+    pub connection: ConnectionHandle,
     generation: i32,
     /// Whether the consumer has `isolation.level=read_committed`.
     pub is_read_committed: bool,

@@ -130,6 +130,13 @@ pub fn clients(entries: &[Entry], rule: &str) -> Vec<String> {
     ids
 }
 
+/// The frame numbers in the filter of an entry; of a range, both ends. For a state, they may be missing.
+pub fn filtered_frames(entry: &Entry) -> Vec<u32> {
+    let (_, set) = entry.filter.split_once("frame.number in").unwrap_or_default();
+    let words = set.split(|c: char| !c.is_ascii_digit());
+    words.filter_map(|word| word.parse().ok()).collect()
+}
+
 /// The frames of a recording whose problem is resolved at the end, and the number of frames up to the last one that
 /// shows the problem.
 pub fn frames_until_recovery(name: &str, rule: &str) -> (Vec<Frame>, usize) {
@@ -140,7 +147,8 @@ pub fn frames_until_recovery(name: &str, rule: &str) -> (Vec<Frame>, usize) {
         .iter()
         .find(|entry| entry.rule == rule)
         .unwrap_or_else(|| panic!("{rule} should be over in {name}: {report}"));
-    (frames(bundled(name)), resolved.last_frame as usize)
+    let last = filtered_frames(resolved).pop().unwrap_or(resolved.last_frame);
+    (frames(bundled(name)), last as usize)
 }
 
 pub fn report_of_sorted(mut packets: Vec<Frame>) -> Report {

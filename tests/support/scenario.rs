@@ -101,6 +101,14 @@ impl Scenario {
         ConnectionHandle(self.connections.len() - 1)
     }
 
+    /// Records that a snap length has cut a segment of a connection.
+    pub fn cut_segment(&mut self, handle: ConnectionHandle) {
+        let id = self.connections[handle.0].id;
+        let state = &mut self.analysis.state;
+        state.connection_mut(id).transport.gaps.is_truncated = true;
+        state.record_gap(id, state.latest_frame());
+    }
+
     /// Closes a connection from the given side.
     pub fn close(&mut self, handle: ConnectionHandle, by: Side) {
         let connection = self.analysis.state.connection_mut(self.connections[handle.0].id);

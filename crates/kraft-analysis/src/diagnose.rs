@@ -180,6 +180,8 @@ fn track_exchange(
         state.connection_mut(id).latency.wire.has_missing_bytes = true;
         state.record_gap(id, pdu.frame);
     } else if let Some(exchange) = &new_pdu.exchange {
+        let connection = state.connection_mut(id);
+        connection.record_response_start(exchange, pending.first_byte_at);
         update_latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
     } else if let Some(request) = new_exchange(summary, new_pdu, pdu, pending) {
         let mut exchange = request.exchange;

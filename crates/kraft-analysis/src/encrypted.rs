@@ -6,7 +6,9 @@ use kraft_diagnosis::checks::{NetworkEvent, endpoint, on_name_resolved};
 use kraft_diagnosis::{Component, Engine, Occasion, Recorder};
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, NameKind};
 use kraft_state::net::{DnsKind, DnsMessage, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
-use kraft_state::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, State, SuspectName, update_latency};
+use kraft_state::{
+    Awaited, BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, State, SuspectName, update_latency,
+};
 
 /// The recorder for the connections from a host to a server.
 fn recorder<'a>(
@@ -75,7 +77,7 @@ pub(crate) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
         connection.endpoints[client.other() as usize],
     );
     if event == TcpEvent::Closed && frame.sender == client {
-        if session.is_overdue(now) && connection.transport.retransmitted_at.is_none() {
+        if session.is_overdue(now) && state.awaited_on(connection, request.started_at) != Some(Awaited::Ack) {
             state.clients.encrypted.abandoned_at.insert(path, now);
         }
         return;

@@ -3,8 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use kraft_diagnosis::{Certainty, LoggedFinding, without_hedge};
-use kraft_protocol::util::RedactableText;
+use kraft_diagnosis::{Certainty, LoggedFinding};
 
 use super::Analysis;
 
@@ -48,12 +47,12 @@ impl Analysis {
 
     fn words_of(&self, finding: &LoggedFinding) -> RuleWords {
         let mut words = RuleWords::default();
-        let mut text = RedactableText::default();
-        finding.text.write(&self.state.names, &mut text);
+        finding.text.write(&self.state.names, &mut words.text);
         if finding.certainty() == Certainty::Likely {
-            words.likely_cause = Some(without_hedge(&text));
+            finding
+                .text
+                .write_unhedged(&self.state.names, words.likely_cause.insert(String::new()));
         }
-        words.text = text.text;
         finding.remedy.write(&self.state.names, &mut words.remedy);
         words
     }

@@ -408,7 +408,7 @@ impl IncrementalReader<'_> {
         self.pipeline.progress()
     }
 
-    /// The problems that have started or were resolved since the last call. This takes about as long as a report.
+    /// The incidents that have opened or closed since the last call. This takes about as long as a report.
     pub fn problem_updates(&mut self) -> Vec<ProblemUpdate> {
         let mut updates = self.tracker.updates(&self.pipeline.processor.sink.analysis);
         if let Some(mask) = &mut self.mask {

@@ -16,6 +16,8 @@ pub(crate) enum Effect {
     WarningIfLasting,
     /// The episode is at most a warning.
     Warning,
+    /// The episode says nothing about the end of the capture, and so is at most a warning.
+    LastSeen,
     /// The episode passes by itself.
     Fades,
     /// The episode holds until the component works again, however short it is.
@@ -80,6 +82,9 @@ circumstances! {
     FewAttempts, "few_attempts", Warning;
     /// The capture has no Kafka message that confirms the role of the server.
     Unidentified, "unidentified", Warning;
+
+    /// The client has gone on working without another attempt, and the server has served others.
+    NotRepeated, "not_repeated", LastSeen;
 
     /// The server has worked since.
     ServerWorks, "server_works", Fades;

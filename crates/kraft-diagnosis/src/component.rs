@@ -17,7 +17,7 @@ pub enum ComponentKind {
     Broker,
     /// A partition with its leader and its replicas.
     Partition,
-    /// The path from a client's host to a server.
+    /// A server, or the path to it from a client's host.
     Endpoint,
     /// A consumer group, or its progress in one partition.
     Group,
@@ -47,6 +47,8 @@ pub enum Component {
         /// The address to which the client connects.
         server: Endpoint,
     },
+    /// A server, as all its clients see it.
+    Server(Endpoint),
     /// The members of a group.
     Group(Name),
     /// The progress of a group in a partition.
@@ -102,7 +104,7 @@ impl Component {
             Component::Quorum(_) | Component::Node(_) => ComponentKind::Quorum,
             Component::Broker(_) => ComponentKind::Broker,
             Component::Partition(_) => ComponentKind::Partition,
-            Component::Endpoint { .. } => ComponentKind::Endpoint,
+            Component::Endpoint { .. } | Component::Server(_) => ComponentKind::Endpoint,
             Component::Group(_) | Component::GroupPartition(..) => ComponentKind::Group,
             Component::Producer(..) => ComponentKind::Producer,
             Component::Reader(..) => ComponentKind::Reader,
@@ -165,6 +167,7 @@ impl Component {
             Component::Broker(NodeId { id, .. }) => say!("broker {id}", id),
             Component::Partition(target) => say!("{target}", target),
             Component::Endpoint { client_host, server } => say!("{client_host} to {server}", client_host, server),
+            Component::Server(server) => say!("{server}", server),
             Component::Group(group) => say!("{group}", group),
             Component::GroupPartition(group, target) => say!("{group} in {target}", group, target),
             Component::Producer(client, target) => say!("{client} in {target}", client, target),
@@ -202,6 +205,18 @@ pub enum Status {
     Ok,
 }
 
+impl Status {
+    /// The index of its section in the report: problems, warnings, resolved problems or notes.
+    pub(crate) const fn section(self) -> usize {
+        match self {
+            Status::Failing => 0,
+            Status::Degraded => 1,
+            Status::Recovered => 2,
+            Status::Unsure | Status::Ok => 3,
+        }
+    }
+}
+
 /// The things that a failure or a finding involves, apart from its component.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Involved {
@@ -212,6 +227,8 @@ pub struct Involved {
     pub server: Option<Endpoint>,
     /// The topic or partition.
     pub target: Option<TopicPartition>,
+    /// The API key, if the component does not name it.
+    pub(crate) api: Option<i16>,
     /// The error code.
     pub error: Option<i64>,
 }
@@ -221,7 +238,7 @@ impl Involved {
     pub fn with(mut self, component: Component) -> Involved {
         self.target = self.target.or(component.target());
         match component {
-            Component::Endpoint { server, .. } => self.server = Some(server),
+            Component::Endpoint { server, .. } | Component::Server(server) => self.server = Some(server),
             Component::Quorum(cluster) => self.cluster = Some(cluster),
             Component::Node(node) | Component::Broker(node) => self.cluster = Some(node.cluster),
             _ => {}

@@ -6,20 +6,22 @@ use std::rc::Rc;
 use foldhash::HashSet;
 use kraft_protocol::util::{Cache, FindingId, NameTable, PduId, TimeDelta};
 use kraft_state::net::CaptureClock;
-use kraft_state::thresholds::{LONG, WINDOW};
+use kraft_state::thresholds::{LONG, STALE, WINDOW};
+use smallvec::SmallVec;
 
 use super::component::{Component, ComponentKind};
 use super::depth::AnalysisDepth;
 use super::episode::{Detail, Episode, EpisodeWindow, Failure, Persistence};
 use super::finding::{Location, LoggedFinding, hash_of};
 use super::log::ExpertLog;
+use super::period::Period;
 use super::rule::Rule;
 use super::store::EpisodeStore;
 
 /// The maximum number of components that are remembered as working.
 const MAX_WORKING: usize = 400_000;
-/// The maximum number of episodes. Those with one key that have ended count as one. With its finding, each takes about
-/// 4 kB while a report is made. This leaves room for a restart in which 10,000 partitions change their leader.
+/// The maximum number of episodes. Those with one key that have ended count once for each period. With its finding, each
+/// takes about 4 kB while a report is made. This leaves room for a restart in which 10,000 partitions change their leader.
 pub(crate) const MAX_EPISODES: usize = 10_400;
 
 /// The numbers of evicted episodes or findings.
@@ -128,6 +130,13 @@ impl Engine {
         episodes.flat_map(|episode| &episode.causes).copied().collect()
     }
 
+    /// Those of these causes that were found in a period, or both before and after it.
+    pub(crate) fn causes_during(&self, causes: &[FindingId], period: Period) -> SmallVec<[FindingId; 2]> {
+        let findings = causes.iter().filter_map(|id| self.log.get(*id));
+        let concurrent = findings.filter(|cause| cause.period().is_near(period, STALE));
+        concurrent.map(|cause| cause.id).collect()
+    }
+
     /// Whether the success of any topic or partition could end an episode of a component.
     pub(crate) fn has_open_target(&self, component: Component) -> bool {
         let episodes = self.open.of(component).iter().rev();
@@ -168,7 +177,11 @@ impl Engine {
 
     /// Whether a component was ever seen working. If it may have been evicted, it has the benefit of the doubt.
     pub(crate) fn has_worked(&self, component: Component) -> bool {
-        self.working.get(&component).is_some() || self.working.evictions() > 0 || self.has_once_worked(component)
+        // Only its responses can show that a server is slow.
+        matches!(component, Component::Server(_))
+            || self.working.get(&component).is_some()
+            || self.working.evictions() > 0
+            || self.has_once_worked(component)
     }
 
     /// Whether a component was counted as working when its client or group was evicted.
@@ -240,7 +253,11 @@ impl Engine {
             return;
         };
         let has_lasted = length >= LONG || earlier.past.as_ref().is_some_and(|past| past.has_lasted());
-        if has_lasted && later.first.at.time - earlier.last.at.time > WINDOW {
+        let is_far = later.first.at.time - earlier.last.at.time > WINDOW;
+        // Only short episodes are told as flapping when there is no room for their periods.
+        let is_long = length.max(earlier.longest_span()) >= LONG;
+        let would_blur = is_long && earlier.has_max_parts() && earlier.is_quiet_until(later);
+        if (has_lasted && is_far) || would_blur {
             let mut closed = Episode::clone(earlier);
             self.past.remove(&closed);
             closed.failure.closed_as = Some(closed.number);
@@ -256,6 +273,15 @@ impl Engine {
         let is_later = episode.first.at.frame > *last_frame;
         *last_frame = episode.last.at.frame.max(*last_frame);
         if is_later { window.add(episode, length) } else { None }
+    }
+
+    /// Puts a changed episode back after it was [discarded](Engine::discard).
+    pub(crate) fn restore(&mut self, episode: Rc<Episode>) {
+        if episode.is_open() {
+            self.open.insert(episode);
+        } else {
+            self.past.insert(episode);
+        }
     }
 
     /// Removes an episode, as if it had never been.

@@ -1,13 +1,16 @@
 //! Consecutive failures of a component with the same symptom and detail form an episode, which ends when the component
 //! works again.
 
+use std::collections::BTreeSet;
 use std::hash::Hash;
 use std::ops::Deref;
 
 use kraft_protocol::util::{Endpoint, FindingId, Name, NameTable, PduRef, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::net::CaptureClock;
-use kraft_state::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_BLIPS, PATIENCE, REPEATED, SAME_EVENT, STALE, WINDOW};
+use kraft_state::thresholds::{
+    BRIEF, EPISODE_GAP, LONG, MANY_BLIPS, PATIENCE, QUIET, REPEATED, SAME_EVENT, STALE, WINDOW,
+};
 use kraft_state::{ClusterKey, Occurrences, Senders, State};
 use smallvec::SmallVec;
 
@@ -15,12 +18,16 @@ use super::circumstance::{Circumstance, Circumstances, Effect};
 use super::component::{Component, ComponentKind, Involved};
 use super::finding::{Citation, FindingKey, Location, add_client, hash_of};
 use super::frames::FrameSet;
+use super::period::Period;
 use super::repeat::Repeat;
 use super::rule::Rule;
 use super::sentence::Sentence;
 
 /// The maximum number of causes of an episode.
 pub(crate) const MAX_CAUSES: usize = 1024;
+
+/// The maximum number of periods of an episode.
+const MAX_PARTS: usize = 8;
 
 /// How long a failure speaks for its component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,7 +83,9 @@ pub struct Failure {
     /// The SASL user of a client, if it is known. A success of another one ends nothing.
     pub(crate) user: Option<Name>,
     /// The observation with its latest numbers, and where to look. Without them, only findings describe the episode.
-    pub(crate) words: Option<(Sentence, &'static str)>,
+    pub(crate) words: Option<Box<(Sentence, &'static str)>>,
+    /// For slowness, the latency that the words state. An episode keeps the words of its slowest failure.
+    pub(crate) peak: TimeDelta,
     /// The things that the latest failure involves.
     pub involved: Involved,
     /// For a connection that fails, how it ends: `refused`.
@@ -123,6 +132,7 @@ impl Failure {
             closed_as: None,
             user: None,
             words: None,
+            peak: TimeDelta::ZERO,
             involved: Involved::default(),
             outcome: None,
             max_gap: EPISODE_GAP,
@@ -175,7 +185,7 @@ impl Failure {
 
     /// Sets the observation, which contains no guess, and where to look. The text may have [extents](super::sentence::Extent).
     pub(crate) fn saying(mut self, text: Sentence, remedy: &'static str) -> Failure {
-        self.words = Some((text, remedy));
+        self.words = Some(Box::new((text, remedy)));
         self
     }
 
@@ -366,7 +376,12 @@ impl Failure {
     pub(crate) fn is_stale(&self, now: Timestamp) -> bool {
         let silence = now - self.last.at.time;
         match self.persistence() {
+            _ if self.has(Effect::LastSeen) => !self.has(Effect::Problem),
             Persistence::Transient if self.repeat.is_some() => silence > STALE.max(self.seen().mean_interval() * 2),
+            // The next slow response may be on its way, or its client may send rarely.
+            Persistence::Transient if self.is_slowness() => {
+                silence > STALE + self.seen().duration().min(self.peak.max(PATIENCE))
+            }
             Persistence::Transient => silence > STALE,
             // A client that has moved to another broker never shows the end of its slowness.
             Persistence::Final => self.fades() && silence > PATIENCE,
@@ -386,13 +401,19 @@ impl Failure {
         self.involved.error != other.involved.error || outcomes.is_some_and(|(own, other)| own != other)
     }
 
-    /// Keeps only what the repeats of this failure have in common with those of an `earlier` one, and takes over its
-    /// first citation.
+    /// Makes this the sum with an `earlier` failure, except for the attempts. It keeps only what their repeats have in common.
     fn after(mut self, earlier: &Failure) -> Failure {
+        self.first = std::cmp::min_by_key(earlier.first, self.first, |first| first.at.frame);
+        self.last = std::cmp::max_by_key(earlier.last, self.last, |last| last.at.frame);
+        self.outcome = self.outcome.or(earlier.outcome);
         if let (Some(repeat), Some(earlier)) = (&mut self.repeat, &earlier.repeat) {
             repeat.intersect(earlier);
         }
-        if let (Some(first), false) = (earlier.citations.first(), self.citations.is_empty()) {
+        if earlier.peak > self.peak {
+            self.peak = earlier.peak;
+            self.words.clone_from(&earlier.words);
+            self.citations.clone_from(&earlier.citations);
+        } else if let (Some(first), false) = (earlier.citations.first(), self.citations.is_empty()) {
             self.citations.insert(0, first.clone());
         }
         self
@@ -430,9 +451,36 @@ impl Failure {
         Senders::Nodes(cluster.unwrap_or_else(|| state.unknown_cluster()))
     }
 
+    /// The time from the start of the failure to its latest evidence.
+    pub(crate) fn period(&self) -> Period {
+        Period::between(self.first.at, self.last.at)
+    }
+
+    /// Whether the failure holds between its attempts and beyond them, as a state, an outage, slowness or a loop does.
+    pub(crate) fn is_continuous(&self) -> bool {
+        self.symptom.is_state
+            || self.symptom.is_outage
+            || self.is_slowness()
+            || self.repeat.is_some()
+            || self.persistence == Persistence::Held
+    }
+
+    /// Whether the failure is that requests to a server are slow.
+    pub(crate) fn is_slowness(&self) -> bool {
+        self.peak > TimeDelta::ZERO
+    }
+
     /// The failed attempts.
     pub(crate) const fn seen(&self) -> Occurrences {
         Occurrences::new(self.first.at, self.last.at, self.attempts)
+    }
+
+    /// The client and the API key that show the failure, if the `component` is a server.
+    fn request_at(&self, component: Component) -> Option<(ClientKey, i16)> {
+        match component {
+            Component::Server(_) => self.involved.client.zip(self.involved.api),
+            _ => None,
+        }
     }
 
     /// Whether a success of this SASL user says anything about the failure.
@@ -464,6 +512,12 @@ pub struct Episode {
     pub has_mixed_failures: bool,
     /// `None` while the episode is open.
     pub(crate) past: Option<Box<PastEpisodes>>,
+    /// For a server, the clients that have shown its failures, each with the API key.
+    pub(crate) requests: BTreeSet<(ClientKey, i16)>,
+    /// The same failures, summed for each period between two quiet gaps. Empty if there is only one, or too many.
+    pub(crate) parts: Vec<Episode>,
+    /// Whether there were too many periods. They are then told as one, because dropping some would falsify the counts.
+    pub is_flapping: bool,
 }
 
 /// The numbers of the episodes with one key that have ended.
@@ -511,11 +565,29 @@ impl Episode {
             earlier_clients: Vec::new(),
             has_mixed_failures: false,
             streak: failure.seen(),
+            requests: BTreeSet::from_iter(failure.request_at(component)),
+            parts: Vec::new(),
+            is_flapping: false,
             failure,
             number,
             causes: SmallVec::new(),
             past: None,
         }
+    }
+
+    /// For a server, the clients that have shown its failures.
+    pub(crate) fn clients(&self) -> Vec<ClientKey> {
+        let mut clients = Vec::from_iter(self.requests.iter().map(|(client, _)| *client));
+        clients.dedup();
+        clients
+    }
+
+    /// Whether a client is among the [`clients`](Episode::clients).
+    pub(crate) fn has_client(&self, client: ClientKey) -> bool {
+        self.requests
+            .range((client, i16::MIN)..=(client, i16::MAX))
+            .next()
+            .is_some()
     }
 
     /// The server of the latest failure, if it is about one.
@@ -586,6 +658,15 @@ impl Episode {
 
     /// Adds a failure. Several failures in one message are one attempt.
     pub(crate) fn add(&mut self, failure: Failure) {
+        // An error only gets its words at the end.
+        let has_entry = !self.is_tally() || self.involved.error.is_some();
+        if has_entry && !self.is_continuous() && self.is_quiet_until(&failure) {
+            self.begin_part(Episode::new(self.component, failure.clone(), self.number));
+        } else if let Some(part) = self.parts.last_mut() {
+            part.add(failure.clone());
+        }
+        self.requests.extend(failure.request_at(self.component));
+
         // The finding has its own frames.
         if !self.is_one_finding() {
             self.frames.extend(&failure.frames());
@@ -606,16 +687,58 @@ impl Episode {
 
         let attempts = if failure.last == self.last { 0 } else { failure.attempts };
         self.failure = Failure {
-            first: self.first,
             attempts: self.attempts.saturating_add(attempts),
             is_setback: self.is_setback || failure.is_setback,
-            outcome: failure.outcome.or(self.outcome),
             ..failure.after(&self.failure)
         };
     }
 
+    /// The time from the start to the last evidence. A held state has lasted until its recovery.
+    pub(crate) fn extent(&self) -> Period {
+        match self.recovered_at() {
+            Some(recovery) if self.persistence == Persistence::Held => Period::between(self.first.at, recovery.at),
+            _ => self.period(),
+        }
+    }
+
+    /// Whether a `later` failure belongs to another period.
+    pub(crate) fn is_quiet_until(&self, later: &Failure) -> bool {
+        later.first.at.time - self.extent().last.time > QUIET
+    }
+
+    /// Whether there is no room for another period.
+    pub(crate) fn has_max_parts(&self) -> bool {
+        self.is_flapping || self.parts.len() == MAX_PARTS
+    }
+
+    /// Adds a period, before its failures are added to the sum.
+    fn begin_part(&mut self, part: Episode) {
+        if self.has_max_parts() {
+            return self.forget_parts();
+        }
+        if self.parts.is_empty() {
+            self.parts = vec![self.clone()];
+        }
+        self.parts.reserve_exact(1);
+        self.parts.push(part);
+    }
+
+    /// Tells all periods as one from now on.
+    pub(crate) fn forget_parts(&mut self) {
+        self.parts = Vec::new();
+        self.is_flapping = true;
+    }
+
+    /// The memory that the episode takes, as a number of plain episodes.
+    pub(crate) fn weight(&self) -> usize {
+        1 + self.parts.len()
+    }
+
     /// Replaces the topic ids that have got a name.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
+        for part in &mut self.parts {
+            part.name_topics(names);
+        }
         self.component = self.component.named(names);
         let failure = &mut self.failure;
         failure.variant = failure.variant.named(names);
@@ -623,7 +746,7 @@ impl Episode {
         if let Detail::Target(target) = &mut failure.detail {
             *target = target.named(names);
         }
-        if let Some((text, _)) = &mut failure.words {
+        if let Some((text, _)) = failure.words.as_deref_mut() {
             text.name_topics(names);
         }
         for citation in &mut failure.citations {
@@ -633,6 +756,7 @@ impl Episode {
 
     /// Adds an episode with `earlier` last evidence, which has turned out to have the same key.
     pub(crate) fn merge(&mut self, earlier: &Episode) {
+        self.parts.clear();
         self.failure.first = std::cmp::min_by_key(self.first, earlier.first, |first| first.at.frame);
         self.failure.attempts = self.attempts.saturating_add(earlier.attempts);
         self.has_mixed_failures |= earlier.has_mixed_failures || earlier.differs_from(self);
@@ -669,8 +793,46 @@ impl Episode {
     }
 
     /// Makes this the sum of the past episodes, whose latest one has ended after its [final length](Episode::final_length).
-    /// That is the `next` one, or else this one.
+    /// That is the `next` one, or else this one. No success lies between its parts, so each is judged by the whole length.
     pub(crate) fn end(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
+        match next {
+            Some(next) => self.add_parts_of(next, length, recovery),
+            None => {
+                for part in &mut self.parts {
+                    part.add_ended(None, length, recovery);
+                }
+            }
+        }
+        self.add_ended(next, length, recovery);
+    }
+
+    /// Adds the periods of the `next` episode, which has just ended, to those of this sum.
+    fn add_parts_of(&mut self, next: &Episode, length: TimeDelta, recovery: Option<Location>) {
+        if next.parts.is_empty() {
+            return self.add_part(next, length, recovery);
+        }
+        // The first part may continue the only period so far.
+        if self.parts.is_empty() && !self.is_flapping {
+            self.parts = vec![self.clone()];
+        }
+        for part in &next.parts {
+            self.add_part(part, length, recovery);
+        }
+    }
+
+    /// Adds the failures of one period to the last part, or after a quiet gap, as a new one.
+    fn add_part(&mut self, next: &Episode, length: TimeDelta, recovery: Option<Location>) {
+        if self.is_quiet_until(next) {
+            let mut part = next.clone();
+            part.add_ended(None, length, recovery);
+            self.begin_part(part);
+        } else if let Some(part) = self.parts.last_mut() {
+            part.add_ended(Some(next), length, recovery);
+        }
+    }
+
+    /// Like [`end`](Episode::end), but leaves the parts as they are.
+    fn add_ended(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
         let latest = next.map_or(&self.failure, |next| &next.failure);
         let past = self.past.get_or_insert_default();
         past.recurring_for = past.recurring_for.max(past.window.add(latest, length));
@@ -681,13 +843,12 @@ impl Episode {
         let Some(next) = next else { return };
         self.has_mixed_failures |= next.has_mixed_failures || next.failure.differs_from(&self.failure);
         self.failure = Failure {
-            first: self.first,
             attempts: self.attempts.saturating_add(next.attempts),
-            outcome: next.outcome.or(self.outcome),
             ..next.failure.clone().after(&self.failure)
         };
         self.failed_connections += next.failed_connections;
         self.frames.extend(&next.frames);
+        self.requests.extend(&next.requests);
         for cause in &next.causes {
             self.add_cause(*cause);
         }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::FindingId;
+use kraft_protocol::util::{FindingId, OrderBy};
 use kraft_state::{ClientsAndGroups, State};
 
 use super::component::{Component, Status};
@@ -93,7 +93,26 @@ impl Engine {
             self.evict_findings(&ranked);
         }
         if has_max_episodes {
-            self.evict_episodes(ranked);
+            let parts = self.episode_count() - ranked.len();
+            if parts >= MAX_EPISODES / 8 {
+                self.evict_parts(ranked);
+            } else {
+                self.evict_episodes(ranked);
+            }
+        }
+    }
+
+    /// Makes room for an eighth of the episodes by telling the periods of some as one, the lowest ranks first.
+    fn evict_parts(&mut self, mut ranked: Vec<(EvictionRank, Rc<Episode>)>) {
+        ranked.retain(|(_, episode)| !episode.parts.is_empty());
+        ranked.order_by(|(rank, episode)| (*rank, episode.number));
+        for (_, mut episode) in ranked {
+            if self.episode_count() <= MAX_EPISODES - MAX_EPISODES / 8 {
+                break;
+            }
+            self.discard(&episode);
+            Rc::make_mut(&mut episode).forget_parts();
+            self.restore(episode);
         }
     }
 

@@ -12,6 +12,7 @@ use smallvec::{SmallVec, smallvec};
 
 use super::component::{Component, Involved};
 use super::frames::FrameSet;
+use super::period::Period;
 use super::rule::Rule;
 use super::sentence::{Certainty, Sentence};
 
@@ -306,6 +307,11 @@ impl LoggedFinding {
         self.occurrences.record(occasion.location.at);
         self.frames.insert(occasion.location.at);
         add_client(&mut self.clients, occasion.involved.client);
+    }
+
+    /// The time from the first occurrence to the last.
+    pub(crate) fn period(&self) -> Period {
+        Period::between(self.occurrences.first, self.occurrences.last)
     }
 
     /// All who are affected. One may come several times.

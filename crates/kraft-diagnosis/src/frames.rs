@@ -1,5 +1,7 @@
 //! The frames in which something has occurred. The count of an entry and its filter are both made from them, so they agree.
 
+use std::ops::RangeInclusive;
+
 use kraft_protocol::util::FrameRef;
 use smallvec::SmallVec;
 
@@ -80,12 +82,18 @@ impl FrameSet {
         later
     }
 
+    /// Keeps the frames in a range.
+    pub(crate) fn retain(&mut self, range: &RangeInclusive<u32>) {
+        self.numbers.retain(|frame| range.contains(frame));
+        self.first.take_if(|first| !range.contains(&first.frame));
+    }
+
     /// The frame numbers in ascending order. Returns `None` if they are unknown.
     pub fn numbers(&self) -> Option<&[u32]> {
         if self.is_unknown { None } else { Some(&self.numbers) }
     }
 
-    /// The first frame. Returns `None` if the set is empty or unknown.
+    /// The first frame. Returns `None` if the set is empty or unknown, or has lost its first frame.
     pub const fn first(&self) -> Option<FrameRef> {
         self.first
     }

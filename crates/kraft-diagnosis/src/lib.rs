@@ -2,7 +2,7 @@
 //! other modules are the [`Engine`], which turns what the checks record into the entries of a report, and names no rule.
 //!
 //! ```text
-//!                     ┌─► episodes, each with its causes ─► status ─► problems ─► fold ─► entries
+//!                     ┌─► episodes, each with its causes ─► status ─► problems ─► incidents ─► entries
 //! checks ─► recorder ─┤
 //!                     └─► log ─► expert items, events
 //! ```
@@ -30,7 +30,11 @@ mod eviction;
 mod finding;
 mod fold;
 mod frames;
+mod group;
+mod incident;
+mod links;
 mod log;
+mod period;
 mod problems;
 mod recorder;
 mod repeat;
@@ -39,7 +43,6 @@ mod sentence;
 mod settings;
 mod status;
 mod store;
-mod tense;
 
 pub use circumstance::Circumstance;
 pub use component::{Component, ComponentKind, Status};
@@ -48,13 +51,16 @@ pub use engine::Engine;
 pub use episode::Episode;
 pub use eviction::Concern;
 pub use finding::{Citation, Finding, Location, LoggedFinding, Occasion, hash_of};
-pub use fold::{Diagnosis, EntryGroup, group_by_cause};
+pub use fold::Diagnosis;
 pub use frames::FrameSet;
+pub use group::EntryGroup;
+pub use incident::{Incident, incidents};
 pub use log::{ExpertItem, ExpertLog, Site};
-pub use problems::{ComponentCounts, Diagnosed, FailedConnections, JudgedCapture, ProblemKey};
+pub use period::{EntryState, Period};
+pub use problems::{ComponentCounts, Diagnosed, FailedConnections, JudgedCapture};
 pub use recorder::Recorder;
 pub use rule::{Evidence, PeerReaction, Rule, RuleRole};
-pub use sentence::{Argument, Certainty, Sentence, Template, seconds, without_hedge};
+pub use sentence::{Argument, Certainty, Sentence, Template, seconds};
 
 pub(crate) use component::Involved;
 pub(crate) use episode::{Detail, Failure, Persistence};
@@ -62,4 +68,4 @@ pub(crate) use finding::EventLabel;
 pub(crate) use recorder::{OpenEpisode, any_of};
 pub(crate) use repeat::Repeat;
 pub(crate) use rule::rules;
-pub(crate) use sentence::{Extent, api_name, measured};
+pub(crate) use sentence::{Extent, LIKELY, api_name, measured};

@@ -1,5 +1,5 @@
 //! Judges each episode at the end of the capture, and picks its best cause. Nothing is deleted because of another
-//! problem: what follows from one is later [folded](super::fold) under it.
+//! problem: what follows from one is later [folded](super::incident) under it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,19 +7,22 @@ use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{Endpoint, FindingId, OrderBy};
+use kraft_protocol::util::{Endpoint, FindingId, OrderBy, TimeDelta};
 use kraft_state::facts::redirects::is_unavailable;
-use kraft_state::thresholds::PATIENCE;
-use kraft_state::{ClusterKey, State};
+use kraft_state::thresholds::{PATIENCE, STALE};
+use kraft_state::{ClusterKey, Occurrences, State};
 
 use super::component::{Component, ComponentKind, Status};
 use super::engine::Engine;
 use super::episode::{Detail, Episode, MAX_CAUSES, Persistence};
-use super::finding::{Citation, EventLabel, Finding, Location, LoggedFinding, Occasion};
+use super::finding::{Citation, EventLabel, Finding, Location, LoggedFinding, Occasion, hash_of};
 use super::frames::FrameSet;
+use super::log::ExpertLog;
+use super::period::{EntryState, Period};
 use super::rule::RuleRole;
 use super::sentence::Certainty;
 use super::status::{Judgment, judge};
+use super::store::EpisodeStore;
 
 /// A problem of one component, with its cause if one is known.
 #[derive(Clone, Debug)]
@@ -30,10 +33,12 @@ pub struct Diagnosed {
     pub episode: Rc<Episode>,
     /// The status, which decides the section of the report.
     pub status: Status,
-    /// Whether the problem lasts until the end of the capture.
-    pub is_ongoing: bool,
+    /// What is known about the end of the problem.
+    pub state: EntryState,
+    /// The time from the start of the first failure to the last evidence, or to the end of a held state.
+    pub period: Period,
     /// Whether the problem lies in the past. Damage stays, but is over once no more is done.
-    pub(crate) is_over: bool,
+    pub is_over: bool,
     /// The words of the symptom. `None` if the headline stands alone.
     pub symptom: Option<Rc<LoggedFinding>>,
     /// The finding that explains or shows the problem, or else the symptom.
@@ -42,10 +47,36 @@ pub struct Diagnosed {
     pub(crate) follows_from: Option<FindingId>,
 }
 
-/// Identifies a problem while its numbers and its words change.
-pub type ProblemKey = (Component, &'static str, u64);
-
 impl Diagnosed {
+    /// The separate times at which the problem has shown. There are several if only its recurrence makes it serious.
+    pub(crate) fn periods(&self) -> Vec<Period> {
+        let parts = self.episode.parts.iter().map(Episode::extent);
+        let mut periods: Vec<_> = parts
+            .filter(|part| part.is_near(self.period, TimeDelta::ZERO))
+            .collect();
+        match periods.last_mut() {
+            Some(latest) => *latest = Period::between(latest.first, self.period.last),
+            None => periods.push(self.period),
+        }
+        periods
+    }
+
+    /// The time in which the problem can explain others. An error or damage does not last beyond its evidence.
+    pub(crate) fn reach(&self, state: &State) -> Period {
+        let lasts = self.episode.is_continuous() || self.is_outage();
+        if lasts && !self.is_over && self.status <= Status::Degraded {
+            self.period
+                .join(Period::between(self.period.first, state.latest_frame()))
+        } else {
+            self.period
+        }
+    }
+
+    /// Whether the problem only shows that a client has had to wait or to retry.
+    pub fn is_waiting_client(&self) -> bool {
+        matches!(self.component, Component::Client(..)) && self.is_unexplained_wait() && !self.episode.symptom.is_state
+    }
+
     /// Whether the problem is a violation of the protocol.
     pub(crate) fn is_violation(&self) -> bool {
         self.headline.rule.violation.is_some()
@@ -56,8 +87,8 @@ impl Diagnosed {
         self.episode.symptom.is_consequence && self.headline.certainty() == Certainty::Symptom && !self.is_outage()
     }
 
-    /// Whether the problem shows that a node [is down or cannot be reached](super::rule::Rule::outage).
-    pub(crate) fn is_outage(&self) -> bool {
+    /// Whether the problem shows that a node is down or cannot be reached.
+    pub fn is_outage(&self) -> bool {
         self.episode.symptom.is_outage || self.headline.rule.is_outage
     }
 
@@ -77,7 +108,7 @@ impl Diagnosed {
     }
 
     /// The server at which the problem shows, if there is one.
-    pub(crate) fn server(&self) -> Option<Endpoint> {
+    pub fn server(&self) -> Option<Endpoint> {
         self.episode.server().or(self.headline.occasion.involved.server)
     }
 
@@ -85,12 +116,16 @@ impl Diagnosed {
     pub fn cluster(&self, state: &State) -> Option<ClusterKey> {
         let occasion = &self.headline.occasion;
         let of_finding = || occasion.involved.cluster_of(occasion.component, state);
-        self.episode.cluster(state).or_else(of_finding)
+        match (self.component, self.server()) {
+            // A client may use several clusters.
+            (Component::Client(client, _), Some(server)) => Some(state.cluster_on_path(client.host, server)),
+            _ => self.episode.cluster(state).or_else(of_finding),
+        }
     }
 
     /// The place where the component was seen working again. `None` if it was not.
     pub fn recovery(&self) -> Option<Location> {
-        if self.is_ongoing {
+        if self.state == EntryState::Ongoing {
             None
         } else {
             self.episode.recovered_at()
@@ -99,7 +134,7 @@ impl Diagnosed {
 
     /// The keys by which the problem is recognized while a capture grows. As more is seen, a component may get another
     /// symptom with the same cause. Each violation of the protocol is a problem of its own.
-    pub fn keys(&self) -> [ProblemKey; 2] {
+    pub fn keys(&self) -> [u64; 3] {
         let variant = if self.is_violation() {
             self.episode.variant.hash
         } else {
@@ -108,11 +143,15 @@ impl Diagnosed {
         // A stuck group is described by whichever evidence is the best so far.
         let symptom = match (self.component, self.episode.detail) {
             (Component::GroupPartition(..), Detail::Whole) if self.episode.symptom.is_state => "stall",
+            // So is a broker that is down.
+            (Component::Broker(_), _) if self.is_outage() => "outage",
             _ => self.episode.symptom.name,
         };
         [
-            (self.component, symptom, variant),
-            (self.component.as_counted(), self.headline.rule.name, variant),
+            hash_of((self.component, symptom, variant)),
+            hash_of((self.component.as_counted(), self.headline.rule.name, variant)),
+            // The component may only be identified later.
+            self.headline.text.wording(),
         ]
     }
 
@@ -166,8 +205,8 @@ pub struct FailedConnections {
     pub episode: Rc<Episode>,
     /// The best cause, or else the symptom.
     pub headline: Rc<LoggedFinding>,
-    /// Whether the failures lie in the past, as their entry would say.
-    pub is_over: bool,
+    /// What is known about the end of the failures, as their entry would say.
+    pub state: EntryState,
 }
 
 /// The episodes of a capture, judged as if it ended now.
@@ -221,6 +260,11 @@ impl<'a> JudgedCapture<'a> {
         judged
             .problems
             .order_by(|problem| (problem.headline.occurrences.first.frame, problem.headline.id));
+        // The rest of a report needs the memory, and only the successes.
+        judged.engine.log = ExpertLog::default();
+        judged.engine.open = EpisodeStore::default();
+        judged.engine.past = EpisodeStore::default();
+        judged.problems.shrink_to_fit();
         judged
     }
 
@@ -235,7 +279,7 @@ impl<'a> JudgedCapture<'a> {
     /// Adds the problems of all episodes with the key of `episode`.
     fn add(&mut self, episode: &Episode, open: Option<&Rc<Episode>>) {
         match &self.judge(episode) {
-            Some(judgment) if judgment.is_notable() => self.add_judged(judgment),
+            Some(judgment) if judgment.is_notable() => self.add_periods(judgment),
             Some(blip) => self.blips.push((self.latest_component(episode), blip.status)),
             None => {}
         }
@@ -257,7 +301,12 @@ impl<'a> JudgedCapture<'a> {
                     component: self.latest_component(open),
                     episode: Rc::clone(open),
                     status: Status::Unsure,
-                    is_ongoing: !is_stale,
+                    state: if is_stale {
+                        EntryState::LastSeen
+                    } else {
+                        EntryState::Ongoing
+                    },
+                    period: cause.period(),
                     is_over: is_stale,
                     symptom: None,
                     headline: Rc::clone(cause),
@@ -267,8 +316,96 @@ impl<'a> JudgedCapture<'a> {
         }
     }
 
-    /// Adds a symptom: once for each finding that explains it best, or else by itself. Its status is the same in either case.
-    fn add_judged(&mut self, judgment: &Judgment) {
+    /// Adds a symptom for each of its periods. Their sum has decided the status, so that flapping still counts.
+    fn add_periods(&mut self, whole: &Judgment) {
+        let sum = &whole.episode;
+        // An episode that goes on does not tell the earlier ones.
+        if let (true, Some(past)) = (sum.is_open(), self.engine.past.get(sum.component, sum)) {
+            if let Some(earlier) = self.judge_past(past).filter(Judgment::is_notable) {
+                self.add_periods(&earlier);
+            }
+        }
+
+        let mut problems = self.problems_of(whole);
+        let mut parts: Vec<_> = sum.parts.iter().map(|part| self.judge_part(part, whole)).collect();
+        // A server that keeps going away is one fault, even if only some of its outages are long. So is what still recurs.
+        let flaps = (sum.symptom.is_outage || whole.is_ongoing)
+            && sum.past.as_ref().is_some_and(|past| past.recurring_for.is_some());
+        let is_as_serious = |part: &Judgment| part.status.section() <= whole.status.section() && part.is_notable();
+        if !sum.is_open() && !flaps && parts.iter().any(is_as_serious) {
+            parts.retain(Judgment::is_notable);
+        } else if self.may_span_incidents(sum, &problems) {
+            for part in parts.iter_mut().filter(|part| !part.episode.is_excused()) {
+                part.status = whole.status;
+            }
+        } else {
+            parts.clear();
+        }
+
+        if !parts.is_empty() {
+            problems = parts.iter().flat_map(|part| self.problems_of(part)).collect();
+            for problem in &mut problems {
+                limit_to_part(&mut problem.headline, &problem.episode);
+            }
+        }
+        self.problems.append(&mut problems);
+    }
+
+    /// Whether the periods of an episode may have different culprits: they are waits of a component that otherwise works, or
+    /// errors that have done damage. Anything else that recurs is one fault.
+    fn may_span_incidents(&self, sum: &Episode, problems: &[Diagnosed]) -> bool {
+        if sum.persistence() == Persistence::Damage {
+            return sum.words.is_some() && matches!(sum.component, Component::Client(..));
+        }
+        self.engine.has_worked(sum.component) && problems.iter().all(Diagnosed::is_unexplained_wait)
+    }
+
+    /// Judges episodes that have ended, as if no other had followed. Returns `None` for an open one.
+    fn judge_past(&self, past: &Rc<Episode>) -> Option<Judgment> {
+        let has_worked = self.engine.has_worked(past.component);
+        let judgment = judge(None, Some(past), has_worked, self.state.now, &self.state.capture.clock)?;
+        Some(Judgment {
+            is_ongoing: false,
+            ..judgment
+        })
+    }
+
+    /// Judges one period of a symptom by itself.
+    fn judge_part(&self, part: &Episode, whole: &Judgment) -> Judgment {
+        let mut part = part.clone();
+        part.causes = self.engine.causes_during(&whole.episode.causes, part.extent());
+        let part = Rc::new(part);
+        let alone = self.judge_past(&part);
+        Judgment {
+            status: alone.as_ref().map_or(whole.status, |alone| alone.status),
+            length: alone.map_or(part.period().length(), |alone| alone.length),
+            is_ongoing: whole.is_ongoing && part.last == whole.episode.last,
+            episode: part,
+        }
+    }
+
+    /// What is known about the end of a symptom. Unless it is continuous, it only goes on while it is repeated.
+    fn state_of(&self, judgment: &Judgment, headline: &Finding) -> EntryState {
+        let episode = &judgment.episode;
+        let is_one_event = episode.persistence() == Persistence::Damage && episode.attempts == 1;
+        let silence = self.state.now - episode.last.at.time;
+        let is_repeated = !is_one_event && silence <= STALE.max(episode.seen().mean_interval() * 2);
+        let goes_on = if episode.is_open() {
+            episode.is_continuous() || headline.rule.is_outage || is_repeated
+        } else {
+            judgment.status != Status::Recovered
+        };
+        if judgment.is_ongoing && goes_on {
+            EntryState::Ongoing
+        } else if episode.recovered_at().is_some() {
+            EntryState::Ended
+        } else {
+            EntryState::LastSeen
+        }
+    }
+
+    /// A symptom once for each finding that explains it best, or else by itself. Its status is the same in either case.
+    fn problems_of(&mut self, judgment: &Judgment) -> Vec<Diagnosed> {
         let episode = &judgment.episode;
         let symptom = self.describe(judgment);
         let violation = episode.causes.iter().find(|id| self.is_violation(**id));
@@ -283,25 +420,34 @@ impl<'a> JudgedCapture<'a> {
         }
         let lacks_causes = episode.causes.len() == MAX_CAUSES
             || (self.engine.log.evictions > 0 && episode.causes.iter().any(|id| self.engine.log.get(*id).is_none()));
-        // A finding that nothing can end, such as a wrong setting, has no words of a symptom.
-        let is_damage = episode.persistence() == Persistence::Damage && symptom.is_some();
-        let is_past_damage = is_damage && self.state.now - episode.last.at.time > PATIENCE;
+        let mut period = episode.extent();
+        let is_held =
+            episode.persistence() == Persistence::Held || (episode.symptom.is_state && episode.symptom.is_outage);
+        if is_held && judgment.is_ongoing && episode.recovered_at().is_none() {
+            period = Period::between(period.first, self.state.latest_frame());
+        }
+        // A finding that holds without being repeated, such as a wrong setting, has no words of a symptom.
+        let is_long_ago = symptom.is_some() && self.state.now - episode.last.at.time > PATIENCE;
+        let mut problems = Vec::new();
         for mut headline in headlines {
             // The causes that remain would give a count that is too low.
             if lacks_causes {
                 Rc::make_mut(&mut headline).frames = FrameSet::unknown();
             }
-            self.problems.push(Diagnosed {
+            let state = self.state_of(judgment, &headline);
+            problems.push(Diagnosed {
                 component: self.latest_component(episode),
                 episode: Rc::clone(episode),
                 status: judgment.status,
-                is_ongoing: judgment.is_ongoing,
-                is_over: !judgment.is_ongoing || is_past_damage,
+                state,
+                period,
+                is_over: !judgment.is_ongoing || (is_long_ago && state != EntryState::Ongoing),
                 symptom: symptom.clone(),
                 headline,
                 follows_from,
             });
         }
+        problems
     }
 
     /// Whether a finding is a violation of the protocol that is a problem.
@@ -323,14 +469,12 @@ impl<'a> JudgedCapture<'a> {
         };
         let cause = self.ranked_causes(episode).into_iter().next();
         if let Some(headline) = cause.or_else(|| self.describe(&unjudged)) {
-            let is_ongoing = self
-                .judge(episode)
-                .map_or(episode.is_open(), |judgment| judgment.is_ongoing);
+            let state = self.state_of(self.judge(episode).as_ref().unwrap_or(&unjudged), &headline);
             self.failed_connections.push(FailedConnections {
                 server,
                 episode: unjudged.episode,
                 headline,
-                is_over: !is_ongoing,
+                state,
             });
         }
     }
@@ -341,7 +485,7 @@ impl<'a> JudgedCapture<'a> {
         let mut episodes = HashSet::default();
         for problem in self.problems.iter().filter(|problem| problem.symptom.is_some()) {
             told.insert(problem.headline.id);
-            if !episodes.insert(problem.episode.number) {
+            if !episodes.insert(Rc::as_ptr(&problem.episode)) {
                 continue;
             }
             for cause in self.ranked_causes(&problem.episode) {
@@ -383,7 +527,7 @@ impl<'a> JudgedCapture<'a> {
     /// The words of a symptom with their numbers. Returns `None` if only findings describe it.
     fn describe(&mut self, judgment: &Judgment) -> Option<Rc<LoggedFinding>> {
         let episode = &judgment.episode;
-        let (text, remedy) = episode.words.clone()?;
+        let (text, remedy) = *episode.words.clone()?;
         let text = text.with_extents(|extent| judgment.extent(extent)).symptom();
         let finding = episode.symptom.says(text, remedy).citing(episode.first.pdu);
 
@@ -399,11 +543,11 @@ impl<'a> JudgedCapture<'a> {
             component,
             involved: episode.involved.with(component),
         };
-        Some(Rc::new(LoggedFinding {
-            occurrences: episode.seen(),
-            frames: episode.frames.clone(),
-            ..LoggedFinding::new(self.engine.log.new_id(), finding, occasion, self.state)
-        }))
+        let mut described = LoggedFinding::new(self.engine.log.new_id(), finding, occasion, self.state);
+        described.occurrences = episode.seen();
+        described.frames.clone_from(&episode.frames);
+        described.clients.extend(episode.clients());
+        Some(Rc::new(described))
     }
 
     /// The component as it is known now: a node can turn out to be a broker.
@@ -449,6 +593,31 @@ impl<'a> JudgedCapture<'a> {
         }
         counts
     }
+}
+
+/// Keeps those occurrences of a finding that lie in one `part` of its episode. Without any there, it stays as it is.
+fn limit_to_part(finding: &mut Rc<LoggedFinding>, part: &Episode) {
+    let range = part.first.at.frame..=part.last.at.frame;
+    let Occurrences { first, last, .. } = finding.occurrences;
+    let mut frames = finding.frames.clone();
+    frames.retain(&range);
+    let count = frames.numbers().map_or(part.attempts, |numbers| numbers.len() as u32);
+    if count == 0 || (range.contains(&first.frame) && range.contains(&last.frame)) {
+        return;
+    }
+    let first = if range.contains(&first.frame) {
+        first
+    } else {
+        part.first.at
+    };
+    let last = if range.contains(&last.frame) {
+        last
+    } else {
+        part.last.at
+    };
+    let finding = Rc::make_mut(finding);
+    finding.occurrences = Occurrences::new(first, last, count);
+    finding.frames = frames;
 }
 
 /// Orders the causes of one episode, best first. Findings of the same rule and certainty are equally good.

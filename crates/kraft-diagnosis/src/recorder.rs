@@ -327,17 +327,17 @@ impl<'a> Recorder<'a> {
     }
 
     /// At the end of the capture, lets a check change the words, causes and circumstances of the open and past episodes with
-    /// these symptoms. It returns whether to keep each.
+    /// these symptoms, and of each of their periods. It returns whether to keep each.
     pub(crate) fn revise(&mut self, symptoms: &[&Rule], revise: impl Fn(&mut Episode, &Engine) -> bool) {
         for mut episode in self.with_symptoms(symptoms) {
             self.engine.discard(&episode);
-            if !revise(Rc::make_mut(&mut episode), self.engine) {
-                continue;
-            }
-            if episode.is_open() {
-                self.engine.open.insert(episode);
-            } else {
-                self.engine.past.insert(episode);
+            let sum = Rc::make_mut(&mut episode);
+            sum.parts.retain_mut(|part| {
+                part.causes = self.engine.causes_during(&sum.causes, part.extent());
+                revise(part, self.engine)
+            });
+            if revise(sum, self.engine) {
+                self.engine.restore(episode);
             }
         }
     }

@@ -14,11 +14,11 @@ use kraft_protocol::bytes::Fault;
 use kraft_protocol::schema::values::{self, ValueNames};
 use kraft_protocol::schema::{self};
 use kraft_protocol::util::text::kafka_uuid;
-use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, RedactableText, TextSink, TimeDelta, Timestamp};
+use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, TextSink, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, Library, TopicPartition};
 use smallvec::SmallVec;
 
-use super::{settings, tense};
+use super::settings;
 
 /// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id, host = listener)`. The compiler checks that all values are listed.
 #[macro_export]
@@ -47,31 +47,16 @@ pub enum Certainty {
     Symptom,
 }
 
-/// The word with which a sentence marks its uncertain part.
-const HEDGE: &str = "likely ";
-
-/// The start of a sentence that is only likely, if its own words do not say so.
-const HEDGE_PREFIX: &str = "Likely: ";
-
-/// The text of a likely sentence without the words that say so, for use after a label that does. Names stay as they are.
-pub fn without_hedge(sentence: &RedactableText) -> String {
-    let mut plain = String::with_capacity(sentence.len());
-    let mut offset = 0;
-    for word in sentence.split_inclusive(' ') {
-        let is_name = sentence.names.iter().any(|(name, _)| name.contains(&offset));
-        if is_name || ![HEDGE, HEDGE_PREFIX].contains(&word) {
-            plain.push_str(word);
-        }
-        offset += word.len();
-    }
-    plain
-}
+/// Marks the uncertain part of a sentence: `say!("Its transaction {LIKELY}took too long", LIKELY)`.
+pub(crate) const LIKELY: Argument = Argument::Hedge;
 
 /// A value in a sentence.
 #[derive(Clone, Debug)]
 pub enum Argument {
     /// Words of the plugin or of Kafka's protocol.
     Term(&'static str),
+    /// The word `likely` with a space after it, unless a label says that already.
+    Hedge,
     /// The id of a broker or a node.
     Node(i32),
     /// Several of them: `3001, 3002`.
@@ -168,6 +153,7 @@ impl Argument {
                 names.write(*topic, out);
                 partition.map_or(Ok(()), |partition| write!(out.text(), "-{partition}"))
             }
+            Argument::Hedge => write!(out.text(), "likely "),
             Argument::Node(id) => write!(out.text(), "{id}"),
             Argument::Nodes(ids) => return write_ids(ids, out.text()),
             Argument::Number(number) | Argument::Measure(number) => write!(out.text(), "{number}"),
@@ -211,7 +197,7 @@ fn write_ids(ids: &[i32], out: &mut String) {
 
 /// The name of an API: `Produce`.
 pub(crate) fn api_name(key: i16) -> &'static str {
-    schema::api(key).map_or("its", |api| api.name)
+    schema::api(key).map_or("unknown API", |api| api.name)
 }
 
 fn error_name(code: i64) -> &'static str {
@@ -228,7 +214,9 @@ impl Hash for Argument {
             | Argument::Measure(_)
             | Argument::Time(_)
             | Argument::Size(_)
+            | Argument::Hedge
             | Argument::Extent(_) => {}
+            Argument::Part(part) if part.is_example => {}
             Argument::Term(term) => term.hash(hasher),
             Argument::Node(id) => id.hash(hasher),
             Argument::Nodes(ids) => ids.hash(hasher),
@@ -293,8 +281,8 @@ pub struct Sentence {
     certainty: Certainty,
     /// The library whose names of settings it uses.
     library: Library,
-    /// Whether it is written in the past tense.
-    is_past: bool,
+    /// Whether it is left out of the hash of the sentence that it is a part of.
+    is_example: bool,
 }
 
 impl Sentence {
@@ -306,7 +294,7 @@ impl Sentence {
             values,
             certainty: Certainty::Proven,
             library: Library::Java,
-            is_past: false,
+            is_example: false,
         }
     }
 
@@ -328,9 +316,9 @@ impl Sentence {
         self
     }
 
-    /// Sets whether it is about something that is over, and so is written in the past tense.
-    pub const fn in_past(mut self, is_past: bool) -> Sentence {
-        self.is_past = is_past;
+    /// Says that this part only describes one of the occurrences. The cause is the same if it describes another one.
+    pub(crate) const fn example(mut self) -> Sentence {
+        self.is_example = true;
         self
     }
 
@@ -361,7 +349,7 @@ impl Sentence {
             .zip(&self.values)
             .flat_map(|(name, value)| match value {
                 Argument::Part(part) => part.values(),
-                Argument::User(None) => Vec::new(),
+                Argument::User(None) | Argument::Hedge => Vec::new(),
                 _ => vec![(*name, value)],
             });
         all.collect()
@@ -385,7 +373,13 @@ impl Sentence {
     pub(crate) fn with_extents(mut self, value_of: impl Fn(Extent) -> Argument) -> Sentence {
         for value in &mut self.values {
             if let Argument::Extent(extent) = *value {
-                *value = value_of(extent);
+                *value = match value_of(extent) {
+                    // The symptom is the same whether it has occurred once or often.
+                    Argument::Part(part) if !matches!(extent, Extent::InCommon) => {
+                        Rc::unwrap_or_clone(part).example().into()
+                    }
+                    other => other,
+                };
             }
         }
         self
@@ -440,50 +434,37 @@ impl Sentence {
         })
     }
 
-    /// Whether its own words, or those of a part, say "likely".
-    fn has_hedge(&self) -> bool {
-        let is_hedged = |value: &Argument| match value {
-            Argument::Term(term) => term.contains(HEDGE),
-            Argument::Part(part) => part.has_hedge(),
-            _ => false,
-        };
-        self.template.text.contains(HEDGE) || self.values.iter().any(is_hedged)
-    }
-
-    /// Writes it for people. A sentence that is only likely always says so.
+    /// Writes it for people. A sentence that is only likely always says so: at its [`Argument::Hedge`], or else at its start.
     pub fn write(&self, names: &NameTable, out: &mut impl TextSink) {
-        if self.certainty() == Certainty::Likely && !self.has_hedge() {
-            out.text().push_str(HEDGE_PREFIX);
+        if self.certainty() == Certainty::Likely && self.find(&|value| matches!(value, Argument::Hedge)).is_none() {
+            out.text().push_str("Likely: ");
         }
-        self.write_within(self, names, out);
+        self.write_words(self.library, true, names, out);
     }
 
-    /// Writes words of the plugin in the tense of this sentence, with the names of settings in its library.
-    fn write_words(&self, words: &str, out: &mut String) {
-        if self.is_past {
-            settings::write(&tense::in_past(words, out), self.library, out);
-        } else {
-            settings::write(words, self.library, out);
-        }
+    /// Writes it for a place whose label says how certain it is.
+    pub fn write_unhedged(&self, names: &NameTable, out: &mut impl TextSink) {
+        self.write_words(self.library, false, names, out);
     }
 
-    /// Writes it as a part of a `whole` sentence.
-    fn write_within(&self, whole: &Sentence, names: &NameTable, out: &mut impl TextSink) {
+    /// Writes it with the names that settings have in a `library`.
+    fn write_words(&self, library: Library, is_hedged: bool, names: &NameTable, out: &mut impl TextSink) {
         let mut rest = self.template.text;
         while let Some((before, (name, behind))) = rest
             .split_once('{')
             .and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
         {
-            whole.write_words(before, out.text());
+            settings::write(before, library, out.text());
             match self.value(name) {
-                Some(Argument::Term(term)) => whole.write_words(term, out.text()),
-                Some(Argument::Part(part)) => part.write_within(whole, names, out),
+                Some(Argument::Term(term)) => settings::write(term, library, out.text()),
+                Some(Argument::Part(part)) => part.write_words(library, is_hedged, names, out),
+                Some(Argument::Hedge) if !is_hedged => {}
                 Some(value) => value.write(names, out),
                 None => {}
             }
             rest = behind;
         }
-        whole.write_words(rest, out.text());
+        settings::write(rest, library, out.text());
     }
 
     /// Writes it behind another sentence. One without words adds nothing.
@@ -547,19 +528,22 @@ mod tests {
         let cases = [
             (say!("Group {group} is late", group), "Likely: Group likely is late"),
             (
-                say!("Group {group} is likely late", group),
+                say!("Group {group} is {LIKELY}late", group, LIKELY),
                 "Group likely is likely late",
             ),
             (
-                say!("Group {group} is {what}", group, what = say!("likely late")),
+                say!("Group {group} is {what}", group, what = say!("{LIKELY}late", LIKELY)),
                 "Group likely is likely late",
             ),
         ];
         for (sentence, alone) in cases {
-            let mut text = RedactableText::default();
-            sentence.likely().write(&names, &mut text);
+            let mut text = String::new();
+            let sentence = sentence.likely();
+            sentence.write(&names, &mut text);
             assert_eq!(text, alone);
-            assert_eq!(without_hedge(&text), "Group likely is late");
+            text.clear();
+            sentence.write_unhedged(&names, &mut text);
+            assert_eq!(text, "Group likely is late");
         }
     }
 

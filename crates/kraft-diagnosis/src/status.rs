@@ -6,6 +6,7 @@ use kraft_protocol::util::{TimeDelta, Timestamp};
 use kraft_state::net::CaptureClock;
 use kraft_state::thresholds::{BRIEF, LATE_RESPONSE, LONG, LONG_AGO, REPEATED};
 
+use super::circumstance::Effect;
 use super::component::Status;
 use super::episode::{Episode, Failure, PastEpisodes, Persistence};
 use super::repeat::Repeat;
@@ -70,8 +71,8 @@ impl Judgment {
             Extent::InCommon => self.episode.repeat.as_deref().and_then(Repeat::describe_common).into(),
             Extent::Seconds => length,
             Extent::Span => span,
-            Extent::LastFor if attempts == 1 => "for".into(),
-            Extent::LastFor => "the last time for".into(),
+            Extent::LastFor if attempts == 1 => say!("for").into(),
+            Extent::LastFor => say!("the last time for").into(),
         }
     }
 }
@@ -88,6 +89,7 @@ pub(crate) fn judge(
     let has_worked = has_worked || open.or(past).is_some_and(|episode| episode.repeat.is_some());
     // A client that has stopped coming back may work at the broker to which it was sent.
     let has_worked = has_worked || open.is_some_and(|episode| episode.is_redirect() && episode.is_stale(now));
+    let has_worked = has_worked || open.is_some_and(|episode| episode.has(Effect::LastSeen));
     let at_end = open.and_then(|episode| {
         let length = episode.length(now, clock);
         Some(Judgment {
@@ -151,8 +153,10 @@ fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Ti
 
 /// The status for all episodes together.
 fn status_over_time(total: &Failure, past: &PastEpisodes, has_worked: bool, now: Timestamp) -> Status {
-    let is_unended_slowness = total.fades() && total.persistence() == Persistence::Final && past.recovered_at.is_none();
-    let still_counts = (past.recurring_for.is_some() || is_unended_slowness) && !has_faded(total, has_worked, now);
+    let is_unended = (total.fades() || total.has(Effect::LastSeen))
+        && total.persistence() == Persistence::Final
+        && past.recovered_at.is_none();
+    let still_counts = (past.recurring_for.is_some() || is_unended) && !has_faded(total, has_worked, now);
     if !total.is_excused() && !total.is_pause() && (still_counts || past.has_lasted()) {
         Status::Degraded
     } else if past.recovered_at.is_some() && !keeps_recurring(total, past, now) {

@@ -29,7 +29,7 @@ fn search(episodes: &[Rc<Episode>], failure: &Failure) -> Result<usize, usize> {
 }
 
 impl EpisodeStore {
-    /// The number of episodes.
+    /// The number of episodes and of their parts.
     pub(crate) const fn len(&self) -> usize {
         self.len
     }
@@ -45,7 +45,7 @@ impl EpisodeStore {
         self.by_component.get(&component).map_or(&[], Vec::as_slice)
     }
 
-    /// The episodes of a component. Their keys must not be changed.
+    /// The episodes of a component. Their keys and their parts must not be changed.
     pub(crate) fn of_mut(&mut self, component: Component) -> &mut [Rc<Episode>] {
         self.by_component.get_mut(&component).map_or(&mut [], Vec::as_mut_slice)
     }
@@ -68,7 +68,7 @@ impl EpisodeStore {
     pub(crate) fn take(&mut self, component: Component, failure: &Failure) -> Option<Rc<Episode>> {
         let episodes = self.by_component.get_mut(&component)?;
         let episode = episodes.remove(search(episodes, failure).ok()?);
-        self.len -= 1;
+        self.len -= episode.weight();
         Some(episode)
     }
 
@@ -97,12 +97,10 @@ impl EpisodeStore {
     /// Adds an episode, or replaces the one with its key.
     pub(crate) fn insert(&mut self, episode: Rc<Episode>) {
         let episodes = self.by_component.entry(episode.component).or_default();
+        self.len += episode.weight();
         match search(episodes, &episode) {
-            Ok(index) => episodes[index] = episode,
-            Err(index) => {
-                episodes.insert(index, episode);
-                self.len += 1;
-            }
+            Ok(index) => self.len -= std::mem::replace(&mut episodes[index], episode).weight(),
+            Err(index) => episodes.insert(index, episode),
         }
     }
 }

@@ -2,27 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::ops::Range;
 
 use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::{
-    Argument, Certainty, Component, ComponentKind, Diagnosed, EntryGroup, FrameSet, LoggedFinding, Sentence, Status,
-    say,
+    Argument, Certainty, Circumstance, Component, ComponentKind, Diagnosed, EntryGroup, EntryState, FrameSet,
+    LoggedFinding, Sentence, Status, say,
 };
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{FrameRef, Name, NameKind, NameTable, OrderBy, RedactableText, Timestamp};
+use kraft_protocol::util::{FrameRef, Name, NameKind, NameTable, RedactableText, Timestamp};
 use kraft_state::facts::ClientKey;
-use kraft_state::thresholds::{LONG, STALE};
 use kraft_state::{ReaderId, State};
 
 use super::cell::{Cell, Cells};
 use super::filter;
 use super::rule_name::RuleName;
-use super::text::lines::TimeFormat;
 use crate::scope::Labels;
 
-/// The maximum number of parties or partitions that the text of an entry lists.
-const MAX_LISTED: usize = 3;
+/// The maximum number of parties, partitions or periods that the text of an entry lists.
+pub(crate) const MAX_LISTED: usize = 3;
 
 /// The maximum number of entries in each list of the text and HTML output.
 pub(crate) const MAX_ENTRIES_SHOWN: usize = 50;
@@ -46,9 +43,16 @@ pub struct Entry {
     pub text: RedactableText,
     /// The cause of the observation, if the capture shows one that `text` does not name.
     pub cause: Option<Cause>,
-    /// Whether the entry still holds at the end of the capture. A warning may be about episodes that have ended.
-    #[serde(default)]
+    /// Whether the entry still holds at the end of the capture, has ended, or was only last seen.
+    pub state: EntryState,
+    /// Whether the state is [`EntryState::Ongoing`].
     pub ongoing: bool,
+    /// The start and the end of each incident that the entry stands for, in order.
+    pub periods: Vec<[Timestamp; 2]>,
+    /// Whether a period stands for many short ones, which were too many to keep.
+    pub flapping: bool,
+    /// The facts that have made the entry more or less serious than its length suggests.
+    pub circumstances: Vec<Circumstance>,
     /// Whether the entry is about a long pause in consuming that is over, and may have been intended.
     #[serde(default)]
     pub pause: bool,
@@ -56,18 +60,22 @@ pub struct Entry {
     pub remedy: RedactableText,
     /// All affected clients, brokers and nodes.
     pub who: Vec<RedactableText>,
+    /// The first few affected parties and partitions, and their cluster. Empty if the other texts leave no doubt.
+    pub affected: RedactableText,
+    /// The number of clients in those related entries that only show a wait or a retry.
+    pub waiting_clients: u64,
     /// The values in `text` and `remedy`, by name.
     pub values: Cells,
     /// The number of frames in which it has occurred, which are those that `filter` finds. Copies of a packet do not count.
     /// `None` for a state, such as a stalled consumer, and beyond 1000 frames.
     pub count: Option<u64>,
-    /// The frame of the first occurrence.
+    /// The frame in which the first period begins.
     pub first_frame: u32,
-    /// The frame of the last occurrence.
+    /// The frame in which the last period ends.
     pub last_frame: u32,
-    /// The time of the first occurrence.
+    /// The start of the first period.
     pub first_time: Timestamp,
-    /// The time of the last occurrence.
+    /// The end of the last period.
     pub last_time: Timestamp,
     /// A Wireshark display filter for the frames that `count` counts. Without a count, it shows the traffic of the component.
     pub filter: String,
@@ -77,7 +85,7 @@ pub struct Entry {
     /// A display filter for at most five frames of the proof, or without one, for the first and the last frame.
     #[serde(default)]
     pub proof_filter: String,
-    /// Whether this related entry only repeats what its parent says. The text report leaves it out.
+    /// Whether this related entry only repeats what its parent says, or is about waiting clients. It then has no line.
     #[serde(default)]
     pub redundant: bool,
     /// The entries that likely follow from this one.
@@ -96,8 +104,10 @@ pub struct ComponentName {
 /// The reason for what an [`Entry`] has observed.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Cause {
-    /// The cause in words.
+    /// The cause in words. If it is only likely, they say so.
     pub text: RedactableText,
+    /// The same words without "likely", for a place whose label has the certainty.
+    pub statement: RedactableText,
     /// Whether the cause is proven or likely.
     pub certainty: Certainty,
 }
@@ -142,8 +152,6 @@ pub(crate) struct Tally {
     pub(crate) frames: FrameSet,
     first: FrameRef,
     last: FrameRef,
-    /// Whether all of them lie in the past.
-    is_over: bool,
 }
 
 impl Tally {
@@ -154,7 +162,6 @@ impl Tally {
             frames: FrameSet::default(),
             first: described.occurrences.first,
             last: described.occurrences.last,
-            is_over: group.is_over(),
         };
         for observed in group.members.iter().filter_map(|member| group.observation_of(member)) {
             let occurrences = observed.occurrences;
@@ -171,10 +178,10 @@ impl Tally {
         Some(self.frames.numbers()?.len() as u64)
     }
 
-    /// The words of a problem, in the past tense if it is over. They do not say how often it has occurred if the entry has another count, because it also
+    /// The words of a problem. They do not say how often it has occurred if the entry has another count, because it also
     /// stands for others, or because several attempts have failed in one frame.
     fn words_of(&self, explained: &LoggedFinding) -> Sentence {
-        let words = explained.text.clone().in_past(self.is_over);
+        let words = explained.text.clone();
         let attempts = u64::from(explained.occurrences.count);
         if self.count().is_none_or(|count| count == attempts) {
             return words;
@@ -250,81 +257,38 @@ impl<'a> EntryBuilder<'a> {
         let listed = room.take(groups);
         let with_related = |group: &EntryGroup| {
             let mut entry = self.entry(group);
-            self.write_periods(group, &mut entry.text);
-            if let Some(end) = end_of_stalls(group) {
-                say!("It was over by ").write_next(&self.state.names, &mut entry.text);
-                entry.text.text.push_str(&self.time_format().seconds(end));
-            } else if let Some(outcome) = self.outcome(group) {
-                outcome.write_next(&self.state.names, &mut entry.text);
-            }
-            entry.related = room
-                .take(&group.related)
+            entry.related = self.related_entries(room.take(&group.related), group.main());
+            let waiting = group
+                .related
                 .iter()
-                .map(|related| self.consequence(related, group, entry.gist()))
-                .collect();
+                .filter(|related| related.main().is_waiting_client());
+            let members = waiting.flat_map(|related| &related.members);
+            let clients: HashSet<_> = members.filter_map(|member| member.component.client()).collect();
+            entry.waiting_clients = clients.len() as u64;
             entry
         };
         listed.iter().map(with_related).collect()
     }
 
-    /// Lists the times at which the fault of an entry has lasted, if there are several.
-    fn write_periods(&self, group: &EntryGroup, out: &mut RedactableText) {
-        let periods = lasting_periods(group);
-        if periods.len() < 2 || group.main().status == Status::Unsure {
-            return;
+    /// The entries that are folded under a `culprit`. One fault has one piece of advice, so they have none.
+    fn related_entries(&self, groups: &[EntryGroup], culprit: &Diagnosed) -> Vec<Entry> {
+        let mut told_servers = HashSet::from_iter([culprit.server()]);
+        let mut told_errors = HashSet::from_iter([None, culprit.episode.involved.error]);
+        let mut entries = Vec::new();
+        for group in groups {
+            let main = group.main();
+            let is_restatement = main.headline.text.wording() == culprit.headline.text.wording()
+                || group.members.iter().all(|member| member.restates(culprit));
+            // The count of waiting clients must hide neither a further server that hangs, nor an error that persists.
+            let is_news = (main.is_outage() && told_servers.insert(main.server()))
+                || (main.status == Status::Failing && told_errors.insert(main.episode.involved.error));
+            entries.push(Entry {
+                remedy: RedactableText::default(),
+                redundant: is_restatement || (main.is_waiting_client() && !is_news),
+                ..self.entry(group)
+            });
         }
-        say!("It was seen ").write_next(&self.state.names, out);
-        write_abbreviated_list(&periods, out, |period, out| {
-            let _ = write!(out.text, "from {}", self.time_format().range(period.start, period.end));
-        });
-    }
-
-    fn time_format(&self) -> TimeFormat {
-        TimeFormat::between(self.state.capture.coverage.start, self.state.now)
-    }
-
-    /// The outcome of an entry that is over, if the capture tells. The past tense alone does not claim a recovery.
-    fn outcome(&self, group: &EntryGroup) -> Option<Sentence> {
-        // Between two failures, something works for a moment, too.
-        let has_ended = |member: &&Diagnosed| {
-            let has_lasted = self.state.now - member.episode.last.at.time >= STALE;
-            member.recovery().is_some() && has_lasted && !member.headline.rule.is_only_in_report()
-        };
-        if group.main().status == Status::Degraded && !group.has_later_outage && group.members.iter().all(has_ended) {
-            return Some(say!("It works again at the end of the capture"));
-        }
-        self.lasting_outage(group)
-    }
-
-    /// The sentence for an outage whose clients have stopped trying, and whose server was not seen again.
-    fn lasting_outage(&self, group: &EntryGroup) -> Option<Sentence> {
-        let is_last_contact = |member: &&Diagnosed| {
-            let Component::Endpoint { server, .. } = member.component else {
-                return false;
-            };
-            let server = self.state.endpoints.servers.get(server);
-            let failed_in = member.episode.last.at.frame;
-            member.recovery().is_none()
-                && server.accepted_frame < failed_in
-                && server.has_been_unreachable_since(failed_in)
-        };
-        if group.is_over() && group.members.iter().all(is_last_contact) {
-            let server = group.main().episode.server()?;
-            return Some(say!("No later connection to {server} succeeds in the capture", server));
-        }
-        None
-    }
-
-    /// An entry that is folded under another one. One fault has one piece of advice, so it has none.
-    fn consequence(&self, group: &EntryGroup, parent: &EntryGroup, parent_gist: &str) -> Entry {
-        let mut entry = self.entry(group);
-        entry.remedy = RedactableText::default();
-        let is_restatement = group.members.iter().all(|member| member.restates(parent.main()));
-        entry.redundant = is_restatement || entry.gist() == parent_gist;
-        if let Some(outage) = self.lasting_outage(group) {
-            outage.write_next(&self.state.names, &mut entry.text);
-        }
-        entry
+        entries
     }
 
     /// The entry for the problems of a group, without its evidence and without related entries.
@@ -332,13 +296,11 @@ impl<'a> EntryBuilder<'a> {
         let names = &self.state.names;
         let main = group.main();
         let explanation = &main.headline;
-        // A finding may explain several symptoms.
-        let mut known = HashSet::default();
-        let mut headlines: Vec<&LoggedFinding> = group.members.iter().map(|member| &*member.headline).collect();
-        headlines.retain(|headline| known.insert(headline.id));
+        let parties = affected_parties(group);
         let tally = Tally::of(group);
-        let (mut text, cause) = self.text_and_cause(group, &headlines, &tally);
-        write_clusters(group, &self.shared_node_ids, self.state, &mut text);
+        let (text, cause) = self.text_and_cause(main, &parties, &tally);
+        let span = group.span();
+        let state = group.state();
         Entry {
             number: group.number,
             rule: RuleName::of_entry(explanation.rule.name),
@@ -356,19 +318,25 @@ impl<'a> EntryBuilder<'a> {
             certainty: explanation.certainty(),
             text,
             cause,
-            ongoing: group.members.iter().any(|member| member.is_ongoing),
+            state,
+            ongoing: state == EntryState::Ongoing,
+            periods: group.periods.iter().map(|it| [it.first.time, it.last.time]).collect(),
+            flapping: group.members.iter().any(|member| member.episode.is_flapping),
+            circumstances: main.episode.circumstances().collect(),
+            affected: self.affected(group, &parties),
+            waiting_clients: 0,
             pause: main.episode.is_pause(),
             remedy: self.remedy(&main.headline),
-            who: affected_parties(&headlines)
+            who: parties
                 .iter()
                 .map(|who| build_text(|out| write_who(*who, names, out)))
                 .collect(),
             values: named_values(main, &tally, names),
             count: tally.count(),
-            first_frame: tally.first.frame,
-            last_frame: tally.last.frame,
-            first_time: tally.first.time,
-            last_time: tally.last.time,
+            first_frame: span.first.frame,
+            last_frame: span.last.frame,
+            first_time: span.first.time,
+            last_time: span.last.time,
             filter: match tally.frames.numbers() {
                 Some(frames) => filter::of_frames(frames),
                 None => filter::of_component(
@@ -385,21 +353,35 @@ impl<'a> EntryBuilder<'a> {
         }
     }
 
-    /// The observation and its cause. `headlines` are those of the group's members.
+    /// The observation and its cause. Each names the node that it is about, if only one party is affected.
     fn text_and_cause(
         &self,
-        group: &EntryGroup,
-        headlines: &[&LoggedFinding],
+        main: &Diagnosed,
+        parties: &[Component],
         tally: &Tally,
     ) -> (RedactableText, Option<Cause>) {
-        let Some(symptom) = group.main().explained_symptom() else {
-            return (self.describe(headlines, &self.shared_ids, tally), None);
+        let names = &self.state.names;
+        let label_of = |finding| RedactableText::from(label(finding, ["Broker", "Node"]).unwrap_or_default());
+        let mut headline = if parties.len() == 1 {
+            label_of(&main.headline)
+        } else {
+            RedactableText::default()
         };
+        let mut statement = headline.clone();
+        let words = tally.words_of(&main.headline);
+        words.write(names, &mut headline);
+        let Some(symptom) = main.explained_symptom() else {
+            return (headline.compact(), None);
+        };
+        words.write_unhedged(names, &mut statement);
         let cause = Cause {
-            text: self.describe(headlines, &HashSet::default(), tally),
-            certainty: headlines[0].certainty(),
+            text: headline.compact(),
+            statement: statement.compact(),
+            certainty: main.headline.certainty(),
         };
-        (self.describe(&[symptom], &self.shared_ids, tally), Some(cause))
+        let mut text = label_of(symptom);
+        tally.words_of(symptom).write(names, &mut text);
+        (text.compact(), Some(cause))
     }
 
     /// The remedy of a problem. If that names a topic by its id or by an inferred name, the remedy says so.
@@ -426,70 +408,38 @@ impl<'a> EntryBuilder<'a> {
         remedy.compact()
     }
 
-    /// The words of the first of several problems that say the same, with the parties and partitions of all of them. A
-    /// single client is only listed, with its address, if the words name it and its id is among `shared_ids`.
-    fn describe(&self, problems: &[&LoggedFinding], shared_ids: &HashSet<Name>, tally: &Tally) -> RedactableText {
+    /// The parties, partitions and clusters of an entry, as far as its words do not tell them. A single client is only
+    /// listed, with its address, if the words name it and several hosts use its id.
+    fn affected(&self, group: &EntryGroup, parties: &[Component]) -> RedactableText {
         let names = &self.state.names;
-        let main = &problems[0];
-        let affected = affected_parties(problems);
         let mut text = RedactableText::default();
-        if affected.len() == 1 {
-            write_label(main, &mut text);
-        }
-        tally.words_of(main).write(names, &mut text);
-        let is_ambiguous = match affected[..] {
+        let is_ambiguous = match parties {
             [] | [Component::Partition(_), ..] => false,
             [party] => {
                 let id = party.client().and_then(|client| client.id);
-                main.text.names_party() && id.is_some_and(|id| shared_ids.contains(&id))
+                group.main().described().text.names_party() && id.is_some_and(|id| self.shared_ids.contains(&id))
             }
             _ => true,
         };
         if is_ambiguous {
-            say!("Affected: ").write_next(names, &mut text);
-            write_abbreviated_list(&affected, &mut text, |who, out| write_who(*who, names, out));
+            write_list("", parties, &mut text, |who, out| write_who(*who, names, out));
         }
-        write_other_targets(problems, names, &mut text);
+        write_targets(group, names, &mut text);
+        write_clusters(group, &self.shared_node_ids, self.state, &mut text);
         text.compact()
     }
 }
 
-/// The time by which the stalls of an entry had ended. Returns `None` unless all its problems are stalls that have.
-fn end_of_stalls(group: &EntryGroup) -> Option<Timestamp> {
-    let mut end = None;
-    for member in &group.members {
-        if !member.episode.is_snapshot() {
-            return None;
-        }
-        end = end.max(Some(member.recovery()?.at.time));
-    }
-    end
-}
-
-/// The separate periods in which the problems of an entry have lasted, in order. That of the main one may be short.
-fn lasting_periods(group: &EntryGroup) -> Vec<Range<Timestamp>> {
-    let period_of = |member: &Diagnosed| member.episode.first.at.time..member.episode.last.at.time;
-    let mut periods: Vec<_> = group.members.iter().copied().map(period_of).collect();
-    periods.order_by(|period| period.start);
-    periods.dedup_by(|later, earlier| {
-        let continues = later.start - earlier.end < LONG;
-        if continues {
-            earlier.end = earlier.end.max(later.end);
-        }
-        continues
-    });
-    let main = period_of(group.main());
-    periods
-        .retain(|period| period.end - period.start >= LONG || (period.start <= main.start && main.end <= period.end));
-    periods
-}
-
-/// The parties of these problems, without duplicates.
-fn affected_parties(problems: &[&LoggedFinding]) -> Vec<Component> {
+/// The parties of the problems of a group, without duplicates.
+fn affected_parties(group: &EntryGroup) -> Vec<Component> {
+    // A finding may explain several symptoms.
+    let mut findings = HashSet::default();
+    let headlines = group.members.iter().map(|member| &member.headline);
+    let distinct = headlines.filter(|headline| findings.insert(headline.id));
     let mut known = HashSet::default();
     let mut known_nodes = HashSet::default();
     let mut parties = Vec::new();
-    for who in problems.iter().flat_map(|explained| explained.affected()) {
+    for who in distinct.flat_map(|headline| headline.affected()) {
         // A broker is one party, also as a node and as the replica of many partitions.
         let is_new = match who.node_id() {
             Some(id) => known_nodes.insert(id),
@@ -539,18 +489,16 @@ pub(crate) fn build_text(write: impl FnOnce(&mut RedactableText)) -> RedactableT
     text.compact()
 }
 
-/// Writes `Broker 3: ` or `Node 3: `, unless the finding already names that node or is about the metadata log.
-pub(crate) fn write_label(finding: &LoggedFinding, out: &mut RedactableText) {
+/// Returns `Broker 3: ` with one of these two words, unless the finding already names that node or is about the metadata log.
+pub(crate) fn label(finding: &LoggedFinding, [broker, node]: [&str; 2]) -> Option<String> {
     let affected = finding.occasion.affected();
-    let Some(id) = affected.node_id() else { return };
+    let id = affected.node_id()?;
     let kind = if affected.kind() == ComponentKind::Broker {
-        "Broker"
+        broker
     } else {
-        "Node"
+        node
     };
-    if !finding.rule.is_about_log && !finding.text.names_node(id) {
-        let _ = write!(out.text, "{kind} {id}: ");
-    }
+    (!finding.rule.is_about_log && !finding.text.names_node(id)).then(|| format!("{kind} {id}: "))
 }
 
 /// Writes the name of a party: `broker 1`, or `shop (10.0.0.7)`.
@@ -564,18 +512,17 @@ pub(crate) fn write_who(who: Component, names: &NameTable, out: &mut RedactableT
     name.write(names, out);
 }
 
-/// Lists the affected topics or partitions, except for the first one, which the cause already names.
-fn write_other_targets(problems: &[&LoggedFinding], names: &NameTable, out: &mut RedactableText) {
+/// Lists the affected topics or partitions, if there are more than the one that the words name.
+fn write_targets(group: &EntryGroup, names: &NameTable, out: &mut RedactableText) {
     let mut known = HashSet::default();
     let mut targets = Vec::new();
-    for target in problems.iter().filter_map(|explained| explained.text.target()) {
+    for target in group.members.iter().filter_map(|member| member.headline.text.target()) {
         if known.insert((names.namespaces().original(target.topic), target.partition)) {
             targets.push(target);
         }
     }
     if targets.len() > 1 {
-        say!("Also affects ").write_next(names, out);
-        write_abbreviated_list(&targets[1..], out, |target, out| {
+        write_list("", &targets, out, |target, out| {
             Argument::Target(*target).write(names, out);
         });
     }
@@ -595,15 +542,18 @@ fn write_clusters(group: &EntryGroup, shared_node_ids: &HashSet<i32>, state: &St
     clusters.dedup();
     let start = match clusters.len() {
         0 => return,
-        1 => say!("In cluster "),
-        _ => say!("In clusters "),
+        1 => "cluster ",
+        _ => "clusters ",
     };
-    start.write_next(&state.names, out);
-    write_abbreviated_list(&clusters, out, |cluster, out| state.names.write(*cluster, out));
+    write_list(start, &clusters, out, |cluster, out| state.names.write(*cluster, out));
 }
 
-/// Writes `a, b and c`, or `a, b, c and 7 more`.
-fn write_abbreviated_list<T>(items: &[T], out: &mut RedactableText, write_item: impl Fn(&T, &mut RedactableText)) {
+/// Writes `a, b and c`, or `a, b, c and 7 more`, after `start`. A semicolon parts it from an earlier list.
+fn write_list<T>(start: &str, items: &[T], out: &mut RedactableText, write_item: impl Fn(&T, &mut RedactableText)) {
+    if !out.is_empty() {
+        out.text.push_str("; ");
+    }
+    out.text.push_str(start);
     for (index, item) in items.iter().enumerate().take(MAX_LISTED) {
         if index > 0 {
             let is_last = index + 1 == items.len();
@@ -614,43 +564,4 @@ fn write_abbreviated_list<T>(items: &[T], out: &mut RedactableText, write_item: 
     if items.len() > MAX_LISTED {
         let _ = write!(out.text, " and {} more", items.len() - MAX_LISTED);
     }
-}
-
-/// Removes the severity and the label from the start of a text: `Warning, broker 3: `.
-pub(crate) fn strip_prefixes(text: &str) -> &str {
-    let without_severity = strip_severity(text).unwrap_or(text);
-    strip_label(without_severity).unwrap_or(without_severity)
-}
-
-/// The text after the prefix from [`with_severity_prefix`], or `None` if it has no such prefix.
-fn strip_severity(text: &str) -> Option<&str> {
-    let rest = text.strip_prefix("Warning").or_else(|| text.strip_prefix("Error"))?;
-    rest.strip_prefix([':', ','])?.strip_prefix(' ')
-}
-
-/// The text after the label from [`write_label`], or `None` if it has no such label.
-fn strip_label(text: &str) -> Option<&str> {
-    let (label, rest) = text.split_once(": ")?;
-    let (kind, id) = label.split_once(' ')?;
-    let is_label = matches!(kind, "Broker" | "broker" | "Node" | "node") && id.parse::<i32>().is_ok();
-    if is_label { Some(rest) } else { None }
-}
-
-/// Puts `Warning: ` or `Error: ` before a text. A label continues in lower case: `Warning, broker 3: `.
-pub(crate) fn with_severity_prefix(severity: Severity, text: &RedactableText) -> RedactableText {
-    let word = match severity {
-        Severity::Chat | Severity::Note => return text.clone(),
-        Severity::Warn => "Warning",
-        Severity::Error => "Error",
-    };
-    let has_label = strip_label(text).is_some();
-    let separator = if has_label { ", " } else { ": " };
-
-    let mut prefixed = RedactableText::from(format!("{word}{separator}"));
-    let start = prefixed.text.len();
-    prefixed.push(text);
-    if has_label {
-        prefixed.text[start..=start].make_ascii_lowercase();
-    }
-    prefixed
 }

@@ -7,10 +7,11 @@ use hashlink::LinkedHashSet;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::checks::{BROKER_FENCED, BROKER_UNREGISTERED};
 use kraft_diagnosis::{
-    Component, ComponentKind, Evidence, ExpertItem, ExpertLog, LoggedFinding, Sentence, hash_of, say,
+    Component, ComponentKind, Diagnosis, EntryGroup, Evidence, ExpertItem, ExpertLog, LoggedFinding, Sentence, hash_of,
+    say,
 };
 use kraft_protocol::bytes::Severity;
-use kraft_protocol::util::{FindingId, FrameRef, OrderBy, PduId, RedactableText, Timestamp};
+use kraft_protocol::util::{Cache, FindingId, FrameRef, OrderBy, PduId, RedactableText, Timestamp};
 use kraft_state::facts::redirects::REDIRECTS;
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::STALE;
@@ -19,7 +20,7 @@ use smallvec::{SmallVec, smallvec};
 
 use super::cell::{Cell, ColumnType};
 use super::changes;
-use super::entry::{with_severity_prefix, write_label};
+use super::entry::label;
 use super::rows::Rows;
 use super::rows::TableSection;
 use super::scope::{LabelKind, LabelSet, Labels, Scope};
@@ -42,8 +43,10 @@ pub struct Event {
     pub count: u32,
     /// The frame of the last occurrence.
     pub last_frame: u32,
-    /// The description.
+    /// The description, with its reason and its remedy if it has them.
     pub text: RedactableText,
+    /// The number of bytes of `text` before the reason and the remedy. `None` if an entry of the report has the same finding.
+    pub summary_length: Option<usize>,
     /// Whether the event is about the cluster, or about a client, a group or a topic that has an entry in the report.
     pub involved: bool,
     /// The rank of the event in a timeline that is cut.
@@ -55,7 +58,7 @@ pub struct Event {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Importance {
-    /// A step that healthy groups and nodes take all the time, such as joining, voting, or following a redirect.
+    /// A step that healthy groups and nodes take all the time, such as joining, voting, or retrying a request.
     Routine,
     /// Any other event of a client or a connection.
     #[default]
@@ -83,6 +86,29 @@ pub(crate) fn split_by_importance<'a>(events: &[ShownEvent<'a>], limit: usize) -
         part.order_by(|(index, _)| *index);
         part.into_iter().map(|(_, event)| event).collect()
     })
+}
+
+/// What the events need to know about the entries of a report.
+#[derive(Default)]
+pub(crate) struct EntryDigest {
+    /// The clients, groups and topics that the entries are about.
+    involved: LabelSet,
+    /// The hashes of the event keys of the findings that the entries tell.
+    findings: HashSet<u64>,
+}
+
+impl EntryDigest {
+    /// Reads all entries, including the related ones.
+    pub(crate) fn new(diagnosis: &Diagnosis, state: &State) -> EntryDigest {
+        let groups = diagnosis.sections().into_iter().flatten();
+        let problems = groups.clone().flat_map(EntryGroup::all_members);
+        EntryDigest {
+            involved: LabelSet::of_entries(groups, state),
+            findings: problems
+                .map(|problem| hash_of(EventKey::for_finding(&problem.headline)))
+                .collect(),
+        }
+    }
 }
 
 /// The events for a report.
@@ -166,6 +192,8 @@ impl EventKey {
 struct PendingEvent {
     source: EventSource,
     occurrences: Occurrences,
+    /// Whether the event fences a broker that is fenced already.
+    is_second_fencing: bool,
 }
 
 impl PendingEvent {
@@ -199,6 +227,7 @@ impl PendingEvent {
     fn importance(&self, analysis: &Analysis) -> Importance {
         let state = &analysis.state;
         let change = match self.source {
+            _ if self.is_second_fencing => return Importance::Routine,
             EventSource::Change { change, .. } => change,
             EventSource::Finding(id) | EventSource::Recovered(id) => {
                 let finding = analysis.engine.log.get(id);
@@ -223,21 +252,33 @@ impl PendingEvent {
     }
 
     /// Returns `None` if the event is hidden or outside of `scope`, or if the data for its text was evicted.
-    fn render(&self, analysis: &Analysis, scope: &Scope, involved: &LabelSet) -> Option<Event> {
+    fn render(&self, analysis: &Analysis, scope: &Scope, entries: &EntryDigest) -> Option<Event> {
         let labels = self.labels(analysis);
         if !labels.iter().any(|labels| scope.contains(*labels)) {
             return None;
         }
+        let names = &analysis.state.names;
+        let (mut text, finding) = summarize(self.source, self.occurrences.first.time, analysis)?;
+        let summary_length = text.len();
+        let mut is_told = false;
+        if let Some(finding) = finding {
+            match self.source {
+                EventSource::Change { .. } => finding.text.write_next(names, &mut text),
+                _ => is_told = entries.findings.contains(&hash_of(EventKey::for_finding(finding))),
+            }
+            finding.remedy.write_next(names, &mut text);
+        }
         Some(Event {
             involved: labels
                 .iter()
-                .any(|labels| involved.contains(*labels, LabelKind::Client)),
+                .any(|labels| entries.involved.contains(*labels, LabelKind::Client)),
             importance: self.importance(analysis),
             time: self.occurrences.first.time,
             frame: self.occurrences.first.frame,
             count: self.occurrences.count,
             last_frame: self.occurrences.last.frame,
-            text: render_text(self.source, self.occurrences.first.time, analysis)?.compact(),
+            text: text.compact(),
+            summary_length: (!is_told).then_some(summary_length),
         })
     }
 }
@@ -247,10 +288,10 @@ fn importance_of_finding(finding: &LoggedFinding) -> Importance {
     let is_redirect = occasion.involved.error.is_some_and(|code| REDIRECTS.contains(&code));
     if [&BROKER_FENCED, &BROKER_UNREGISTERED].contains(&finding.rule) {
         Importance::Fencing
+    } else if finding.rule.repeats_error && (is_redirect || finding.rule.severity <= Severity::Note) {
+        Importance::Routine
     } else if occasion.component.kind() <= ComponentKind::Partition {
         Importance::Cluster
-    } else if is_redirect && finding.rule.repeats_error {
-        Importance::Routine
     } else {
         Importance::Normal
     }
@@ -293,6 +334,8 @@ pub(crate) struct EventLog {
     cluster_changes: Rows<EventKey, PendingEvent, MAX_CLUSTER_CHANGES>,
     /// The events that the current PDU has counted for. Its partitions may all have the same finding.
     counted_in_pdu: HashSet<EventKey>,
+    /// The brokers that a record has fenced, by id. After a controlled shutdown, the end of the session does so again.
+    fenced_brokers: Cache<i32, Component, MAX_EVENTS>,
     last_serial: u64,
 }
 
@@ -307,6 +350,9 @@ impl EventLog {
         let mut listed = Vec::new();
         self.counted_in_pdu.clear();
         for (id, change) in analysis.state.timeline.changes.caused_by(pdu.id) {
+            if let Some(broker) = unfenced_broker(change) {
+                self.fenced_brokers.remove(&broker);
+            }
             if let Change::RegistrationRejected { .. } = change {
                 rejection_reason = findings.iter().find(|finding| finding.is_reason());
                 self.add_rejection(id, change, rejection_reason.map(|item| item.finding), pdu, log);
@@ -333,14 +379,13 @@ impl EventLog {
         self.add_recoveries(pdu, log);
     }
 
-    /// Renders the events, including those of the connections that have passed the filter. `involved` is what the entries of
-    /// the report are about.
+    /// Renders the events, including those of the connections that have passed the filter.
     pub(crate) fn events(
         &self,
         analysis: &Analysis,
         selection: &Selection,
         scope: &Scope,
-        involved: &LabelSet,
+        entries: &EntryDigest,
     ) -> EventList {
         let mut connection_log = EventLog::default();
         let mut latest = LatestConnectionEvents::default();
@@ -361,7 +406,7 @@ impl EventLog {
         events.extend(
             pending
                 .into_iter()
-                .filter_map(|event| event.render(analysis, scope, involved)),
+                .filter_map(|event| event.render(analysis, scope, entries)),
         );
         EventList {
             events,
@@ -389,6 +434,7 @@ impl EventLog {
         let new = || PendingEvent {
             source,
             occurrences: Occurrences::empty_at(frame),
+            is_second_fencing: false,
         };
         let event = match source {
             EventSource::Change {
@@ -429,13 +475,23 @@ impl EventLog {
         if !self.counted_in_pdu.insert(key) {
             return;
         }
+        let is_second_fencing = *rule == BROKER_FENCED && self.record_fencing(logged.occasion.component);
         let event = self.record(key, EventSource::Finding(finding), frame);
+        event.is_second_fencing = is_second_fencing;
         if event.lacks_finding(log) {
             event.source = EventSource::Finding(finding);
         }
         if rule.severity <= Severity::Note {
             self.harmless.insert(key);
         }
+    }
+
+    /// Records that a broker is fenced. Returns whether it was already.
+    fn record_fencing(&mut self, broker: Component) -> bool {
+        let Some(id) = broker.node_id() else { return false };
+        let was_fenced = self.fenced_brokers.get(&id) == Some(&broker);
+        self.fenced_brokers.insert(id, broker);
+        was_fenced
     }
 
     /// The key of a finding. It is only another one for its SASL user if the event with its words names a different user.
@@ -550,6 +606,15 @@ impl EventLog {
     }
 }
 
+/// The id of the broker that a change shows running.
+const fn unfenced_broker(change: Change) -> Option<i32> {
+    use BrokerChange::{FencingInLog, Restarted, Unfenced};
+    match change {
+        Change::Broker(id, Unfenced | Restarted { .. } | FencingInLog { is_fenced: false, .. }) => Some(id),
+        _ => None,
+    }
+}
+
 /// The index of the first finding that is not `listed` yet and describes the metadata record of a change. The finding has more
 /// details. Changes and findings are both in the order of their records.
 fn finding_of_record(change: Change, findings: &[ExpertItem], listed: &[usize], log: &ExpertLog) -> Option<usize> {
@@ -564,30 +629,44 @@ fn finding_of_record(change: Change, findings: &[ExpertItem], listed: &[usize], 
     (0..findings.len()).find(|index| is_about_broker(&findings[*index]) && !listed.contains(index))
 }
 
-fn render_text(source: EventSource, time: Timestamp, analysis: &Analysis) -> Option<RedactableText> {
+/// The description of an event without advice, and the finding that has the advice. For a change, that is its reason.
+fn summarize(
+    source: EventSource,
+    time: Timestamp,
+    analysis: &Analysis,
+) -> Option<(RedactableText, Option<&LoggedFinding>)> {
     let state = &analysis.state;
-    let log = &analysis.engine.log;
+    let find = |id| analysis.engine.log.get(id).map(|finding| &**finding);
     let mut text = RedactableText::default();
     match source {
         EventSource::Change { change, reason } => {
             changes::describe(change, state)?.write(&state.names, &mut text);
-            if let Some(logged) = reason.and_then(|reason| log.get(reason)) {
-                logged.text.write_next(&state.names, &mut text);
-                logged.remedy.write_next(&state.names, &mut text);
-            }
-            Some(text)
+            Some((text, reason.and_then(find)))
         }
-        EventSource::Finding(finding) => {
-            let logged = log.get(finding)?;
-            write_label(logged, &mut text);
-            logged.write(&state.names, &mut text);
-            Some(with_severity_prefix(logged.rule.severity, &text))
+        EventSource::Finding(id) => {
+            let finding = find(id)?;
+            text.text = prefix(finding);
+            finding.text.write(&state.names, &mut text);
+            Some((text, Some(finding)))
         }
         EventSource::Recovered(id) => {
-            describe_recovery(log.get(id)?, time)?.write(&state.names, &mut text);
-            Some(text)
+            describe_recovery(find(id)?, time)?.write(&state.names, &mut text);
+            Some((text, None))
         }
         EventSource::Hidden => None,
+    }
+}
+
+/// The severity and the node of a finding, as far as it needs them: `Warning, broker 3: `.
+fn prefix(finding: &LoggedFinding) -> String {
+    let severity = match finding.rule.severity {
+        Severity::Chat | Severity::Note => return label(finding, ["Broker", "Node"]).unwrap_or_default(),
+        Severity::Warn => "Warning",
+        Severity::Error => "Error",
+    };
+    match label(finding, ["broker", "node"]) {
+        Some(label) => format!("{severity}, {label}"),
+        None => format!("{severity}: "),
     }
 }
 

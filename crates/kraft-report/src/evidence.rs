@@ -345,7 +345,7 @@ fn advertisement(occasion: &Occasion, state: &State) -> Option<Citation> {
         id = found.broker?,
         address = found.address
     );
-    Some(Citation::new(advertised.first_response(found.address)?, reason))
+    Some(Citation::new(advertised.responses(found.address)?.first, reason))
 }
 
 /// The summary of the rule of a finding, as certain as that finding is.

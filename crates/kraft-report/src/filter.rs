@@ -58,6 +58,7 @@ pub(crate) fn of_component(
         Component::Client(client, _)
         | Component::Producer(client, _)
         | Component::Reader(ReaderId::Consumer(client), _) => of_client(client, shared_ids, names),
+        Component::Server(server) => of_server(server, names),
         Component::Endpoint { client_host, server } if client_host == server.host => of_server(server, names),
         Component::Endpoint { client_host, server } => of_host(client_host, names)
             .zip(of_server(server, names))

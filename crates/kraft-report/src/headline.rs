@@ -37,12 +37,12 @@ impl Headline {
                 ("No Kafka messages found", Some(advice))
             }
         };
-        // With a warning, the text has no section Resolved unless it is verbose.
+        // With a warning, the text has no resolved problems unless it is verbose.
         let title = match report.resolved.iter().filter(|entry| entry.pause).count() {
             _ if report.verdict == Verdict::Warnings => title.to_owned(),
             0 => title.to_owned(),
-            1 => format!("{title}. 1 pause is listed under Resolved"),
-            pauses => format!("{title}. {pauses} pauses are listed under Resolved"),
+            1 => format!("{title}. 1 pause is listed as resolved"),
+            pauses => format!("{title}. {pauses} pauses are listed as resolved"),
         };
         Some(Headline {
             title,
@@ -64,7 +64,7 @@ impl Headline {
             None
         };
         Headline {
-            title: failure.text.to_string(),
+            title: failure.title_words().to_owned(),
             detail: Some(detail.to_owned()),
             footnote,
         }

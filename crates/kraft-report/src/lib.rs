@@ -61,9 +61,9 @@ use kraft_protocol::util::{RedactableText, Timestamp};
 use kraft_state::{Coverage, State};
 
 use self::entry::{EntryBuilder, EntryRoom, MAX_ENTRIES_SHOWN};
+use self::events::EntryDigest;
 use self::events::{EVENTS_TABLE, EventLog};
 use self::rows::TableContext;
-use self::scope::LabelSet;
 use self::selection::Selection;
 use self::tables::table::Table;
 use self::timeline::TimelineBuilder;
@@ -267,10 +267,10 @@ impl Report {
         }
 
         // The events are rendered last, so that they can reuse the memory of the diagnosis.
-        let involved = LabelSet::of_entries(diagnosis.sections().into_iter().flatten(), state);
+        let entries = EntryDigest::new(&diagnosis, state);
         drop(diagnosis);
         drop(judged);
-        let list = tap.events.events(analysis, tap.selection, scope, &involved);
+        let list = tap.events.events(analysis, tap.selection, scope, &entries);
         report.events = list.events;
         report.add_omissions(list.evicted, room.omitted_notes, analysis);
         report

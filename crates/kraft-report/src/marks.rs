@@ -11,6 +11,7 @@ use kraft_protocol::util::{FindingId, RedactableText};
 
 use super::entry::{Entry, EntryRoom, build_text};
 use super::evidence::{EvidenceLog, reason_in_other_frame, reason_of_occurrence};
+use super::text::lines::sanitize;
 
 /// The expert items that repeat a problem and a warning of the report on its evidence.
 pub static MARK_EXPERT_INFOS: [ExpertInfo; 2] = [
@@ -54,6 +55,14 @@ pub struct Mark {
 }
 
 impl Mark {
+    /// The sanitized words of the entry, beginning with its title, in lines that fit into the label of a tree item.
+    pub fn lines(&self) -> Vec<String> {
+        let options = textwrap::Options::new(200).word_splitter(textwrap::WordSplitter::NoHyphenation);
+        let sentences = self.entry.sentences();
+        let lines = sentences.iter().flat_map(|sentence| textwrap::wrap(sentence, &options));
+        lines.map(|line| sanitize(&line)).collect()
+    }
+
     /// The number of the entry in its section, from 1.
     pub fn number(&self) -> u32 {
         self.entry.number.expect("the entry is in a section")

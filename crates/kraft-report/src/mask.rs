@@ -7,6 +7,7 @@ use kraft_protocol::util::{NameKind, RedactableText};
 use super::Report;
 use super::cell::{Cell, Cells};
 use super::entry::Entry;
+use super::events::Event;
 
 /// The replacement for a server's error message, which may contain any name.
 const OMITTED_MESSAGE: &str = "(left out)";
@@ -76,7 +77,7 @@ impl NameMasker {
             self.mask_text(&mut item.text);
         }
         for event in events {
-            self.mask_text(&mut event.text);
+            self.mask_event(event);
         }
 
         for row in tables.values_mut().flatten() {
@@ -102,7 +103,9 @@ impl NameMasker {
         self.mask_text(&mut entry.text);
         if let Some(cause) = &mut entry.cause {
             self.mask_text(&mut cause.text);
+            self.mask_text(&mut cause.statement);
         }
+        self.mask_text(&mut entry.affected);
         self.mask_text(&mut entry.remedy);
         for related in &mut entry.related {
             self.mask_entry(related);
@@ -115,11 +118,21 @@ impl NameMasker {
 
         // A filter may contain names.
         if !entry.filter.starts_with(FRAME_FILTER_PREFIX) {
-            entry.filter = match (entry.first_frame, entry.last_frame) {
-                (first, last) if first == last => format!("{FRAME_FILTER_PREFIX}== {first}"),
-                (first, last) => format!("{FRAME_FILTER_PREFIX}in {{{first}, {last}}}"),
-            };
+            entry.filter.clone_from(&entry.proof_filter);
         }
+    }
+
+    /// Masks the text of an event, which changes the length of its summary.
+    fn mask_event(&mut self, event: &mut Event) {
+        if let Some(summary) = event.summary_length.and_then(|length| event.text.get(..length)) {
+            let mut names = event.text.names.clone();
+            names.retain(|(range, _)| range.end <= summary.len());
+            let mut summary = RedactableText::from(summary.to_owned());
+            summary.names = names;
+            self.mask_text(&mut summary);
+            event.summary_length = Some(summary.len());
+        }
+        self.mask_text(&mut event.text);
     }
 
     fn mask_cells(&mut self, cells: &mut Cells) {

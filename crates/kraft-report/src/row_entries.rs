@@ -110,7 +110,7 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
         }
     }
     match problem.component {
-        Component::Endpoint { server, .. } => owners.push(RowOwner::Server(server)),
+        Component::Endpoint { server, .. } | Component::Server(server) => owners.push(RowOwner::Server(server)),
         Component::Partition(target) => owners.push(RowOwner::Topic(target.topic)),
         Component::Group(group) | Component::Reader(ReaderId::ShareGroup(group), _) => {
             owners.push(RowOwner::Group(group));

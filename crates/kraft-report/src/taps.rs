@@ -7,10 +7,10 @@ use kraft_analysis::Analysis;
 use kraft_diagnosis::Diagnosis;
 use kraft_state::OriginalsOnly;
 
-use super::events::EventLog;
+use super::events::{EntryDigest, EventLog};
 use super::evidence::EvidenceLog;
 use super::rows::{TableContext, TableSection};
-use super::scope::{LabelSet, Scope};
+use super::scope::Scope;
 use super::selection::{Selection, TappedPdu};
 use super::tables::TABLES;
 use super::tables::table::Table;
@@ -162,7 +162,7 @@ impl Tap {
         self.count_suspects(analysis);
         let [table] = &mut self.tables[..] else {
             let log = self.events.get_or_insert_default();
-            let events = log.events(analysis, &self.selection, &Scope::default(), &LabelSet::default());
+            let events = log.events(analysis, &self.selection, &Scope::default(), &EntryDigest::default());
             return vec![events.into_section(analysis.state.capture.coverage.start)];
         };
         let judged = analysis.judge();

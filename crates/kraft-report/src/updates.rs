@@ -1,177 +1,162 @@
-//! Reports problems as they start and are resolved, while a capture is still running.
+//! Reports incidents as they open and close, while a capture is still running.
 
 use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
-use kraft_diagnosis::{Diagnosed, EntryGroup, ProblemKey, Status, group_by_cause};
-use kraft_protocol::util::{FrameRef, OrderBy, Timestamp};
-use kraft_state::thresholds::PATIENCE;
+use kraft_diagnosis::{Diagnosed, EntryGroup, EntryState, Incident, Status, incidents};
+use kraft_protocol::util::FrameRef;
+use kraft_state::thresholds::QUIET;
 
 use super::entry::{Entry, EntryBuilder};
 
-/// A notification that a problem has started or was resolved.
+/// A notification that an incident has become a problem, or is no longer one.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProblemUpdate {
-    /// The entry that describes the problem, in the same form as in a report.
+    /// The number of the incident, from 1. Both its updates have it, while its headline may change.
+    pub number: u64,
+    /// The incident as it is known now, in the same form as in a report, but without related entries.
     pub problem: Entry,
-    /// When the problem was resolved, or `None` if it has started. An episode that was over before it was
-    /// seen as a problem only has the update for its end.
-    pub resolved_at: Option<Timestamp>,
-    /// Whether the component was seen working again. If not, it has only stopped showing the problem, for example because
-    /// the client has exited.
-    pub has_recovered: bool,
+    /// Whether the incident has closed. The state of its entry tells whether it has ended, was only last seen, or goes on
+    /// as something less than a problem.
+    pub is_closed: bool,
 }
 
-impl ProblemUpdate {
-    fn started(problem: Entry) -> ProblemUpdate {
-        ProblemUpdate {
-            problem,
-            resolved_at: None,
-            has_recovered: false,
-        }
-    }
-
-    /// The end of a problem: at the time of its `recovery`, or else `now`.
-    fn ended(problem: Entry, recovery: Option<Timestamp>, now: Timestamp) -> ProblemUpdate {
-        ProblemUpdate {
-            problem,
-            resolved_at: Some(recovery.unwrap_or(now)),
-            has_recovered: recovery.is_some(),
-        }
-    }
-
-    /// The time by which updates are sorted. A resolution never comes before its start.
-    fn time(&self) -> Timestamp {
-        let started_at = self.problem.first_time;
-        self.resolved_at
-            .map_or(started_at, |resolved_at| resolved_at.max(started_at))
-    }
-}
-
-/// A problem that was reported as started, but not as resolved.
+/// An incident that has opened, but not closed.
 #[derive(Debug)]
-struct OpenProblem {
-    /// The problem in its latest form.
+struct OpenIncident {
+    /// The incident when it last was a problem.
     entry: Entry,
-    /// The last frame at the time when the problem was last seen to go on.
-    confirmed_at: u32,
+    /// The keys of the problem that gave it those words.
+    keys: [u64; 3],
+    /// The last frame at that time.
+    confirmed_at: FrameRef,
 }
 
-/// Remembers which problems have been reported. They are identified by their keys, so their words may change.
+/// Remembers which incidents are open. They are identified by the keys of their problems, so their words may change.
 #[derive(Debug, Default)]
 pub struct ProblemTracker {
-    /// By a number that counts up.
-    open: BTreeMap<u64, OpenProblem>,
-    /// The number of the open problem to which each key belongs.
-    numbers: HashMap<ProblemKey, u64>,
-    /// The number of the open problem with each wording. Its component may only be identified later.
-    wordings: HashMap<u64, u64>,
-    next_number: u64,
+    /// By their numbers.
+    open: BTreeMap<u64, OpenIncident>,
+    /// The number of the open incident to which each key belongs.
+    numbers: HashMap<u64, u64>,
+    last_number: u64,
     /// The last frame at the time of the previous call.
     last_frame: u32,
+    /// The keys of the problems at that time.
+    known: HashSet<u64>,
 }
 
 impl ProblemTracker {
-    /// The changes since the last call, in capture order. A problem may have both started and been resolved since then.
+    /// The incidents that have closed since the last call, and then those that have opened.
     pub fn updates(&mut self, analysis: &Analysis) -> Vec<ProblemUpdate> {
         let state = &analysis.state;
-        let problems = analysis.judge().problems;
+        let now = state.latest_frame();
+        let judged = analysis.judge();
+        let incidents = incidents(&judged.problems, state);
         let builder = EntryBuilder::new(state);
-        let failing_problems = || problems.iter().filter(|problem| problem.status == Status::Failing);
-        let finding = |problem: &Diagnosed| problem.headline.id;
-        let open_findings: HashSet<_> = failing_problems().map(finding).collect();
-        let is_news = |problem: &&Diagnosed| {
-            let has_just_recovered = problem.recovery().is_some_and(|end| end.at.frame > self.last_frame);
-            // A finding may explain an episode that has ended and one that goes on. As in the report, it is told once.
-            let is_episode = problem.status != Status::Unsure && !open_findings.contains(&finding(problem));
-            has_just_recovered && is_episode
-        };
-        let recovered = group_by_cause(problems.iter().filter(is_news));
 
-        let mut updates = Vec::new();
-        let last_frame = state.capture.coverage.frames;
-        let recoveries = self.confirm_ongoing(&problems, state.latest_frame());
-        let failing = group_by_cause(failing_problems());
-        for group in recovered.iter().filter(|group| self.number_of(group).is_none()) {
-            let entry = builder.entry(group);
-            let ends = group
-                .members
-                .iter()
-                .filter_map(|member| member.recovery())
-                .map(|end| end.at.time);
-            updates.push(ProblemUpdate::ended(entry, ends.max(), state.now));
-        }
-        for group in &failing {
-            updates.extend(self.open(group, builder.entry(group), last_frame));
-        }
-
-        self.open.retain(|number, problem| {
-            let is_over = problem.confirmed_at != last_frame;
-            if is_over {
-                let recovery = recoveries.get(number).copied();
-                updates.push(ProblemUpdate::ended(problem.entry.clone(), recovery, state.now));
+        let mut opened = Vec::new();
+        for Incident { group, .. } in &incidents {
+            // What was last seen long ago may stay a problem, but is only news once.
+            let main = group.main();
+            let is_known = main.keys().iter().any(|key| self.known.contains(key));
+            let is_news = !is_known || main.period.last.frame > self.last_frame;
+            if main.status == Status::Failing && (is_news || group.state() == EntryState::Ongoing) {
+                opened.extend(self.confirm(group, builder.entry(group), now));
             }
-            !is_over
-        });
-        self.numbers.retain(|_, number| self.open.contains_key(number));
-        self.wordings.retain(|_, number| self.open.contains_key(number));
-        self.last_frame = last_frame;
-        updates.order_by(ProblemUpdate::time);
+        }
+        let mut updates = self.close(&incidents, &builder, now);
+        updates.append(&mut opened);
+        self.last_frame = now.frame;
+        let failing = judged
+            .problems
+            .iter()
+            .filter(|problem| problem.status == Status::Failing);
+        self.known = failing.flat_map(Diagnosed::keys).collect();
         updates
     }
 
-    /// Confirms the open problems that go on, even if only as a warning. Returns when the others were resolved, as far
-    /// as that is known.
-    fn confirm_ongoing(&mut self, problems: &[Diagnosed], now: FrameRef) -> HashMap<u64, Timestamp> {
-        let mut recoveries = HashMap::default();
-        for problem in problems {
-            // A consumer fetches again some seconds before the commit that ends its stall.
-            let episode = &problem.episode;
-            let may_end_soon =
-                episode.is_snapshot() && problem.recovery().is_none() && now.time - episode.last.at.time < PATIENCE;
-            for &number in problem.keys().iter().filter_map(|key| self.numbers.get(key)) {
-                let Some(open) = self.open.get_mut(&number) else {
-                    continue;
-                };
-                if problem.is_ongoing || may_end_soon {
-                    open.confirmed_at = now.frame;
-                } else if let Some(end) = problem.recovery().filter(|end| end.at.frame >= open.entry.first_frame) {
-                    recoveries.insert(number, end.at.time);
-                }
+    /// Records that an incident is a problem `now`. Returns an update unless it is open already.
+    fn confirm(&mut self, group: &EntryGroup, entry: Entry, now: FrameRef) -> Option<ProblemUpdate> {
+        // Two incidents may turn out to be one.
+        let mut numbers = self.numbers_of(group.all_members());
+        let mut update = None;
+        if numbers.is_empty() {
+            self.last_number += 1;
+            numbers.push(self.last_number);
+            update = Some(ProblemUpdate {
+                number: self.last_number,
+                problem: entry.clone(),
+                is_closed: false,
+            });
+        }
+        let failing = group.all_members().filter(|member| member.status == Status::Failing);
+        for key in failing.flat_map(Diagnosed::keys) {
+            self.numbers.entry(key).or_insert(numbers[0]);
+        }
+        for number in numbers {
+            let entry = entry.clone();
+            self.open.insert(
+                number,
+                OpenIncident {
+                    entry,
+                    keys: group.main().keys(),
+                    confirmed_at: now,
+                },
+            );
+        }
+        update
+    }
+
+    /// Closes the incidents that have ended, or have not been a problem for a quiet gap.
+    fn close(&mut self, incidents: &[Incident], builder: &EntryBuilder, now: FrameRef) -> Vec<ProblemUpdate> {
+        // The problem of an incident may now be folded under another one.
+        let culprits = incidents.iter().map(|incident| &incident.group);
+        let mut by_key: HashMap<u64, Vec<&EntryGroup>> = HashMap::default();
+        for group in culprits.clone().chain(culprits.flat_map(|group| &group.related)) {
+            let keys = group.members.iter().flat_map(|member| member.keys());
+            for key in keys.filter(|key| self.numbers.contains_key(key)) {
+                by_key.entry(key).or_default().push(group);
             }
         }
-        recoveries
+
+        let mut updates = Vec::new();
+        self.open.retain(|&number, open| {
+            if open.confirmed_at == now {
+                return true;
+            }
+            let mut candidates = open.keys.iter().filter_map(|key| by_key.get(key)).flatten();
+            let group = candidates.find(|group| group.span().last.time >= open.entry.first_time);
+            let has_ended = group.is_none_or(|group| group.state() == EntryState::Ended);
+            if !has_ended && now.time - open.confirmed_at.time < QUIET {
+                return true;
+            }
+            let problem = match group {
+                Some(group) => builder.entry(group),
+                None => Entry {
+                    state: EntryState::LastSeen,
+                    ongoing: false,
+                    ..open.entry.clone()
+                },
+            };
+            updates.push(ProblemUpdate {
+                number,
+                problem,
+                is_closed: true,
+            });
+            false
+        });
+        self.numbers.retain(|_, number| self.open.contains_key(number));
+        updates
     }
 
-    /// The number of the open problem to which any member of a group belongs.
-    fn number_of(&self, group: &EntryGroup) -> Option<u64> {
-        let mut keys = group.members.iter().flat_map(|member| member.keys());
-        keys.find_map(|key| self.numbers.get(&key).copied())
-    }
-
-    /// Records a group of failing components. Returns an update unless one of them was reported before.
-    fn open(&mut self, group: &EntryGroup, entry: Entry, last_frame: u32) -> Option<ProblemUpdate> {
-        let wording = group.main().headline.text.wording();
-        let known = self.number_of(group).or_else(|| self.wordings.get(&wording).copied());
-        let number = known.unwrap_or(self.next_number);
-        self.wordings.insert(wording, number);
-        self.next_number += 1;
-        for key in group.members.iter().flat_map(|member| member.keys()) {
-            self.numbers.entry(key).or_insert(number);
-        }
-        let update = if known.is_none() {
-            Some(ProblemUpdate::started(entry.clone()))
-        } else {
-            None
-        };
-        self.open.insert(
-            number,
-            OpenProblem {
-                entry,
-                confirmed_at: last_frame,
-            },
-        );
-        update
+    /// The numbers of the open incidents to which these problems belong, in ascending order.
+    fn numbers_of<'a>(&self, problems: impl Iterator<Item = &'a Diagnosed>) -> Vec<u64> {
+        let keys = problems.flat_map(Diagnosed::keys);
+        let mut numbers: Vec<u64> = keys.filter_map(|key| self.numbers.get(&key).copied()).collect();
+        numbers.sort_unstable();
+        numbers.dedup();
+        numbers
     }
 }

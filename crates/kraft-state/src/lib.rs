@@ -71,6 +71,7 @@ pub use connection::update_role;
 pub use connection::update_role::RoleEvidence;
 pub use connection::usage::{ReceivedResponse, is_regular_api, is_workload_api};
 pub use connection::validation::{LastViolation, ThrottleDoubt};
+pub use connection::waits::Awaited;
 pub use connection::{Connection, PendingRequest, RequestedPartitions};
 pub use departed::ClientsAndGroups;
 pub use endpoint::advertised::AdvertisedBroker;

@@ -339,7 +339,7 @@ pub struct ReportArguments {
     #[command(flatten)]
     pub options: ReportOptions,
 
-    /// Print each problem when it begins and when it is resolved; Ctrl+C prints the report
+    /// Print each incident when it opens and when it closes; Ctrl+C prints the report
     ///
     /// This is for a pipe from a live capture. With --json, --html or --table, these lines go to standard error.
     #[arg(long, conflicts_with_all = ["client", "group", "topic"])]

@@ -80,18 +80,18 @@ fn paint_mark(packet: &Packet, analysis: &Analysis, mark: &Mark, reason: &str) {
     let Some(expert) = registry.expert(mark.kind.expert_info()) else {
         return;
     };
-    let sentences = mark.entry.sentences();
-    let headline = label(format!("{}: {}", mark.name(), sentences[0]));
+    let lines = mark.lines();
+    let headline = label(format!("{}: {}", mark.name(), lines[0]));
     let title = label(format!("{}: {}", mark.name(), sanitize(reason)));
 
     let number = FilterValue::Int(mark.number().into());
     let item = packet.root().add(filter, ByteRange::WHOLE_PDU, number);
     item.set_label(|out| out.push_str(&title));
     let subtree = item.generated().subtree(filter);
-    for sentence in sentences {
-        let sentence = FilterValue::Text(sentence.as_bytes());
+    for line in lines {
+        let line = FilterValue::Text(line.as_bytes());
         subtree
-            .add(generated::DIAGNOSIS, ByteRange::WHOLE_PDU, sentence)
+            .add(generated::DIAGNOSIS, ByteRange::WHOLE_PDU, line)
             .generated();
     }
     if severity_of_rule(&mark.entry.rule, packet.frame, analysis, registry) < Some(expert.severity()) {

@@ -468,3 +468,15 @@ fn fenced(is_caught_up: bool) -> BrokerHeartbeatResponse {
         .with_is_caught_up(is_caught_up)
         .with_is_fenced(true)
 }
+
+#[test]
+fn a_broker_that_waits_for_its_controller_is_not_silent() {
+    let mut scenario = Scenario::new();
+    let connection = start_broker(&mut scenario);
+    scenario.pause(2000);
+    scenario.request(connection, 1, &heartbeat(1, 7));
+    scenario.pause(30_000);
+    scenario.respond(connection, &unfenced());
+    exchange_heartbeat(&mut scenario, connection, &heartbeat(1, 7), &unfenced());
+    assert!(finding_texts(&scenario, "heartbeat_gap").is_empty());
+}

@@ -12,7 +12,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_host(scenario, CONTROLLER, "localhost"),
         field: "Listeners[0].Host",
         evidence_frame: None,
-        text: "Clients on other machines cannot reach localhost: check advertised.listeners",
+        text: "Clients on other machines cannot reach localhost. Check advertised.listeners",
     },
     Pair {
         rule: "unusable_host",
@@ -20,7 +20,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_host(scenario, HOST_1, "b"),
         field: "Listeners[0].Host",
         evidence_frame: None,
-        text: "Listener has no host: check advertised.listeners",
+        text: "Listener has no host. Check advertised.listeners",
     },
     Pair {
         rule: "unusable_host",
@@ -28,7 +28,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_host(scenario, CONTROLLER, "10.0.0.0"),
         field: "Listeners[0].Host",
         evidence_frame: None,
-        text: "0.0.0.0 is a wildcard, which clients cannot connect to: check advertised.listeners",
+        text: "0.0.0.0 is a wildcard, which clients cannot connect to. Check advertised.listeners",
     },
     Pair {
         rule: "local_listener",
@@ -44,7 +44,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_port(scenario, 1),
         field: "Listeners[0].Port",
         evidence_frame: None,
-        text: "Clients cannot connect to port 0: check advertised.listeners",
+        text: "Clients cannot connect to port 0. Check advertised.listeners",
     },
     Pair {
         rule: "duplicate_listener",

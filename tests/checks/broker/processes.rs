@@ -56,7 +56,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_process_around_heartbeat(scenario, 1),
         field: "IncarnationId",
         evidence_frame: Some(1),
-        text: "Two brokers have node.id 1: change one of them",
+        text: "Two brokers have node.id 1. Give one of the two brokers another node.id",
     },
     Pair {
         rule: "second_process",
@@ -64,7 +64,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_second_process(scenario, "broker-2"),
         field: "IncarnationId",
         evidence_frame: Some(1),
-        text: "Two brokers have node.id 1, change one: broker-1:9092 and broker-2:9092",
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give one of the two brokers another node.id",
     },
     Pair {
         rule: "unclean_shutdown",
@@ -98,7 +98,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_in_turn(scenario, [1, 2, 2]),
         field: "IncarnationId",
         evidence_frame: Some(2),
-        text: "Two brokers have node.id 1: change one of them",
+        text: "Two brokers have node.id 1. Give one of the two brokers another node.id",
     },
     Pair {
         rule: "two_processes",
@@ -114,7 +114,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "IncarnationId",
         evidence_frame: Some(2),
-        text: "Two brokers have node.id 1, change one: broker-1:9092 and broker-2:9092",
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give one of the two brokers another node.id",
     },
     Pair {
         rule: "two_addresses",

@@ -6,7 +6,7 @@ use kraft::{ComponentKind, Status};
 
 use crate::support::recordings::report_of_recording;
 use crate::support::scenario::{HOST_2, Scenario};
-use crate::support::scenes::progress::{NOTHING, TOPIC_ID, ids, report_isr, reported_rules};
+use crate::support::scenes::progress::{NOTHING, TOPIC_ID, ids, report_isr, report_isr_of, reported_rules};
 use crate::support::sections::ReportSection::Warnings;
 use crate::support::sections::listed_rules;
 
@@ -96,4 +96,21 @@ fn an_unclean_election_stays_a_problem_when_everything_works_again() {
     let report = kraft::report("captures/versions/log-kafka-4.4.pcap").expect("the bundled capture should be readable");
     assert_eq!(report.problems[0].rule, "unclean_election", "{report}");
     assert_eq!(report.components[&ComponentKind::Partition][&Status::Failing], 1);
+}
+
+#[test]
+fn two_distant_sightings_are_not_one_outage_if_the_broker_was_back_in_another_partition() {
+    let rules = |in_between: &[i32]| {
+        let mut scenario = Scenario::new();
+        let other = uuid::Uuid::from_u128(77);
+        for topic in [TOPIC_ID, other] {
+            report_isr_of(&mut scenario, topic, 0, &[1, 2, 3]);
+            report_isr_of(&mut scenario, topic, 1, &[1, 2]);
+        }
+        report_isr_of(&mut scenario, other, 20, in_between);
+        report_isr(&mut scenario, 20, &[1, 2]);
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules(&[1, 2]), ["replica_out_of_sync"]);
+    assert_eq!(rules(&[1, 2, 3]), ["(replica_out_of_sync)"]);
 }

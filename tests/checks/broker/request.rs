@@ -20,8 +20,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| send_registration(scenario, &registration(1)),
         field: "LogDirs",
         evidence_frame: None,
-        text: "No log directories: check the broker's log for failed directories. Rejected with INVALID_REGISTRATION (119) \
-               from metadata.version 3.7-IV2 on",
+        text: "No log directories. Check the broker's log for failed directories. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
         rule: "no_log_dirs",
@@ -29,8 +28,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_in_version(scenario, 1, 16),
         field: "",
         evidence_frame: Some(2),
-        text: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
-               registration v1 cannot list. Likely rejected with INVALID_REGISTRATION (119)",
+        text: "The broker is too old: metadata.version 17 (3.7-IV2) requires log directories, which registration v1 cannot list. Upgrade it. Likely rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "no_log_dirs",
@@ -38,8 +36,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_in_version(scenario, 2, 17),
         field: "",
         evidence_frame: Some(2),
-        text: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
-               registration v0 cannot list. Likely rejected with INVALID_REGISTRATION (119)",
+        text: "The broker is too old: metadata.version 17 (3.7-IV2) requires log directories, which registration v0 cannot list. Upgrade it. Likely rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "reserved_log_dir",
@@ -57,8 +54,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "LogDirs[1]",
         evidence_frame: None,
-        text: "Directory id AAAAAAAAAAAAAAAAAAAAYw is reserved: check directory.id in meta.properties. Rejected with \
-               INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+        text: "Directory id AAAAAAAAAAAAAAAAAAAAYw is reserved. Check directory.id in meta.properties. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
         // The lower half is negative as Kafka reads it.
@@ -71,8 +67,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "LogDirs[0]",
         evidence_frame: None,
-        text: "Directory id AAAAAAAAAACAAAAAAAAAAA is reserved: check directory.id in meta.properties. Rejected with \
-               INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+        text: "Directory id AAAAAAAAAACAAAAAAAAAAA is reserved. Check directory.id in meta.properties. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
         rule: "duplicate_log_dir",
@@ -243,8 +238,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ClusterId",
         evidence_frame: None,
-        text: "Cluster id is not 22 characters of URL-safe base64, as Kafka's tools generate it; it must match the \
-               controller's exactly",
+        text: "Cluster id is not 22 characters of URL-safe base64, as Kafka's tools generate it. It must match the controller's exactly",
     },
     Pair {
         rule: "nonstandard_cluster_id",
@@ -252,7 +246,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| send_registration(scenario, &registration(1)),
         field: "ClusterId",
         evidence_frame: None,
-        text: "Cluster id is empty",
+        text: "Cluster id is empty. It must match the controller's exactly",
     },
     Pair {
         rule: "zk_migration",
@@ -268,7 +262,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_second_rack(scenario, Some("b")),
         field: "Rack",
         evidence_frame: Some(1),
-        text: "No rack, but broker 1 has one: check broker.rack",
+        text: "No rack, but broker 1 has one. Check broker.rack",
     },
     Pair {
         // The rack is not captured.
@@ -283,7 +277,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "Rack",
         evidence_frame: Some(1),
-        text: "No rack, but broker 1 has one: check broker.rack",
+        text: "No rack, but broker 1 has one. Check broker.rack",
     },
     Pair {
         rule: "retry",

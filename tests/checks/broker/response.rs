@@ -83,7 +83,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, Some(7), None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still rejected \
+        text: "Broker 1 has likely restarted. Wait until its old session times out (default 9 s). If it is still rejected \
                then, look for a second broker with this node.id",
     },
     Pair {
@@ -92,7 +92,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, None, None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still rejected \
+        text: "Broker 1 has likely restarted. Wait until its old session times out (default 9 s). If it is still rejected \
                then, look for a second broker with this node.id",
     },
     Pair {
@@ -110,7 +110,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, Some(7), Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
-        text: "Two brokers have node.id 1: change one of them",
+        text: "Two brokers have node.id 1. Give one of the two brokers another node.id",
     },
     Pair {
         // A heartbeat with another epoch is not from the registered process.
@@ -119,7 +119,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, Some(7), Some(6), 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still rejected \
+        text: "Broker 1 has likely restarted. Wait until its old session times out (default 9 s). If it is still rejected \
                then, look for a second broker with this node.id",
     },
     Pair {
@@ -128,7 +128,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_as_one_of_two(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(19),
-        text: "Two brokers have node.id 1: change one of them",
+        text: "Two brokers have node.id 1. Give one of the two brokers another node.id",
     },
     Pair {
         rule: "duplicate_registration",
@@ -136,7 +136,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_hosts(scenario, Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
-        text: "Two brokers have node.id 1, change one: broker-1:9092 and broker-2:9092",
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give one of the two brokers another node.id",
     },
     Pair {
         rule: "duplicate_registration",
@@ -144,8 +144,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_hosts(scenario, None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Two brokers likely have node.id 1, change one: broker-1:9092 and broker-2:9092. If one broker has moved, it is accepted when its old \
-               session times out (default 9 s)",
+        text: "Two brokers likely have node.id 1: broker-1:9092 and broker-2:9092. Change one of them. If one broker has moved, it is accepted when its old session times out (default 9 s)",
     },
     Pair {
         // Only the rejected broker's machine is in the capture. The metadata log that it fetched shows who has its id.
@@ -154,8 +153,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_after_reading_log(scenario, 2, 0),
         field: "ErrorCode",
         evidence_frame: Some(2),
-        text: "Two brokers likely have node.id 1, change one: broker-9:9092 and broker-1:9092. If one broker has moved, it is accepted when \
-               its old session times out (default 9 s)",
+        text: "Two brokers likely have node.id 1: broker-9:9092 and broker-1:9092. Change one of them. If one broker has moved, it is accepted when its old session times out (default 9 s)",
     },
     Pair {
         // The log names the process itself.
@@ -247,7 +245,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_directories(scenario, &[directory(1), Uuid::from_u128(2)], 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved: check directory.id in meta.properties",
+        text: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved. Check directory.id in meta.properties",
     },
     Pair {
         // The controller looks for reserved ids first.
@@ -258,7 +256,7 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved: check directory.id in meta.properties",
+        text: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved. Check directory.id in meta.properties",
     },
     Pair {
         rule: "invalid_registration",
@@ -331,8 +329,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_again(scenario, 1, 7),
         field: "BrokerEpoch",
         evidence_frame: Some(2),
-        text: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be rejected with \
-               STALE_BROKER_EPOCH (77), see KAFKA-16952",
+        text: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be rejected with STALE_BROKER_EPOCH (77). See KAFKA-16952",
     },
     Pair {
         rule: "epoch_changed",
@@ -340,8 +337,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_again(scenario, 2, 9),
         field: "BrokerEpoch",
         evidence_frame: Some(2),
-        text: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be rejected with \
-               STALE_BROKER_EPOCH (77), see KAFKA-16952",
+        text: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be rejected with STALE_BROKER_EPOCH (77). See KAFKA-16952",
     },
     Pair {
         rule: "registration_throttled",

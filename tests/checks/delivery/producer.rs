@@ -6,7 +6,7 @@ use kraft_state::net::Side;
 
 use crate::support::batches::{batch_at_time, record};
 use crate::support::consumer::{Consumer, orders};
-use crate::support::reports::{first_cell, report, verbose};
+use crate::support::reports::{first_cell, report};
 use crate::support::scenario::{CONTROLLER_2, HOST_2, Scenario};
 use crate::support::scenes::progress::{
     NOTHING, Produce, of_producer, produce_records, produce_to, reported_rules, with_clusters,
@@ -85,7 +85,10 @@ fn dropped_records_are_counted_for_each_error() {
     const NOT_AUTHORIZED: i16 = 29;
     let mut scenario = Scenario::new();
     produce_with_errors(&mut scenario, &[NOT_AUTHORIZED, NOT_AUTHORIZED, TOO_LARGE, 0]);
-    let text = verbose(&report(&scenario));
+    let text: String = report(&scenario).problems[0]
+        .with_related()
+        .map(ToString::to_string)
+        .collect();
     for expected in [
         "had 2 records for orders-0 rejected with TOPIC_AUTHORIZATION_FAILED",
         "had 1 record for orders-0 rejected with MESSAGE_TOO_LARGE",

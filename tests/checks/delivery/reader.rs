@@ -1,11 +1,14 @@
 //! Tests `kraft_diagnosis::checks::delivery::reader`.
 
+use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+use kafka_protocol::messages::{FetchRequest, FetchResponse};
+
 use crate::support::batches::control_batch;
 use crate::support::consumer::Consumer;
 use crate::support::recordings::report_of_recording;
 use crate::support::reports::{first_cell, verbose};
-use crate::support::scenario::Scenario;
-use crate::support::scenes::progress::{NOTHING, of_producer, records, reported_rules, rules_after};
+use crate::support::scenario::{HOST_2, Scenario};
+use crate::support::scenes::progress::{NOTHING, TOPIC_ID, of_producer, records, reported_rules, rules_after};
 
 #[test]
 fn a_consumer_that_goes_back_is_only_reported_if_most_records_come_again() {
@@ -63,4 +66,31 @@ fn a_reader_that_gets_no_whole_batch_is_not_seen_working() {
         text.contains("No producer, consumer, broker or quorum was seen working"),
         "{text}"
     );
+}
+
+#[test]
+fn a_session_that_may_wait_for_a_transaction_is_not_stalled() {
+    let is_stalled = |high_watermark| {
+        let mut scenario = Scenario::new();
+        let connection = scenario.connect(HOST_2);
+        for epoch in 5..15 {
+            let request = FetchRequest::default().with_isolation_level(1).with_session_id(7);
+            scenario.request(connection, 13, &request.with_session_epoch(epoch));
+            let partition = PartitionData::default()
+                .with_last_stable_offset(64)
+                .with_high_watermark(high_watermark);
+            let topic = FetchableTopicResponse::default()
+                .with_topic_id(TOPIC_ID)
+                .with_partitions(vec![partition]);
+            scenario.respond(
+                connection,
+                &FetchResponse::default().with_session_id(7).with_responses(vec![topic]),
+            );
+            scenario.pause(5000);
+        }
+        reported_rules(&scenario)
+            .iter()
+            .any(|rule| rule.contains("fetch_stalled"))
+    };
+    assert_eq!([64, 94].map(is_stalled), [true, false]);
 }

@@ -188,3 +188,22 @@ fn a_stuck_group_has_not_recovered_when_its_members_fall_silent() {
         assert!(rules(&report).contains(&*expected.problems[0].rule), "{name}: {report}");
     }
 }
+
+#[test]
+fn a_commit_that_was_cut_is_not_missing() {
+    let rules = |is_cut| {
+        rules_after(|consumer| {
+            consumer
+                .consume(0..3)
+                .heartbeat_after(5)
+                .fetch_record(3)
+                .fetch_record(4);
+            if is_cut {
+                consumer.scenario.cut_segment(consumer.connection);
+            }
+            consumer.repeat(12, 5, |consumer, _| consumer.fetch(5, Vec::new(), 5))
+        })
+    };
+    assert_eq!(rules(false), ["commits_stopped"]);
+    assert_eq!(rules(true), NOTHING);
+}

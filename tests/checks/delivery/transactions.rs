@@ -55,7 +55,7 @@ fn an_unusually_long_transaction_that_has_ended_is_resolved() {
     assert_eq!(
         resolved(&[11, 1]),
         [
-            "An open transaction blocked orders-0 at offset 20 for at least 50 s: consumers with read_committed had to wait for it to end. It was over by 22:14:20"
+            "An open transaction blocked orders-0 at offset 20 for at least 50 s: consumers with read_committed had to wait for it to end"
         ]
     );
     assert_eq!(resolved(&[5, 1]), [""; 0]);

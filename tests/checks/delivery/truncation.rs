@@ -6,6 +6,7 @@ use kraft::Certainty;
 
 use crate::support::batches::{METADATA_TOPIC, batch, fetch_response, metadata_record, record};
 use crate::support::consumer::Consumer;
+use crate::support::recordings::{only_alarm, report_of_recording};
 use crate::support::reports::report;
 use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Scenario};
 use crate::support::scenes::progress::{
@@ -96,7 +97,36 @@ fn a_consumer_proves_a_loss_in_an_unclean_election_without_the_previous_isr() {
         .expect("the loss should be explained");
     assert_eq!(
         cause.text.text,
-        "Broker 1 became the leader of orders-0 in an unclean election, and lacked the records from offset 4 on"
+        "Broker 1 became the leader of orders-0 in an unclean election, and lacked at least the records from offset 4 on"
+    );
+}
+
+#[test]
+fn a_loss_with_acks_1_names_that_setting_and_both_acknowledgments() {
+    let report = report_of_recording("acks-1-loses-a-record");
+    let loss = only_alarm(&report);
+    assert!(loss.text.contains("used acks=1"), "{report}");
+    for reason in ["still has the records", "goes back"] {
+        assert!(loss.proof.iter().any(|item| item.reason.contains(reason)), "{reason}");
+    }
+}
+
+#[test]
+fn a_log_may_begin_again_after_an_unclean_election() {
+    let mut scenario = Scenario::new();
+    let last = Produce {
+        offset: 523,
+        ..Produce::default()
+    };
+    produce_to(&mut scenario, CONTROLLER, last);
+    elect_uncleanly(&mut scenario, None);
+    produce_to(&mut scenario, CONTROLLER, Produce::default());
+    let report = report(&scenario);
+    assert!(
+        only_alarm(&report)
+            .text
+            .contains("offset 524, and then began again at 0"),
+        "{report}"
     );
 }
 

@@ -327,3 +327,19 @@ fn findings_for_refused_broker(host: &'static str, port: i32, seconds: i64, work
         }
     })
 }
+
+#[test]
+fn a_server_that_has_only_responded_to_api_versions_is_not_called_a_broker() {
+    let found = findings(|scenario| {
+        connect_to_kafka_4(scenario);
+        let broker = scenario.connect_to(HOST_1, CONTROLLER_2);
+        scenario.request(broker, 1, &ListOffsetsRequest::default());
+        for _ in 0..20 {
+            let connection = scenario.connect(HOST_1);
+            scenario.tcp_frame(connection, seen::SYN, CLIENT, 0);
+            scenario.tcp_frame(connection, seen::SYN | seen::RST, SERVER, 0);
+            scenario.pause(1000);
+        }
+    });
+    assert!(found.iter().all(|it| it.rule != "broker_unreachable"), "{found:?}");
+}

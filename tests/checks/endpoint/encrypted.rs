@@ -70,7 +70,7 @@ fn problems_detected_without_secrets_are_not_proven_and_name_the_server() {
         (
             "idle-dropped",
             (Warnings, "idle_connection_dropped", Certainty::Likely),
-            "Idle connections to kafka.lab.test:9098 were likely dropped",
+            "Idle connections to kafka.lab.test:9098 are likely dropped",
         ),
         (
             "request-lost",

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kraft::{Report, Verdict};
+use kraft::{EntryState, Report, Verdict};
 
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::produce_v3::{request, response};
@@ -77,17 +77,40 @@ fn an_outage_of_several_hosts_ends_when_one_of_them_gets_through() {
 }
 
 #[test]
-fn the_past_tense_claims_no_recovery_that_the_capture_does_not_show() {
-    let text_after = |server| {
+fn an_outage_goes_on_after_its_clients_have_left_until_the_server_is_back() {
+    for (server, verdict, state) in [
+        (OTHER_PORT, Verdict::Problems, EntryState::Ongoing),
+        (PORT, Verdict::Warnings, EntryState::Ended),
+    ] {
         let mut writer = outage_of(&[FIRST_CLIENT]);
         produce(&mut writer, FIRST_CLIENT, (41_000, server), 90);
-        report_of_written(writer).to_string()
-    };
-    let unknown = "No later connection to 10.20.0.2:9092 succeeds in the capture";
-    let elsewhere = text_after(OTHER_PORT);
-    assert!(elsewhere.contains(unknown), "{elsewhere}");
-    let recovered = text_after(PORT);
-    assert!(!recovered.contains(unknown), "{recovered}");
+        let report = report_of_written(writer);
+        assert_eq!(
+            (report.verdict, only_alarm(&report).state),
+            (verdict, state),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn a_server_that_is_down_for_some_seconds_each_minute_is_a_warning() {
+    let mut writer = CaptureWriter::new();
+    produce(&mut writer, FIRST_CLIENT, (39_000, PORT), 2);
+    for first_port in (40_000..40_050).step_by(10) {
+        for port in first_port..first_port + 8 {
+            writer.refuse_between(FIRST_CLIENT, port, PORT);
+            writer.pause(SECOND);
+        }
+        produce(&mut writer, FIRST_CLIENT, (first_port + 9, PORT), 52);
+    }
+    let report = report_of_written(writer);
+    let entry = only_alarm(&report);
+    assert_eq!(
+        (report.verdict, entry.periods.len(), entry.count),
+        (Verdict::Warnings, 5, Some(40)),
+        "{report}"
+    );
 }
 
 #[test]

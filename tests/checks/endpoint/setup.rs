@@ -7,7 +7,7 @@ use kraft::{Report, Verdict};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::encrypted::client_hello;
 use crate::support::frames::frames_in;
-use crate::support::recordings::{recording, report_of_frames, report_of_recording, report_of_written};
+use crate::support::recordings::{only_alarm, recording, report_of_frames, report_of_recording, report_of_written};
 use crate::support::sections::ReportSection::{Notes, Problems, Warnings};
 use crate::support::sections::listed_rules;
 
@@ -130,5 +130,24 @@ fn an_advertised_name_is_recognized_among_similar_ones() {
             [(Problems, "advertised_name")],
             "{name}"
         );
+    }
+}
+
+#[test]
+fn a_client_that_waits_for_the_certificate_does_not_fail_the_handshake() {
+    const CLIENT_HELLO: &[u8] = &[22, 3, 3, 0, 4, 1, 0, 0, 0];
+    const SERVER_HELLO: &[u8] = &[22, 3, 3, 0, 4, 2, 0, 0, 0];
+    for (waited, symptom) in [(0, "handshake_failed"), (10, "no_first_response")] {
+        let mut writer = CaptureWriter::new();
+        for port in 40_000..40_004 {
+            writer.pause(Duration::from_secs(10 - waited));
+            let mut connection = writer.open(port, 9092);
+            writer.send(&mut connection, End::Client, CLIENT_HELLO);
+            writer.send(&mut connection, End::Server, SERVER_HELLO);
+            writer.pause(Duration::from_secs(waited));
+            writer.close(&connection, End::Client);
+        }
+        let report = report_of_written(writer);
+        assert_eq!(only_alarm(&report).symptom, symptom, "{report}");
     }
 }

@@ -110,7 +110,7 @@ fn a_response_after_the_close_is_no_success() {
 #[test]
 fn a_failure_that_recurs_until_the_end_is_not_resolved() {
     let report = report_of_recording("slow-fsync");
-    assert_eq!(listed_rules(&report), [(Warnings, "slow_responses")]);
+    assert_eq!(listed_rules(&report), [(Warnings, "request_timeout")]);
     assert_eq!(report.warnings[0].count, Some(7));
 }
 
@@ -149,4 +149,10 @@ fn an_abandoned_request_that_later_succeeds_is_a_resolved_problem() {
         (report.verdict, &*report.resolved[0].rule),
         (Verdict::Ok, "request_abandoned")
     );
+}
+
+#[test]
+fn a_broker_does_not_hang_if_the_request_only_arrives_at_the_end() {
+    let report = report_of_recording("request-lost-on-the-way");
+    assert_eq!(listed_rules(&report), [(Warnings, "request_lost")], "{report}");
 }

@@ -56,8 +56,9 @@ fn assert_was_stuck_until_move(scenario: &Scenario) {
     assert_eq!(reported_rules(scenario), ["[group_stuck]"]);
     assert_eq!(
         &*report(scenario).warnings[0].text,
-        "Group billing was stuck at offset 3 of orders-0, with 6 records waiting: worker kept committing this offset for 40 s"
+        "Group billing is stuck at offset 3 of orders-0, with 6 records waiting: worker has kept committing this offset for 40 s"
     );
+    assert!(!report(scenario).warnings[0].ongoing);
 }
 
 #[test]

@@ -9,6 +9,7 @@ use kafka_protocol::messages::{
 use kraft_state::net::Side;
 
 use crate::checks::pair::Pair;
+use crate::support::findings::finding_texts;
 use crate::support::reports::{first_cell, report, timeline};
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 use crate::support::scenes::group::{
@@ -262,4 +263,18 @@ fn member_state_after(scenario: &mut Scenario, seconds: i64) -> String {
     let other = scenario.connect(HOST_2);
     scenario.request(other, 9, &MetadataRequest::default());
     first_cell(scenario, "members", "State")
+}
+
+#[test]
+fn a_member_that_waits_for_its_coordinator_is_not_silent() {
+    for (latency, findings) in [(2000, 1), (11_000, 0)] {
+        let mut scenario = Scenario::new();
+        let connection = join_group(&mut scenario, "a", 0);
+        scenario.request(connection, 4, &heartbeat_request("a"));
+        scenario.pause(latency);
+        scenario.respond(connection, &HeartbeatResponse::default());
+        scenario.pause(12_000 - latency);
+        commit_as_unknown_member(&mut scenario, connection, "a");
+        assert_eq!(finding_texts(&scenario, "member_session_expired").len(), findings);
+    }
 }

@@ -5,7 +5,8 @@ use kraft::NotReadReason;
 
 use crate::support::consumer::Consumer;
 use crate::support::frames::frames;
-use crate::support::recordings::{report_of_frames, report_of_recording};
+use crate::support::recordings::{alarms, report_of_frames, report_of_recording};
+use crate::support::reports::report;
 use crate::support::scenario::Scenario;
 use crate::support::scenes::progress::{NOTHING, records, rules_after};
 
@@ -56,4 +57,17 @@ fn lag_goes_on_growing_when_the_name_of_its_topic_is_inferred() {
     for lag in ["backlog of 147 ", "backlog of 326 "] {
         assert!(proof.iter().any(|item| item.reason.contains(lag)), "{proof:?}");
     }
+}
+
+#[test]
+fn the_lag_of_a_burst_that_is_worked_off_does_not_grow() {
+    let mut scenario = Scenario::new();
+    Consumer::join(&mut scenario, 1)
+        .consume(0..2)
+        .fetch(2, records(2..60), 60)
+        .repeat(4, 5, |consumer, round| {
+            consumer.fetch(60, Vec::new(), 60).commit(3 + round)
+        });
+    let report = report(&scenario);
+    assert_eq!(alarms(&report).count(), 0, "{report}");
 }

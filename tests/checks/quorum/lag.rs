@@ -46,7 +46,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_as_two_processes(scenario, 9, 1),
         field: "",
         evidence_frame: Some(17),
-        text: "Two processes have node.id 9: change one of them. Both fetch the metadata log",
+        text: "Two processes have node.id 9. Both fetch the metadata log. Give one of them another node.id",
     },
     Pair {
         rule: "duplicate_node_id",
@@ -54,7 +54,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_as_two_processes_from(scenario, [HOST_1, HOST_2], 9, 1),
         field: "",
         evidence_frame: Some(17),
-        text: "Two processes have node.id 9, change one: ::1 and ::2. Both fetch the metadata log",
+        text: "Two processes have node.id 9: ::1 and ::2. Both fetch the metadata log. Give one of them another node.id",
     },
     Pair {
         rule: "removed_voter_running",
@@ -86,8 +86,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_from_controller_1(scenario, 2),
         field: "",
         evidence_frame: None,
-        text: "Two nodes have node.id 1, change one: controller [::]:9093 and a node at ::2. The ids of controllers and brokers must \
-               differ",
+        text: "Two nodes have node.id 1: controller [::]:9093 and a node at ::2. Change one of them: the ids of controllers and brokers must differ",
     },
     Pair {
         rule: "exits_on_leader_discovery",

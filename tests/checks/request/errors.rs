@@ -198,7 +198,7 @@ fn an_error_that_clients_retry_is_a_note_until_it_lasts() {
     assert_eq!(sections(&[0, 5, 5, 5, 0], 9), [0, 0, 1, 0]);
     assert_eq!(sections(&[0, 5, 5, 5], 10), [1, 0, 0, 0]);
     assert_eq!(sections(&[0, 5, 5, 5, 0], 10), [0, 1, 0, 0]);
-    assert_eq!(sections(&[5, 5, 0, 5, 5], 10), [0, 1, 0, 0], "it has worked in between");
+    assert_eq!(sections(&[5, 5, 0, 5, 5], 10), [0, 1, 1, 0], "it has worked in between");
     assert_eq!(
         sections(&[5, 5, 5], 65),
         [0, 0, 0, 1],
@@ -217,11 +217,8 @@ fn a_retriable_error_is_a_problem_if_the_client_gives_up() {
 
 #[test]
 fn one_error_in_many_partitions_is_one_entry() {
-    let text = &report(&produce_with_errors(&[6, 6, 6], 15).0).problems[0].text;
-    assert!(
-        text.ends_with("Also affects orders-1, orders-2, orders-3 and 996 more"),
-        "{text}"
-    );
+    let text = &report(&produce_with_errors(&[6, 6, 6], 15).0).problems[0].affected;
+    assert!(*text == "orders-0, orders-1, orders-2 and 997 more", "{text}");
 }
 
 #[test]

@@ -159,8 +159,9 @@ fn the_login_of_a_node_to_itself_is_no_success() {
     assert_eq!(only_alarm(&report).count, Some(98));
     assert_eq!(
         cause_of(only_alarm(&report)),
-        "SASL user controller_user failed to authenticate. Affected: 10.82.0.13 and 10.82.0.11"
+        "SASL user controller_user failed to authenticate"
     );
+    assert_eq!(only_alarm(&report).affected, "10.82.0.13 and 10.82.0.11");
 }
 
 /// A client requests SCRAM-SHA-256 from a server with the mechanisms `enabled`. If `is_truncated`, the requested

@@ -13,7 +13,8 @@ use crate::checks::pair::Pair;
 use crate::decode::nested::{create_topics, encoded, principal};
 use crate::support::consumer::offset_commit;
 use crate::support::findings::last_finding_text;
-use crate::support::reports::report;
+use crate::support::recordings::report_of_recording;
+use crate::support::reports::{report, verbose};
 use crate::support::scenario::{HOST_1, Scenario};
 use crate::support::scenes::administration::{connect_admin, create_topics_response};
 use crate::support::scenes::clients::{connect_client, produce};
@@ -196,4 +197,24 @@ fn forward_create_topics(scenario: &mut Scenario, error: i16) {
         connection,
         &EnvelopeResponse::default().with_response_data(Some(inner.into())),
     );
+}
+
+#[test]
+fn a_forwarded_request_may_succeed_through_another_broker() {
+    let report = report_of_recording("topic-created-on-retry");
+    assert!(report.problems.is_empty(), "{report}");
+    assert_eq!(report.resolved[0].rule, "request_failed", "{report}");
+    assert!(verbose(&report).contains("-changelog while broker 2 "), "{report}");
+}
+
+#[test]
+fn a_commit_that_fails_at_its_coordinator_has_a_coordinator() {
+    let mut scenario = Scenario::new();
+    let connection = join_group(&mut scenario, "a", 0);
+    let (request, response) = offset_commit("a", 5, 15);
+    scenario.request(connection, 8, &request);
+    scenario.pause(5000);
+    scenario.respond(connection, &response);
+    let text = last_finding_text(&scenario, "retriable_error");
+    assert!(text.contains("a request failed at [::]:9093 after 5.0 s"), "{text}");
 }

@@ -111,6 +111,11 @@ pub fn ids(ids: &[i32]) -> Vec<BrokerId> {
 
 /// After `seconds`, a Metadata response lists `in_sync` as the ISR of three replicas. All brokers are running.
 pub fn report_isr(scenario: &mut Scenario, seconds: i64, in_sync: &[i32]) {
+    report_isr_of(scenario, TOPIC_ID, seconds, in_sync);
+}
+
+/// Like [`report_isr`], for the topic with any id.
+pub fn report_isr_of(scenario: &mut Scenario, id: uuid::Uuid, seconds: i64, in_sync: &[i32]) {
     scenario.pause(seconds * 1000);
     let connection = scenario.connect(HOST_2);
     let partition = MetadataResponsePartition::default()
@@ -119,7 +124,7 @@ pub fn report_isr(scenario: &mut Scenario, seconds: i64, in_sync: &[i32]) {
         .with_isr_nodes(ids(in_sync));
     let topic = MetadataResponseTopic::default()
         .with_name(Some(orders()))
-        .with_topic_id(TOPIC_ID)
+        .with_topic_id(id)
         .with_partitions(vec![partition]);
     let broker = |id: BrokerId| MetadataResponseBroker::default().with_node_id(id).with_port(id.0);
     scenario.request(connection, 12, &MetadataRequest::default());

@@ -20,8 +20,8 @@ use super::context::Context;
 use super::request::access::ACCESS_DENIED;
 use super::words::the_client;
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, Occasion, Persistence, Recorder, api_name,
-    rules, say,
+    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, LIKELY, Occasion, Persistence, Recorder,
+    api_name, rules, say,
 };
 
 rules! {
@@ -259,7 +259,8 @@ fn not_controller(context: &Context, range: ByteRange) -> Finding {
     });
     if let Some((nodes, first)) = rejecting {
         let cause = say!(
-            "There is likely no active controller: all {nodes} controllers in the capture responded with NOT_CONTROLLER",
+            "There is {LIKELY}no active controller: all {nodes} controllers in the capture responded with NOT_CONTROLLER",
+            LIKELY,
             nodes
         );
         return NOT_ACTIVE.at(range, cause.likely(), "Check the quorum").citing(first);

@@ -2,6 +2,7 @@
 //!
 //! A check reads the message and the state before it, and stores nothing. Of another subject, it only uses the rules.
 
+mod afterwards;
 mod broker;
 mod context;
 mod controller;
@@ -15,6 +16,7 @@ pub mod protocol;
 mod quorum;
 mod request;
 mod twins;
+mod wait;
 mod words;
 
 pub use broker::metadata_log::{BROKER_FENCED, BROKER_UNREGISTERED};
@@ -86,6 +88,7 @@ pub fn on_message(context: &Context, engine: &mut Engine) {
     if !out.depth.checks_messages() {
         return;
     }
+    latency::requests::on_message(context, out);
     protocol::on_message(context, out);
     broker::on_message(context, out);
     quorum::on_message(context, out);
@@ -159,4 +162,5 @@ fn check_end(state: &State, out: &mut Recorder) {
     out.retract_mixed();
     protocol::at_end(out);
     planned::at_end(state, out);
+    afterwards::at_end(state, out);
 }

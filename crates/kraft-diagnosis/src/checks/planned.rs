@@ -9,7 +9,8 @@ use kraft_state::{NodeId, PlannedRestart, State};
 use crate::checks::broker::response::{CANNOT_REGISTER, NOT_CONTROLLER};
 use crate::checks::endpoint::closed::DISCONNECTED;
 use crate::checks::endpoint::step::{CANNOT_CONNECT, CLOSED_EARLY, NO_FIRST_RESPONSE, UNKNOWN_HOST};
-use crate::checks::endpoint::unanswered::SLOW_RESPONSES;
+use crate::checks::endpoint::unanswered::REQUEST_TIMEOUT;
+use crate::checks::latency::requests::SLOW_RESPONSES;
 use crate::checks::quorum::fetch::{LOG_FETCH_FAILS, NODE_NOT_REGISTERED};
 use crate::checks::quorum::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::request::errors::REQUESTS_RETRIED;
@@ -41,11 +42,15 @@ fn excuse_restarts(state: &State, out: &mut Recorder) {
     });
 
     // Any leader may wait for the broker as its follower, until that has caught up or the request times out.
-    out.qualify(&[&SLOW_RESPONSES], Circumstance::PlannedRestart, |episode, _| {
-        lies_within(episode, &restarts, PATIENCE, |broker| {
-            episode.cluster(state) == Some(broker.cluster)
-        })
-    });
+    out.qualify(
+        &[&SLOW_RESPONSES, &REQUEST_TIMEOUT],
+        Circumstance::PlannedRestart,
+        |episode, _| {
+            lies_within(episode, &restarts, PATIENCE, |broker| {
+                episode.cluster(state) == Some(broker.cluster)
+            })
+        },
+    );
 }
 
 /// The nodes and the clients of a new cluster may be started in any order.

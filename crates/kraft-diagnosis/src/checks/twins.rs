@@ -5,16 +5,14 @@ use kraft_state::facts::RegistrationOrigin;
 
 use crate::{Sentence, say};
 
+/// The remedy for two brokers with one id.
+pub(crate) const CHANGE_ONE: &str = "Give one of the two brokers another node.id";
+
 /// Two brokers with one id, at these addresses if the capture tells them apart.
 pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {
     match machines {
-        Some([one, other]) => say!(
-            "Two brokers have node.id {id}, change one: {one} and {other}",
-            id,
-            one,
-            other
-        ),
-        None => say!("Two brokers have node.id {id}: change one of them", id),
+        Some([one, other]) => say!("Two brokers have node.id {id}: {one} and {other}", id, one, other),
+        None => say!("Two brokers have node.id {id}", id),
     }
 }
 

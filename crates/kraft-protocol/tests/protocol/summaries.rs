@@ -199,7 +199,7 @@ mod fetch {
     }
 
     #[test]
-    fn a_partition_is_labelled_with_its_topic() {
+    fn a_partition_is_labeled_with_its_topic() {
         let actual = labels(&schema::FETCH_RESPONSE, 17, &response(vec![partition_with_error(6)]));
         assert_eq!(
             actual,
@@ -862,7 +862,7 @@ mod configs {
     }
 
     #[test]
-    fn a_config_is_labelled_with_its_value_but_never_with_a_password() {
+    fn a_config_is_labeled_with_its_value_but_never_with_a_password() {
         assert_eq!(
             labels(&schema::INCREMENTAL_ALTER_CONFIGS_REQUEST, 1, &request()),
             [

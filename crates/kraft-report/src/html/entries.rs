@@ -7,8 +7,9 @@ use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
 use crate::Report;
 use crate::entry::EvidenceItem;
+use crate::text::entry::Label;
 use crate::text::lines::TimeFormat;
-use crate::text::report::{EntryList, with_full_stop};
+use crate::text::report::EntryList;
 
 /// The number of entries that are expanded at first. More would push the charts far down.
 const EXPANDED_ENTRIES: usize = 5;
@@ -97,23 +98,19 @@ fn entry(styled: StyledList, index: usize, time_format: TimeFormat, limits: Page
         article id=(anchor(list, index)) class=(kind.class()) {
             h3 {
                 (list.name_of(index)) " "
-                @if kind == ListKind::Resolved { span.tag.status { "resolved" } " " }
-                @if is_unresolved && entry.ongoing { span.tag.status { "open" } " " }
+                span.tag.status { (entry.state) } " "
                 span.tag { (certainty) }
             }
-            @for (index, statement) in entry.statements().iter().enumerate() {
-                p.cause[index == 0] { (limits.truncate(statement)) }
-            }
-            @if !entry.remedy.is_empty() { p { (with_full_stop(&limits.truncate(&entry.remedy))) } }
-            p.faint { (entry.occurrence_text(time_format)) " Filter: " code { (limits.truncate(&entry.proof_filter)) } }
-            @if !entry.related.is_empty() {
-                p { "Related:" }
-                ul {
-                    @for related in entry.related.iter().take(limits.entries) {
-                        li { (limits.truncate(&related.to_string())) }
+            p.cause { (limits.truncate(&entry.title())) }
+            dl.labeled {
+                @for (label, text) in entry.lines(time_format, limits.entries, "See the JSON report") {
+                    dt { (label.text()) }
+                    @if label == Label::Packets {
+                        dd.faint { code { (limits.truncate(&text)) } " (rule " (limits.truncate(&entry.rule)) ")" }
+                    } @else {
+                        dd { (limits.truncate(&text)) }
                     }
                 }
-                (omitted_note(entry.related.len().saturating_sub(limits.entries) as u64, "related problem"))
             }
             @if !entry.proof.is_empty() {
                 details open[index < EXPANDED_DIAGRAMS && is_unresolved] {

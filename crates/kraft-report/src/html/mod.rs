@@ -24,7 +24,8 @@ use super::events::{ShownEvent, split_by_importance};
 use super::headline::Headline;
 use super::overview::MAX_OVERVIEW_ROWS;
 use super::text::lines::pluralize;
-use super::text::report::{MASKED, with_full_stop};
+use super::text::lines::with_full_stop;
+use super::text::report::MASKED;
 use super::{EVENTS_TABLE, Report, Verdict};
 
 /// The maximum size of a page in bytes. Ticket systems and mail servers accept that much.
@@ -186,7 +187,7 @@ fn events(report: &Report, limits: PageLimits) -> Option<PageSection> {
     }
     let list = |events: &[ShownEvent]| {
         html! {
-            dl.events {
+            dl.labeled {
                 @for (event, text) in events {
                     dt { (report.time_format().millis(event.time)) }
                     dd { (limits.truncate(text)) " " span.faint { "(" (event.frames()) ")" } }

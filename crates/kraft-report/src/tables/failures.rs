@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use foldhash::HashSet;
 use kraft_analysis::Analysis;
-use kraft_diagnosis::{FailedConnections, Finding, LoggedFinding};
+use kraft_diagnosis::{EntryState, FailedConnections, LoggedFinding};
 use kraft_protocol::bytes::ExpertGroup;
 use kraft_protocol::util::Endpoint;
 
@@ -23,8 +23,8 @@ struct FailureRow {
     server: Endpoint,
     outcome: Option<&'static str>,
     headline: Rc<LoggedFinding>,
-    /// Whether all its failures lie in the past.
-    is_over: bool,
+    /// What is known about the end of its failures.
+    state: EntryState,
     attempts: u32,
     period: Period,
 }
@@ -45,10 +45,9 @@ impl Row for FailureRow {
             write_server_filter(row.server, analysis, out);
         }),
         text("Finding", |row, analysis, out| {
-            let mut finding = Finding::clone(&row.headline);
-            finding.text = finding.text.in_past(row.is_over);
-            finding.write(&analysis.state.names, out);
-            let _ = write!(out.text, " (frame {})", row.headline.occasion.location.at.frame);
+            row.headline.write(&analysis.state.names, out);
+            let frame = row.headline.occasion.location.at.frame;
+            let _ = write!(out.text, " ({}, frame {frame})", row.state);
         }),
     ];
 
@@ -69,14 +68,14 @@ pub(crate) fn section(context: &TableContext) -> TableSection {
         server,
         episode,
         headline,
-        is_over,
+        state,
     } in &context.failed_connections
     {
         let failure = FailureRow {
             server: *server,
             outcome: episode.outcome,
             headline: Rc::clone(headline),
-            is_over: *is_over,
+            state: *state,
             attempts: episode.failed_connections,
             period: Period {
                 first: episode.first.at.time,
@@ -97,7 +96,7 @@ pub(crate) fn section(context: &TableContext) -> TableSection {
             continue;
         };
         row.attempts = row.attempts.saturating_add(failure.attempts);
-        row.is_over &= failure.is_over;
+        row.state = row.state.min(failure.state);
         row.period = row.period.including(Some(failure.period));
         let rank = |finding: &LoggedFinding| (!finding.rule.is_only_in_report(), finding.rule.severity);
         if rank(&row.headline) <= rank(headline) {

@@ -112,7 +112,7 @@ impl FollowerRow {
     /// partition has moved.
     fn rank(&self, context: &TableContext) -> impl Ord + use<> {
         let entry = context.entries.of(RowOwner::Follower(self.follower, self.target));
-        let open_entry = entry.filter(|entry| entry.problem.is_ongoing);
+        let open_entry = entry.filter(|entry| !entry.problem.is_over);
         (
             open_entry.map(|entry| Reverse(entry.status)),
             self.position.lag,

@@ -8,6 +8,9 @@ use kraft_protocol::util::text::write_text;
 use terminal_size::{Height, Width, terminal_size_of};
 use textwrap::{Options, WordSplitter};
 
+/// The indentation below a heading.
+pub(super) const INDENT: &str = "  ";
+
 /// How text is laid out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Style {
@@ -228,5 +231,14 @@ impl TimeFormat {
         } else {
             format!("{first} to {last}")
         }
+    }
+}
+
+/// Appends a full stop, unless the text already ends a sentence.
+pub(crate) fn with_full_stop(text: &str) -> String {
+    if text.ends_with(['.', '?']) {
+        text.to_owned()
+    } else {
+        format!("{text}.")
     }
 }

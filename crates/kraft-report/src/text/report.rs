@@ -4,22 +4,18 @@ use std::fmt::{self, Display};
 use std::io;
 
 use anstyle::AnsiColor::{Green, Red, Yellow};
-use foldhash::HashSet;
-use kraft_diagnosis::{Certainty, ComponentKind, Status, without_hedge};
+use kraft_diagnosis::{ComponentKind, Status};
 use kraft_state::Frontend;
 
-use super::lines::{BOLD, FAINT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize, sanitize};
+use super::lines::{BOLD, FAINT, INDENT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize, with_full_stop};
 use super::overview::{OVERVIEW_WIDTH, add_section};
-use crate::entry::{Cause, Entry, MAX_ENTRIES_SHOWN, strip_prefixes};
+use crate::entry::{Entry, MAX_ENTRIES_SHOWN};
 use crate::events::{Event, Importance, ShownEvent, split_by_importance};
 use crate::headline::Headline;
 use crate::overview::{MAX_OVERVIEW_ROWS, Overview};
 use crate::tables::layouts;
-use crate::updates::ProblemUpdate;
 use crate::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict, menu};
 
-const INDENT: &str = "  ";
-const SENTENCE_ENDS: [char; 2] = ['.', '?'];
 /// The maximum number of entries in each list on a terminal.
 const MAX_ENTRIES_ON_SCREEN: usize = 10;
 /// The number of related entries that are shown under one entry.
@@ -50,8 +46,6 @@ pub struct EntryList<'a> {
     pub(crate) singular: &'static str,
     /// The color of the entries on a terminal.
     color: TextStyle,
-    /// Whether the entries are shown with their numbers, by which the marks on packets refer to them.
-    is_numbered: bool,
     pub entries: &'a [Entry],
 }
 
@@ -143,28 +137,24 @@ impl Report {
                 title: "Problems",
                 singular: "problem",
                 color: Red.on_default(),
-                is_numbered: true,
                 entries: &self.problems,
             },
             EntryList {
                 title: "Warnings",
                 singular: "warning",
                 color: Yellow.on_default(),
-                is_numbered: true,
                 entries: &self.warnings,
             },
             EntryList {
                 title: "Resolved",
                 singular: "resolved problem",
-                color: NORMAL,
-                is_numbered: false,
+                color: BOLD,
                 entries: &self.resolved,
             },
             EntryList {
                 title: "Notes",
                 singular: "note",
-                color: NORMAL,
-                is_numbered: false,
+                color: BOLD,
                 entries: &self.notes,
             },
         ]
@@ -261,20 +251,11 @@ impl Report {
         format!("Seen working: {}.", parts.join(", "))
     }
 
-    /// The events, each with the part of its text that no entry repeats. Events with no such part are left out.
+    /// The events that no entry repeats, each with its summary.
     pub(crate) fn events_without_repeats(&self) -> Vec<ShownEvent<'_>> {
-        let mut in_entries: HashSet<&str> = HashSet::default();
-        let entries = self.lists().into_iter().flat_map(|list| list.entries);
-        for entry in entries.flat_map(Entry::with_related) {
-            let causes = entry.cause.iter().flat_map(|cause| sentences(&cause.text));
-            in_entries.extend(causes.map(normalize));
-            in_entries.extend(sentences(&entry.text).into_iter().map(normalize));
-            in_entries.extend(sentences(&entry.remedy).into_iter().map(normalize));
-        }
-        self.events
-            .iter()
-            .map(|event| (event, strip_known_sentences(&event.text, &in_entries)))
-            .filter(|(_, text)| !text.is_empty())
+        let events = self.events.iter();
+        events
+            .filter_map(|event| Some((event, event.text.get(..event.summary_length?)?)))
             .collect()
     }
 
@@ -293,95 +274,6 @@ impl Display for Report {
         let mut text = Vec::new();
         self.write_text(Style::PLAIN, &mut text).map_err(|_| fmt::Error)?;
         f.write_str(&String::from_utf8_lossy(&text))
-    }
-}
-
-impl ProblemUpdate {
-    /// Writes that a problem has started, with its remedy, or that it was resolved.
-    ///
-    /// # Errors
-    /// Fails if `out` fails.
-    pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
-        let problem = &self.problem;
-        let mut lines = Lines::new(style);
-        let time_format = TimeFormat { has_date: false };
-        let text = problem.statements().join(" ");
-        if let Some(resolved_at) = self.resolved_at {
-            let time = time_format.seconds(resolved_at);
-            if self.has_recovered {
-                lines.paragraph(Green.on_default(), "", &format!("Resolved at {time} UTC: {text}"));
-            } else {
-                lines.paragraph(NORMAL, "", &format!("No longer seen at {time} UTC: {text}"));
-            }
-        } else {
-            let time = time_format.seconds(problem.first_time);
-            lines.paragraph(Red.on_default(), "", &format!("Problem since {time} UTC: {text}"));
-            add_remedy(&problem.remedy, INDENT, &mut lines);
-        }
-        lines.write(out)
-    }
-}
-
-impl Entry {
-    /// Says when the entry occurred, and names its rule: `12:04:21 to 12:05:10. Rule: group_stuck.` It has the count, too,
-    /// unless the text has one.
-    pub(crate) fn occurrence_text(&self, time_format: TimeFormat) -> String {
-        let times = time_format.range(self.first_time, self.last_time);
-        let rule = self.rule.as_str();
-        match self.count {
-            Some(count @ 2..) if !self.text.contains(&format!("{count} times")) => {
-                format!("{times}, {count} times. Rule: {rule}.")
-            }
-            _ => format!("{times}. Rule: {rule}."),
-        }
-    }
-
-    /// The first sentence of the headline, without what depends on where it is shown.
-    pub(crate) fn gist(&self) -> &str {
-        normalize(sentences(self.headline())[0])
-    }
-
-    /// The words of the related entries that say something new.
-    fn related_lines(&self) -> Vec<String> {
-        let telling = self.related.iter().filter(|related| !related.redundant);
-        telling.map(Entry::to_string).collect()
-    }
-
-    /// The observation and its cause, as sentences. A proven cause stands first.
-    pub(crate) fn statements(&self) -> Vec<String> {
-        let observation = with_full_stop(&self.text);
-        match &self.cause {
-            None => vec![observation],
-            Some(Cause {
-                text,
-                certainty: Certainty::Proven,
-            }) => vec![with_full_stop(text), observation],
-            Some(Cause { text, .. }) => vec![
-                observation,
-                format!("Likely cause: {}", with_full_stop(&without_hedge(text))),
-            ],
-        }
-    }
-
-    /// The sentences of the statements and of the remedy. There is at least one.
-    #[doc(hidden)]
-    pub fn sentences(&self) -> Vec<String> {
-        let text = self.to_string();
-        sentences(&text)
-            .into_iter()
-            .map(|sentence| sanitize(sentence.trim_end()))
-            .collect()
-    }
-}
-
-impl Display for Entry {
-    /// Writes the observation, its cause and the remedy.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.statements().join(" "))?;
-        if !self.remedy.is_empty() {
-            write!(f, " {}", with_full_stop(&self.remedy))?;
-        }
-        Ok(())
     }
 }
 
@@ -421,7 +313,8 @@ impl<'a> ReportWriter<'a> {
         let report = self.report;
         self.add_header();
         if let Some((list, index)) = selected.and_then(|index| report.numbered_entries().nth(index)) {
-            self.add_selected(list, index);
+            self.selected = Some(&list.entries[index]);
+            self.add_entry(list, index);
         }
         let [problems, warnings, resolved, notes] = report.lists();
         self.add_entries(problems);
@@ -456,54 +349,31 @@ impl<'a> ReportWriter<'a> {
         }
     }
 
-    /// Adds the selected entry, which is then left out of its list.
-    fn add_selected(&mut self, list: EntryList<'a>, index: usize) {
+    /// Adds an entry with its title and its labeled lines.
+    fn add_entry(&mut self, list: EntryList, index: usize) {
         let entry = &list.entries[index];
-        self.selected = Some(entry);
-        let title = format!("{} of {}", list.name_of(index), list.entries.len());
+        let mut name = list.name_of(index);
+        // In the window, an entry has to be selected to see all related ones.
+        let mut max_related = MAX_RELATED_SHOWN;
+        if self.is_selected(entry) {
+            name = format!("{name} of {}", list.entries.len());
+            max_related = usize::MAX;
+        }
+        let more = match self.frontend {
+            Frontend::CommandLine => "See --json, or tshark -z kraft,json",
+            Frontend::Gui => "Select this entry with Next problem",
+        };
         self.lines.blank_line();
-        self.lines.line(BOLD, &title);
-        self.add_entry(entry, list.color, INDENT);
+        let title = format!("{name}, {}: {}", entry.state, entry.title());
+        self.lines.paragraph(list.color, "", &title);
+        entry.add_lines(
+            &entry.lines(self.report.time_format(), max_related, more),
+            &mut self.lines,
+        );
     }
 
-    /// Adds the statements, the remedy, the times, the filter and the related entries. The first statement has `color`,
-    /// and follows `margin`.
-    fn add_entry(&mut self, entry: &Entry, color: TextStyle, margin: &str) {
-        let lines = &mut self.lines;
-        let indent = " ".repeat(margin.len());
-        let statements = entry.statements();
-        lines.paragraph(color, margin, &statements[0]);
-        for statement in &statements[1..] {
-            lines.paragraph(NORMAL, &indent, statement);
-        }
-        add_remedy(&entry.remedy, &indent, lines);
-
-        let when = entry.occurrence_text(self.report.time_format());
-        let filter = format!("Filter: {}", entry.proof_filter);
-        let one_line = format!("{when} {filter}");
-        if lines.fits(&format!("{indent}{one_line}")) {
-            lines.paragraph(FAINT, &indent, &one_line);
-        } else {
-            lines.paragraph(FAINT, &indent, &when);
-            // A filter with line breaks could not be pasted.
-            lines.line(FAINT, &format!("{indent}{filter}"));
-        }
-
-        // In the window, an entry has to be selected to see all of them.
-        let is_selected = self.selected.is_some_and(|selected| std::ptr::eq(selected, entry));
-        let limit = if is_selected { usize::MAX } else { MAX_RELATED_SHOWN };
-        let margin = format!("{indent}Related: ");
-        let related = entry.related_lines();
-        for text in related.iter().take(limit) {
-            lines.paragraph(NORMAL, &margin, text);
-        }
-        if let Some(more @ 1..) = related.len().checked_sub(limit) {
-            let place = match self.frontend {
-                Frontend::CommandLine => "See --json, or tshark -z kraft,json",
-                Frontend::Gui => "Select this entry with Next problem",
-            };
-            lines.paragraph(FAINT, &margin, &format!("{more} more. {place}"));
-        }
+    fn is_selected(&self, entry: &Entry) -> bool {
+        self.selected.is_some_and(|selected| std::ptr::eq(selected, entry))
     }
 
     /// Says where all rows of a table are. `title` is that of its window.
@@ -514,34 +384,17 @@ impl<'a> ReportWriter<'a> {
         }
     }
 
-    /// Adds a section with the first entries of a list, and says how many more it has.
+    /// Adds the first entries of a list, and says how many more it has.
     fn add_entries(&mut self, list: EntryList) {
-        let is_selected = |entry: &Entry| self.selected.is_some_and(|selected| std::ptr::eq(selected, entry));
-        let entries: Vec<(usize, &Entry)> = (0..list.entries.len())
-            .map(|index| (list.number_of(index), &list.entries[index]))
-            .filter(|(_, entry)| !is_selected(entry))
-            .collect();
-        let title = if entries.len() < list.entries.len() {
-            format!("Other {}s", list.singular)
-        } else {
-            list.title.to_owned()
-        };
-
+        let mut entries = Vec::from_iter(0..list.entries.len());
+        entries.retain(|index| !self.is_selected(&list.entries[*index]));
         let limit = if self.style.height.is_some() {
             MAX_ENTRIES_ON_SCREEN
         } else {
             MAX_ENTRIES_SHOWN
         };
-        for (index, (number, entry)) in entries.iter().enumerate().take(limit) {
-            self.lines.blank_line();
-            if index == 0 {
-                self.lines.line(BOLD, &title);
-            }
-            if list.is_numbered {
-                self.add_entry(entry, list.color, &format!("{INDENT}{number}. "));
-            } else {
-                self.add_entry(entry, list.color, INDENT);
-            }
+        for index in entries.iter().take(limit) {
+            self.add_entry(list, *index);
         }
         if let Some(omitted @ 1..) = entries.len().checked_sub(limit) {
             let omitted = pluralize(omitted as u64, &format!("more {}", list.singular));
@@ -550,7 +403,7 @@ impl<'a> ReportWriter<'a> {
                 Frontend::CommandLine => "--json, or tshark -z kraft,json",
                 Frontend::Gui => "Next problem and Previous problem go through all of them",
             };
-            self.lines.paragraph(NORMAL, INDENT, &format!("{omitted}: {place}"));
+            self.lines.paragraph(NORMAL, "", &format!("{omitted}: {place}"));
         }
     }
 
@@ -698,11 +551,10 @@ impl<'a> ReportWriter<'a> {
         self.add_event_lines(&shown, lines);
     }
 
-    /// Adds the first sentence of each event.
+    /// Adds the summary of each event.
     fn add_event_lines(&self, events: &[ShownEvent], lines: &mut Lines) {
         for (event, text) in events {
-            let first_sentence = sentences(text)[0].trim_end_matches([' ', '.']);
-            lines.append(event.lines(first_sentence, self.report.time_format(), self.overview_style()));
+            lines.append(event.lines(text, self.report.time_format(), self.overview_style()));
         }
     }
 
@@ -731,7 +583,7 @@ impl<'a> ReportWriter<'a> {
             self.add_verdict_line();
             return;
         };
-        let text = format!("{}, see above: {}", self.report.count_alarms(), first.statements()[0]);
+        let text = format!("{}, see above: {}", self.report.count_alarms(), first.title());
         self.lines.paragraph(worst.color.bold(), "", &text);
     }
 
@@ -791,13 +643,9 @@ pub(super) fn add_not_read(report: &Report, lines: &mut Lines) {
             lines.line(BOLD, "Not read");
         }
         lines.paragraph(NORMAL, INDENT, &with_full_stop(&item.text));
-        add_remedy(&item.remedy, INDENT, lines);
-    }
-}
-
-fn add_remedy(remedy: &str, indent: &str, lines: &mut Lines) {
-    if !remedy.is_empty() {
-        lines.paragraph(NORMAL, indent, &with_full_stop(remedy));
+        if !item.remedy.is_empty() {
+            lines.paragraph(NORMAL, INDENT, &with_full_stop(&item.remedy));
+        }
     }
 }
 
@@ -818,56 +666,4 @@ fn join_counts(counts: &[(usize, &str)], separator: &str) -> String {
     let positive = counts.iter().filter(|(count, _)| *count > 0);
     let texts: Vec<String> = positive.map(|(count, noun)| pluralize(*count as u64, noun)).collect();
     texts.join(separator)
-}
-
-/// Appends a full stop, unless the text already ends a sentence.
-pub(crate) fn with_full_stop(text: &str) -> String {
-    if text.ends_with(SENTENCE_ENDS) {
-        text.to_owned()
-    } else {
-        format!("{text}.")
-    }
-}
-
-/// Splits a text into sentences. Each includes the space after it.
-fn sentences(text: &str) -> Vec<&str> {
-    let mut sentences = Vec::new();
-    let mut start = 0;
-    for (space, _) in text.match_indices(' ') {
-        if text[..space].ends_with(SENTENCE_ENDS) {
-            sentences.push(&text[start..=space]);
-            start = space + 1;
-        }
-    }
-    sentences.push(&text[start..]);
-    sentences
-}
-
-/// Removes the prefixes and the punctuation that depend on where a sentence is shown.
-fn normalize(sentence: &str) -> &str {
-    strip_prefixes(sentence).trim_end_matches([' ', '.'])
-}
-
-/// Removes the sentences at the end of a text that are in `known`, in their [normalized](normalize) form.
-fn strip_known_sentences<'a>(text: &'a str, known: &HashSet<&str>) -> &'a str {
-    // The rest is the remedy, which an entry lacks if it follows from another one.
-    if sentences(text)
-        .first()
-        .is_some_and(|first| known.contains(normalize(first)))
-    {
-        return "";
-    }
-    let mut end = text.len();
-    for sentence in sentences(text).into_iter().rev() {
-        if !known.contains(normalize(sentence)) {
-            break;
-        }
-        end -= sentence.len();
-    }
-    let rest = text[..end].trim_end();
-    if end < text.len() {
-        rest.trim_end_matches('.')
-    } else {
-        rest
-    }
 }

@@ -139,9 +139,11 @@ impl State {
         !self.has_lost_coordinator(member) && self.would_show(member.client.into(), member.last_request.frame_ref())
     }
 
-    /// Whether the capture shows that a group member has been silent for its session timeout.
-    pub(crate) fn has_timed_out(&self, member: &GroupMember) -> bool {
-        member.is_session_expired(self.now) && self.would_show_requests_of(member)
+    /// Whether the capture shows that a group member has been silent for its session timeout, without waiting for a broker.
+    pub fn has_timed_out(&self, member: &GroupMember) -> bool {
+        member.is_session_expired(self.now)
+            && self.would_show_requests_of(member)
+            && self.awaited_by(member.client, member.last_request.time).is_none()
     }
 }
 

@@ -11,6 +11,7 @@ pub mod update_role;
 pub(crate) mod update_session;
 pub(crate) mod usage;
 pub(crate) mod validation;
+pub(crate) mod waits;
 
 use std::net::SocketAddr;
 

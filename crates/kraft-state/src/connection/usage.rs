@@ -29,6 +29,8 @@ pub struct ConnectionUsage {
     pub first_regular_response: Option<PduId>,
     /// The latest response to any request; `None` until there is one.
     pub last_response: Option<ReceivedResponse>,
+    /// The time at which the last late response began.
+    pub(super) late_response_at: Option<Timestamp>,
     /// Whether the server has responded to anything other than ApiVersions.
     pub is_served: bool,
     /// The workload requests of the client; `None` while it only bootstraps.

@@ -7,14 +7,16 @@ use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameKind, NameTabl
 
 use crate::net::without_search_domains;
 
+use crate::occurrences::Occurrences;
+
 /// The maximum number of advertised addresses that are stored.
 const MAX_ADDRESSES: usize = 10_000;
 
 /// The advertised addresses of all brokers.
 #[derive(Debug, Default)]
 pub struct AdvertisedListeners {
-    /// The id of the broker that advertises each address, and the first response with it.
-    brokers: BoundedMap<Endpoint, (i32, PduRef), MAX_ADDRESSES>,
+    /// The id of the broker that advertises each address, and the responses with it.
+    brokers: BoundedMap<Endpoint, (i32, Occurrences<PduRef>), MAX_ADDRESSES>,
     /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are
     /// several.
     host_name_by_port: Cache<u16, Option<Name>, { 1 << 16 }>,
@@ -41,9 +43,9 @@ impl AdvertisedListeners {
         self.brokers.iter().map(|(address, (broker, _))| (address, *broker))
     }
 
-    /// The first response that advertises an address.
-    pub fn first_response(&self, address: Endpoint) -> Option<PduRef> {
-        self.brokers.get(&address).map(|(_, response)| *response)
+    /// The responses that advertise an address.
+    pub fn responses(&self, address: Endpoint) -> Option<Occurrences<PduRef>> {
+        self.brokers.get(&address).map(|(_, responses)| *responses)
     }
 
     /// Whether any broker advertises `port`.
@@ -83,10 +85,11 @@ impl AdvertisedListeners {
 
         let endpoint = Endpoint { host, port };
         // `get_mut` also marks the address as recently used, which protects it from eviction.
-        if self.brokers.get_mut(&endpoint).is_some() {
+        if let Some((_, responses)) = self.brokers.get_mut(&endpoint) {
+            responses.record(response);
             return Some(host);
         }
-        self.brokers.insert(endpoint, (broker, response));
+        self.brokers.insert(endpoint, (broker, Occurrences::once(response)));
         self.ports.insert(port, ());
 
         if ip_address.is_none() {

@@ -35,6 +35,8 @@ pub struct ProduceInfo {
     pub(crate) transactional_id: Option<Name>,
     /// Whether the broker only responds once all in-sync replicas have the records (`acks=all`).
     pub is_acks_all: bool,
+    /// Whether the leader responds as soon as it has the records itself (`acks=1`).
+    pub(crate) is_acks_1: bool,
 }
 
 impl ProduceInfo {
@@ -69,6 +71,7 @@ impl ProduceInfo {
             first_timestamp: first_batch.and_then(|batch| record_timestamp(batch.base_timestamp()?)),
             transactional_id: transactional_id.map(|id| names.intern(NameKind::Id, id)),
             is_acks_all: request.acks() == Some(ACKS_ALL),
+            is_acks_1: request.acks() == Some(1),
         }
     }
 }

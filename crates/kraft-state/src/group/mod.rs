@@ -340,6 +340,10 @@ pub struct LagTrend {
     pub last: LagSample,
     /// The highest lag from `best` to `last`.
     peak: i64,
+    /// The time of the last sample with the highest lag.
+    peak_at: Timestamp,
+    /// The time of the first sample after `best`, or of `best` until there is one.
+    rose_at: Timestamp,
     /// The sample whose records are being timed, until the consumer has reached their end.
     timed: LagSample,
     /// The time for which the last of the records that were timed before was seen waiting.
@@ -353,6 +357,8 @@ impl LagTrend {
             best: sample,
             last: sample,
             peak: sample.lag,
+            peak_at: sample.response.time,
+            rose_at: sample.response.time,
             timed: sample,
             previous_wait: TimeDelta::ZERO,
         }
@@ -367,8 +373,14 @@ impl LagTrend {
             trend.previous_wait = trend.last.response.time - trend.timed.response.time;
             trend.timed = sample;
         }
+        if trend.peak == trend.best.lag {
+            trend.rose_at = sample.response.time;
+        }
+        if sample.lag >= trend.peak {
+            trend.peak = sample.lag;
+            trend.peak_at = sample.response.time;
+        }
         trend.last = sample;
-        trend.peak = trend.peak.max(sample.lag);
         trend
     }
 
@@ -386,12 +398,16 @@ impl LagTrend {
 
     /// Like [`is_falling_behind`](LagTrend::is_falling_behind), for records that are known to have waited for this long.
     pub(crate) fn grows_with_wait(&self, wait: TimeDelta) -> bool {
-        // After a burst of records, the lag shrinks again.
-        let is_near_peak = self.last.lag >= self.peak - self.peak / 10;
         let added = self.last.lag - self.best.lag;
         // A capture may be too short to see the whole wait.
         let will_wait_long = added >= LARGE_LAG.into() && wait >= LATE_RESPONSE && self.time_to_catch_up() >= LONG_WAIT;
-        is_near_peak && added >= ADDED_LAG.into() && (wait >= LONG_WAIT || will_wait_long)
+        !self.is_shrinking() && added >= ADDED_LAG.into() && (wait >= LONG_WAIT || will_wait_long)
+    }
+
+    /// Whether the lag is well below its peak, or has been below it for longer than it had grown, as after a burst of records.
+    fn is_shrinking(&self) -> bool {
+        let time_of_growth = self.peak_at - self.rose_at;
+        self.last.lag < self.peak - self.peak / 10 || self.last.response.time - self.peak_at > time_of_growth
     }
 
     /// The time that the last lag takes to consume, at the rate since the lowest one.

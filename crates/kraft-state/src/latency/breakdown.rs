@@ -3,7 +3,6 @@
 //! A broker handles the requests of a connection one after the other. Each moment therefore belongs to exactly one
 //! phase: whatever the oldest in-flight request is waiting for.
 
-use std::cmp::Reverse;
 use std::ops::{Index, IndexMut};
 
 use kraft_protocol::util::{Endpoint, PduRef, TimeDelta, Timestamp};
@@ -12,7 +11,6 @@ use smallvec::SmallVec;
 use crate::facts::{ClientKey, FetchLimits};
 use crate::net::{SegmentStats, StallFrames};
 use crate::occurrences::Occurrences;
-use crate::thresholds::LONG;
 
 /// An activity or wait that the time of a connection is attributed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -208,15 +206,11 @@ pub struct LatencyBreakdown {
     pub behind_fetch: Option<Box<TimedResponses>>,
     /// The latest run of slow requests.
     pub slow: Option<Box<SlowRequests>>,
-    /// The earlier runs that have lasted, longest first.
-    pub earlier_slow: Vec<SlowRequests>,
 }
 
 impl LatencyBreakdown {
     /// The maximum number of entries in `followers`.
     const MAX_FOLLOWERS: usize = 16;
-    /// The maximum number of entries in `earlier_slow`.
-    const MAX_EARLIER_SLOW: usize = 32;
 
     /// Creates an empty breakdown, for a first exchange that ends with `pdu` and is about to be added.
     pub(crate) fn new(pdu: PduRef) -> LatencyBreakdown {
@@ -233,7 +227,6 @@ impl LatencyBreakdown {
             followers: SmallVec::new(),
             behind_fetch: None,
             slow: None,
-            earlier_slow: Vec::new(),
         }
     }
 
@@ -247,39 +240,22 @@ impl LatencyBreakdown {
     }
 
     /// Records that the exchange that was counted last is slow. `began` is the time of the first byte of its request.
-    pub(crate) fn record_slow_request(&mut self, api: i16, began: Timestamp, phases: &PhaseTimes) {
+    pub(crate) fn record_slow_request(&mut self, began: Timestamp, phases: &PhaseTimes) {
         let response = self.exchanges.last;
         let exchange_count = self.exchanges.count;
-        let latency = phases.total();
 
         match self.slow.as_deref_mut() {
             Some(slow) if began - slow.responses.last.time <= SlowRequests::MAX_GAP => {
                 slow.responses.record(response);
                 slow.exchanges_until_last = exchange_count;
                 slow.phases.add(phases);
-                if (latency, api) > (slow.longest, slow.longest_api) {
-                    slow.longest = latency;
-                    slow.longest_api = api;
-                    slow.slowest = response;
-                }
             }
             _ => {
-                if let Some(ended) = self
-                    .slow
-                    .take_if(|run| run.is_sustained() && run.responses.duration() >= LONG)
-                {
-                    self.earlier_slow.push(*ended);
-                    self.earlier_slow.sort_by_key(|run| Reverse(run.responses.duration()));
-                    self.earlier_slow.truncate(LatencyBreakdown::MAX_EARLIER_SLOW);
-                }
                 self.slow = Some(Box::new(SlowRequests {
                     responses: Occurrences::once(response),
                     began,
                     exchanges_before_first: exchange_count - 1,
                     exchanges_until_last: exchange_count,
-                    longest: latency,
-                    longest_api: api,
-                    slowest: response,
                     phases: *phases,
                 }));
             }
@@ -327,6 +303,8 @@ pub struct RequestStats {
     pub queued: u32,
     /// The sum of the service times.
     pub service: TimeDelta,
+    /// The sum of those service times that are at least [`SlowRequests::THRESHOLD`].
+    pub slow_service: TimeDelta,
     /// The longest service time.
     pub longest: TimeDelta,
     /// The response with that service time.
@@ -376,17 +354,11 @@ pub struct SlowRequests {
     /// The number of responses, with the first and the last one.
     pub responses: Occurrences<PduRef>,
     /// The time of the first byte of the first request.
-    pub began: Timestamp,
+    began: Timestamp,
     /// The number of all exchanges of the breakdown before the first slow one.
     exchanges_before_first: u32,
     /// The number of all exchanges of the breakdown up to and including the last slow one.
     exchanges_until_last: u32,
-    /// The latency of the slowest request.
-    pub longest: TimeDelta,
-    /// The API key of the slowest request.
-    pub longest_api: i16,
-    /// The response to the slowest request.
-    pub slowest: PduRef,
     /// The time of the slow requests, each from its first byte to the end of its response.
     pub phases: PhaseTimes,
 }
@@ -395,7 +367,7 @@ impl SlowRequests {
     /// The latency from which a request is slow. Waits that the client has asked for do not count.
     pub const THRESHOLD: TimeDelta = TimeDelta::from_secs(1);
     /// A run ends after this time without a slow request.
-    pub(crate) const MAX_GAP: TimeDelta = TimeDelta::from_secs(10);
+    pub const MAX_GAP: TimeDelta = TimeDelta::from_secs(10);
 
     /// Whether the run is more than a slow start or a hiccup: several requests, over seconds, and at least a fifth of
     /// all requests in that time.

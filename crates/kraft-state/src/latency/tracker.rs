@@ -62,7 +62,7 @@ pub struct LatencyTracker {
     /// for the next message.
     pub(crate) is_delay_reliable: bool,
     /// The purpose of the connection.
-    pub(crate) role: ConnectionRole,
+    pub role: ConnectionRole,
     /// The end of the last response. All time up to here has been attributed.
     pub accounted_until: Option<Timestamp>,
     /// The last period in which the broker has held a request on purpose, or may have.

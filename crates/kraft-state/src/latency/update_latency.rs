@@ -410,6 +410,9 @@ impl FinishedExchange<'_> {
         }
         stats.queue = stats.queue + queue;
         stats.service = stats.service + own_service;
+        if own_service >= SlowRequests::THRESHOLD {
+            stats.slow_service = stats.slow_service + own_service;
+        }
         if own_service > stats.longest {
             stats.longest = own_service;
             stats.slowest = Some(self.last_pdu);
@@ -496,7 +499,7 @@ impl FinishedExchange<'_> {
         phases[Phase::Rebalance] = TimeDelta::ZERO;
         // The rest of the latency was attributed to earlier requests on the connection.
         phases[Phase::Queue] = (latency - phases.total()).max(TimeDelta::ZERO);
-        breakdown.record_slow_request(self.api, began, &phases);
+        breakdown.record_slow_request(began, &phases);
     }
 
     fn add_to_patterns(&self, patterns: &mut ClientPatterns, tracker: &LatencyTracker) {

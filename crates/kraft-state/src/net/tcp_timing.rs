@@ -58,12 +58,14 @@ pub(crate) struct TcpStall {
 pub struct StallFrames(Vec<(StallCause, FrameRef)>);
 
 impl StallFrames {
-    /// The maximum number of frames for each cause.
+    /// The maximum number of frames for each cause. They are the first ones and the latest.
     const MAX_FRAMES: usize = 100;
 
     fn add(&mut self, cause: StallCause, at: FrameRef) {
         if self.of(cause).count() < StallFrames::MAX_FRAMES {
             self.0.push((cause, at));
+        } else if let Some((_, latest)) = self.0.iter_mut().rfind(|(own, _)| *own == cause) {
+            *latest = at;
         }
     }
 

@@ -14,7 +14,7 @@ use super::decryption::CipherSuite;
 use super::framing::{PduLength, Segment};
 use super::recognize::Side;
 use super::tls_session::TlsSession;
-use crate::thresholds::LATE_RESPONSE;
+use crate::thresholds::{LATE_RESPONSE, SHORTEST_CONNECT_TIMEOUT};
 
 /// An observation about a TLS connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,6 +73,8 @@ pub enum TlsFailureCause {
     BeforeServerCertificate,
     /// A side closes the connection right after its peer's Certificate message, and gives no reason.
     AfterPeerCertificate,
+    /// The client gives no reason, and the server has kept it waiting.
+    ServerLate,
     /// The handshake ends at another step, or after a pause.
     Unknown,
 }
@@ -325,7 +327,7 @@ impl TlsState {
         if is_client_hello {
             return TlsState::Active {
                 session: Box::new(TlsSession::new(sender, true, now)),
-                handshake: Some(Box::new(TlsHandshake::new(sender))),
+                handshake: Some(Box::new(TlsHandshake::new(sender, now))),
             };
         }
         match client {
@@ -392,7 +394,11 @@ impl TlsReader {
             return if is_decrypted { None } else { Some((client, event)) };
         };
 
-        let event = handshake.on_record(sender, record);
+        let mut event = handshake.on_record(sender, record);
+        handshake.mark_late_server(&mut event, session, now);
+        if handshake.alerted_by.is_none() {
+            handshake.advanced_at = now;
+        }
         session.on_handshake_record(sender, now);
         if session.host.is_none() {
             session.host = handshake.host.clone();
@@ -446,6 +452,7 @@ impl TlsReader {
         if event.is_none() && !has_gaps && session.hello_latency.is_some() {
             let is_prompt = now - session.last_record_at < LATE_RESPONSE;
             event = handshake.failure_at_close(closer, is_prompt);
+            handshake.mark_late_server(&mut event, session, now);
         }
         self.state = TlsState::Done;
         Some((client, event?))
@@ -508,16 +515,20 @@ struct TlsHandshake {
     client_certificate: ClientCertificate,
     /// Whether the server has sent a certificate. It sends none if a session is resumed.
     has_server_certificate: bool,
+    /// Whether a TLS 1.3 server has sent an encrypted record.
+    has_encrypted_server_record: bool,
     /// The first side that has sent an alert, or a record of that length, and nothing else since.
     alerted_by: Option<Side>,
     /// Whether the server's only record after the client's Certificate message may be an encrypted alert.
     server_may_have_alerted: bool,
     /// The number of bytes of a handshake message that continue in the next record.
     pending_bytes: [usize; 2],
+    /// The time of the last record that was no alert.
+    advanced_at: Timestamp,
 }
 
 impl TlsHandshake {
-    fn new(client: Side) -> TlsHandshake {
+    fn new(client: Side, now: Timestamp) -> TlsHandshake {
         TlsHandshake {
             client,
             host: None,
@@ -528,9 +539,11 @@ impl TlsHandshake {
             certificates: [None, None],
             client_certificate: ClientCertificate::Nothing,
             has_server_certificate: false,
+            has_encrypted_server_record: false,
             alerted_by: None,
             server_may_have_alerted: false,
             pending_bytes: [0; 2],
+            advanced_at: now,
         }
     }
 
@@ -606,6 +619,7 @@ impl TlsHandshake {
         /// The other messages of the server are shorter than this, even in one record.
         const SHORTEST_CERTIFICATE: usize = 256;
 
+        self.has_encrypted_server_record = true;
         if self.client_certificate == ClientCertificate::Nothing {
             self.has_server_certificate |= record.length >= SHORTEST_CERTIFICATE;
             return None;
@@ -650,6 +664,24 @@ impl TlsHandshake {
             TlsFailureCause::Unknown
         };
         Some(self.fail(cause, ended_by, None))
+    }
+
+    /// Whether the next message is known to be the server's.
+    const fn awaits_server(&self) -> bool {
+        if self.is_tls_1_3 {
+            return !self.has_encrypted_server_record;
+        }
+        let is_clients_turn = self.has_server_certificate && !self.has_finished[self.client as usize];
+        !is_clients_turn && !self.has_finished[self.client.other() as usize]
+    }
+
+    /// Sets the cause of an abandoned handshake, if the client was waiting for the server or got a late ServerHello.
+    fn mark_late_server(&self, event: &mut Option<TlsEvent>, session: &TlsSession, now: Timestamp) {
+        let Some(TlsEvent::Failed(failure)) = event else { return };
+        let is_waiting = self.awaits_server() && now - self.advanced_at >= SHORTEST_CONNECT_TIMEOUT;
+        if failure.is_abandoned() && (is_waiting || session.hello_latency >= Some(LATE_RESPONSE)) {
+            failure.cause = TlsFailureCause::ServerLate;
+        }
     }
 
     /// The cause that applies if the server rejects the client. Returns `None` if no client certificate was requested.
@@ -1105,7 +1137,7 @@ mod tests {
             record(content_type::HANDSHAKE, first),
             record(content_type::HANDSHAKE, &[rest, &[1, 0, 0, 1, 9]].concat()),
         ];
-        let mut handshake = TlsHandshake::new(CLIENT);
+        let mut handshake = TlsHandshake::new(CLIENT, Timestamp(0));
         for record in TlsRecord::iter(&segment(&split.concat())) {
             assert_eq!(handshake.on_record(CLIENT, &record), None);
         }

@@ -54,6 +54,8 @@ pub struct TlsSession {
     pub(crate) host: Option<Box<str>>,
     /// Whether the ClientHello was captured.
     pub has_client_hello: bool,
+    /// The time of the first captured record.
+    pub started_at: Timestamp,
     /// The time from the ClientHello to the server's first record.
     pub hello_latency: Option<TimeDelta>,
     /// The number of responses after the handshake.
@@ -92,6 +94,7 @@ impl TlsSession {
             client,
             host: None,
             has_client_hello,
+            started_at: now,
             hello_latency: None,
             responses: 0,
             pending_request: if has_client_hello { Some(hello) } else { None },

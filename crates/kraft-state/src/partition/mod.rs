@@ -95,6 +95,10 @@ pub struct Truncation {
     pub from: i64,
     /// The offset at which the log ended afterwards.
     pub to: i64,
+    /// The response that shows `from`.
+    pub reached_in: PduRef,
+    /// Whether that response has acknowledged records with `acks=1`.
+    pub is_acks_1: bool,
     /// The response that shows the truncation.
     pub response: PduRef,
     /// The servers that have reported `from` and `to`. They may be in two clusters that have a topic with the same name.
@@ -108,7 +112,7 @@ impl Truncation {
     /// Records a later append. A former leader cannot have dropped its records, caught up and led again so soon.
     pub(crate) fn record_append(&mut self, append: LastAppend) {
         let is_at_former_leader = self.servers.is_some_and(|[former, _]| former == append.server);
-        if is_at_former_leader && append.offset >= self.from && append.time - self.response.time < LONG {
+        if is_at_former_leader && append.offset >= self.from && append.response.time - self.response.time < LONG {
             self.has_two_logs = true;
         }
     }
@@ -121,8 +125,21 @@ pub struct LastAppend {
     pub offset: i64,
     /// The broker that appended them.
     pub(crate) server: Endpoint,
-    /// The time of the response.
-    pub time: Timestamp,
+    /// The Produce response.
+    pub response: PduRef,
+    /// Whether the leader has responded without waiting for its followers. `false` if that is unknown.
+    pub(crate) is_acks_1: bool,
+}
+
+impl LastAppend {
+    /// Whether `append` shows that a new leader assigns an offset for the second time.
+    pub(crate) fn is_truncated_by(&self, append: LastAppend) -> bool {
+        /// Several producers may count as one client, and their responses may overtake each other by less than this.
+        const MAX_REORDERING: TimeDelta = TimeDelta::from_secs(2);
+        (1..=self.offset).contains(&append.offset)
+            && append.server != self.server
+            && append.response.time - self.response.time >= MAX_REORDERING
+    }
 }
 
 /// The start of a producer's transaction in a partition.
@@ -167,7 +184,7 @@ impl ProducedPartition {
 
     /// Takes the progress under another name of the partition, if that is more recent.
     pub(crate) fn merge(&mut self, other: ProducedPartition) {
-        if other.last.time > self.last.time {
+        if other.last.response.time > self.last.response.time {
             *self = other;
         }
     }
@@ -180,15 +197,6 @@ impl ProducedPartition {
         if !is_open {
             self.transaction = Some(start);
         }
-    }
-
-    /// Whether `append` shows that a new leader assigns an offset for the second time.
-    pub(crate) fn is_truncated_by(&self, append: LastAppend) -> bool {
-        /// Several producers may count as one client, and their responses may overtake each other by less than this.
-        const MAX_REORDERING: TimeDelta = TimeDelta::from_secs(2);
-        (1..=self.last.offset).contains(&append.offset)
-            && append.server != self.last.server
-            && append.time - self.last.time >= MAX_REORDERING
     }
 }
 

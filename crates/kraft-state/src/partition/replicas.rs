@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
-use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameTable, PduRef, TimeDelta};
+use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameTable, PduRef, TimeDelta, Timestamp};
 
 use crate::endpoint::hosts::HostFacts;
 use crate::facts::{BrokerIds, Facts, IsrUpdate, NO_LEADER, TopicPartition};
 use crate::occurrences::Occurrences;
+use crate::thresholds::METADATA_AGE;
 
 /// The maximum number of replicated partitions that are stored, and of deleted topics.
 const MAX_PARTITIONS: usize = 200_000;
@@ -163,6 +164,8 @@ impl PartitionReplicas {
 pub struct UncleanElection {
     /// The id of the elected broker.
     pub leader: i32,
+    /// The message that shows the election.
+    pub at: PduRef,
     /// The ISR before the election. Empty if the capture does not show it.
     pub previous_isr: BrokerIds,
     /// The frames from the election until another broker became the leader.
@@ -197,6 +200,8 @@ pub struct ReplicaSets {
     shrunk: Cache<([u8; 16], i32), ShrunkIsr, MAX_SHRUNK>,
     /// The ids of the topics that were deleted.
     pub deleted: BoundedMap<[u8; 16], (), MAX_PARTITIONS>,
+    /// The time at which each broker was last seen to have returned to an ISR.
+    returned_at: Cache<i32, Timestamp, MAX_SHRUNK>,
 }
 
 impl ReplicaSets {
@@ -218,6 +223,16 @@ impl ReplicaSets {
         let partition = self.all.entry(key);
         if report.source == IsrSource::Metadata && partition.has_change_feed {
             return None;
+        }
+        for replica in &mut partition.out_of_sync {
+            let last_seen = replica.occurrences.last.time;
+            let is_outdated = replica.source == IsrSource::Metadata && report.at.time - last_seen > METADATA_AGE;
+            if update.isr.as_ref().is_some_and(|isr| isr.contains(&replica.broker)) {
+                self.returned_at.insert(replica.broker, report.at.time);
+            } else if is_outdated && self.returned_at.get(&replica.broker) > Some(&last_seen) {
+                // The broker has been back in other partitions, so this may be another outage.
+                replica.occurrences = Occurrences::empty_at(report.at);
+            }
         }
         if report.knows_replicas {
             partition.server = Some(report.server);
@@ -264,6 +279,7 @@ impl ReplicaSets {
                     target,
                     UncleanElection {
                         leader,
+                        at: report.at,
                         previous_isr,
                         frames,
                     },

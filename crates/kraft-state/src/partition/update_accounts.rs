@@ -5,7 +5,7 @@ use kraft_protocol::util::PduId;
 
 use super::producer_account::{Duplicates, ProducerAccount};
 use super::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
-use crate::facts::{Facts, PartitionEntry};
+use crate::facts::{Facts, FetchedPartition, PartitionEntry};
 use crate::thresholds::LATE_RESPONSE;
 use crate::{State, Transition};
 
@@ -102,10 +102,8 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
     }
 
     let previous = previous.filter(|cursor| cursor.connection == response.connection && !cursor.is_turned_away());
-    // A follower that gets records without moving on cannot append them. For a consumer, that is a refetch loop.
-    let has_progress = config.replica_id.is_none() && fetched.next_offset > fetched.fetch_offset;
     let end = fetched.end_offset;
-    let is_behind = !has_progress && end > fetched.fetch_offset.max(0);
+    let is_behind = is_behind(&fetched, config.replica_id.is_some(), position.is_some());
     match previous {
         Some(cursor) if is_behind && cursor.position == position => {
             on_change(ReaderChange::Stalled { offset: position, end });
@@ -134,6 +132,14 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
     for change in [skipped, aborted, redelivered, rewound].into_iter().flatten() {
         on_change(change);
     }
+}
+
+/// Whether a response leaves its reader behind the end of the partition.
+fn is_behind(fetched: &FetchedPartition, is_follower: bool, is_position_known: bool) -> bool {
+    // A follower that gets records without moving on cannot append them. For a consumer, that is a refetch loop.
+    let has_progress = !is_follower && fetched.next_offset > fetched.fetch_offset;
+    let may_wait_for_transaction = !is_position_known && fetched.end_offset < fetched.high_watermark;
+    !has_progress && !may_wait_for_transaction && fetched.end_offset > fetched.fetch_offset.max(0)
 }
 
 /// Counts a partition in a ShareFetch response. The broker counts the deliveries itself (KIP-932).

@@ -159,6 +159,8 @@ fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition,
         client: facts.client,
         from: last.next_offset,
         to: fetched.end_offset,
+        reached_in: last.response,
+        is_acks_1: false,
         response: facts.pdu_ref(),
         servers: if is_one_log { None } else { Some([former, facts.server]) },
         has_two_logs: false,
@@ -513,13 +515,13 @@ fn is_from_tool(response: &Facts, pending: &PendingCommit, state: &State) -> boo
 
 /// Compares the offsets that a commit has advanced with those of the topic ids that its client fetches.
 fn infer_topic_names(client: ClientKey, advanced: &[(TopicPartition, i64)], state: &mut State) {
+    // A snap length hides the later topics of a message, and one of them may be the right one.
+    if state.connections_of(client).any(|it| it.transport.gaps.is_truncated) {
+        return;
+    }
     // A gap must not rule out the right name, because a wrong one could then be the only match.
     let last_gap = state.last_gap(client.into());
-    let connections = &state.connections;
-    let may_lack_records = |last: &LastFetch| {
-        connections.get(last.connection).transport.gaps.is_truncated
-            || last_gap.is_some_and(|gap| gap.frame > last.response.frame)
-    };
+    let may_lack_records = |last: &LastFetch| last_gap.is_some_and(|gap| gap.frame > last.response.frame);
     let has_fetched = |target, offset| {
         state
             .partitions
@@ -555,7 +557,8 @@ pub fn on_produce_response(
         let append = LastAppend {
             offset,
             server,
-            time: response.time,
+            response,
+            is_acks_1: request.is_some_and(|request| request.is_acks_1),
         };
         let log_end = EndSample {
             offset: offset.saturating_add(1),
@@ -581,27 +584,46 @@ pub fn on_produce_response(
         }
 
         state.partitions.log_ends.record_appended(target, log_end);
-        if produced.is_truncated_by(append)
-            && produced.last.time > state.endpoints.cluster_view(server).topic_deleted_at
-        {
-            let truncation = Truncation {
-                client,
-                from: produced.last.offset.saturating_add(1),
-                to: offset,
-                response,
-                servers: Some([produced.last.server, server]),
-                has_two_logs: false,
-            };
-            state.partitions.truncations.get_or_insert_with(target, || truncation);
-        } else if !state.partitions.truncations.is_empty() {
-            if let Some(truncation) = state.partitions.truncations.get_mut(&target) {
-                truncation.record_append(append);
-            }
-        }
-        produced.last = append;
+        let previous = std::mem::replace(&mut produced.last, append);
         produced.log_start_offset = partition.log_start_after_append();
 
+        compare_appends(client, target, previous, append, state);
         record_cluster_of_append(client, target.topic, server, state);
+    }
+}
+
+/// Records a truncation if an `append` reuses an offset up to that of the `previous` one.
+fn compare_appends(
+    client: ClientKey,
+    target: TopicPartition,
+    previous: LastAppend,
+    append: LastAppend,
+    state: &mut State,
+) {
+    let replicas = &state.partitions.replicas;
+    let follows_election = |it: LastAppend| replicas.unclean_election_before(target, it.response.frame).is_some();
+    // Without an unclean election in between, offset 0 is likely that of a new topic.
+    let is_emptied =
+        append.offset == 0 && previous.offset > 0 && follows_election(append) && !follows_election(previous);
+    let is_truncated = is_emptied || previous.is_truncated_by(append);
+
+    if is_truncated && previous.response.time > state.endpoints.cluster_view(append.server).topic_deleted_at {
+        let servers = [previous.server, append.server];
+        let truncation = Truncation {
+            client,
+            from: previous.offset.saturating_add(1),
+            to: append.offset,
+            reached_in: previous.response,
+            is_acks_1: previous.is_acks_1,
+            response: append.response,
+            servers: (previous.server != append.server).then_some(servers),
+            has_two_logs: false,
+        };
+        state.partitions.truncations.get_or_insert_with(target, || truncation);
+    } else if !state.partitions.truncations.is_empty() {
+        if let Some(truncation) = state.partitions.truncations.get_mut(&target) {
+            truncation.record_append(append);
+        }
     }
 }
 

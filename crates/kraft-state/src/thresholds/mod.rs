@@ -15,6 +15,9 @@ pub(crate) const TRANSIT: TimeDelta = TimeDelta::from_secs(5);
 /// One observation speaks for this long. Clients and nodes retry more often.
 pub const STALE: TimeDelta = TimeDelta::from_secs(10);
 
+/// After this time without a failure, the next one belongs to another incident.
+pub const QUIET: TimeDelta = TimeDelta::from_secs(15);
+
 /// A component that has not worked for this long is failing. If it then recovers, the episode is still worth a warning.
 pub const LONG: TimeDelta = TimeDelta::from_secs(20);
 

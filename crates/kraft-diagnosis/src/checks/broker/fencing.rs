@@ -4,17 +4,20 @@ use std::collections::BTreeMap;
 
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::schema::messages::FETCH_REQUEST;
-use kraft_protocol::util::{PduId, PduRef};
+use kraft_protocol::util::{Endpoint, PduId, PduRef};
 use kraft_state::facts::{HeartbeatRequest, MessageContent};
 use kraft_state::thresholds::{PATIENCE, REPEATED};
-use kraft_state::{BrokerStatus, LastHeartbeat, LifeCycle, NodeId, ProcessStatus, SessionEnd, State, Unfencing};
+use kraft_state::{
+    Awaited, BrokerStatus, LastHeartbeat, LifeCycle, NodeId, ProcessStatus, SessionEnd, State, Unfencing,
+};
 
 use super::heartbeat::{answer, beat, broker_id};
 use super::response::timeout;
 use crate::checks::context::{Context, broker_of};
 use crate::checks::quorum::fetch::CONTROLLERS_LOST_LOG;
 use crate::{
-    Argument, Component, Detail, Episode, Extent, Failure, OpenEpisode, Persistence, Recorder, any_of, rules, say,
+    Argument, Component, Detail, Episode, Extent, Failure, LIKELY, OpenEpisode, Persistence, Recorder, Sentence,
+    any_of, rules, say,
 };
 
 rules! {
@@ -27,7 +30,8 @@ rules! {
         "Broker's heartbeat interval exceeds the session timeout", severity(Severity::Error);
 }
 
-const SILENCE_REMEDY: &str = "See its log";
+/// A dead, a paused and a disconnected broker all look the same to the controller.
+const SILENCE_REMEDY: &str = "Check whether its process was down or paused, or could not reach the controller";
 
 /// Records that a broker is unfenced. If it was running before, that ends an outage.
 pub(super) fn on_unfenced(node: NodeId, unfencing: Unfencing, out: &mut Recorder) {
@@ -104,7 +108,7 @@ fn not_unfenced(node: NodeId, life: &LifeCycle, out: &mut Recorder) {
 
 fn fenced(id: i32, at: PduRef) -> Failure {
     let text = say!("Broker {id} was fenced {long}", id, long = Extent::HowLong);
-    let remedy = "See its log";
+    let remedy = "Check whether it was down, whether it or the controller was paused, and the network between them";
     Failure::new(&BROKER_WAS_FENCED, at).saying(text, remedy).setback()
 }
 
@@ -148,12 +152,34 @@ fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
             ),
         };
         let last = state.capture.pdus.pdu_ref(heartbeat)?;
+        let (text, remedy) = match broker.client.and_then(|client| state.awaited_by(client, last.time)) {
+            Some((awaited, controller)) => kept_waiting(id, awaited, controller),
+            None => (text, SILENCE_REMEDY),
+        };
         let failure = Failure::new(&HEARTBEATS_STOPPED, last)
             .shown_by(last, say!("Last heartbeat of broker {id}", id))
-            .saying(text, SILENCE_REMEDY)
+            .saying(text, remedy)
             .lasting(Persistence::Final);
         Some((Component::Broker(process.node), failure))
     })
+}
+
+/// The observation and the remedy for a broker whose heartbeats have stopped while it was waiting.
+fn kept_waiting(id: i32, awaited: Awaited, controller: Endpoint) -> (Sentence, &'static str) {
+    let (packet, remedy) = match awaited {
+        Awaited::Ack => (
+            "a TCP ACK",
+            "Check that the controller's host is up, and the network in both directions",
+        ),
+        Awaited::Response => ("a response", "Check that controller's log for a pause"),
+    };
+    let text = say!(
+        "Broker {id} waited for {packet} from {controller}, and its heartbeats stopped",
+        id,
+        packet,
+        controller
+    );
+    (text, remedy)
 }
 
 /// Detects a heartbeat that comes after the session has ended. Returns the previous heartbeat, and how the session ended.
@@ -168,6 +194,9 @@ fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
     }
     let previous_frame = context.state.capture.pdus.frame_ref(request);
     if previous_frame.is_some_and(|since| !context.state.would_show(context.client.into(), since)) {
+        return None;
+    }
+    if context.state.awaited_by(context.client, history.last.time).is_some() {
         return None;
     }
     // A controller that restarts starts new sessions, so no broker is fenced.
@@ -191,7 +220,8 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
     let cause = match end {
         SessionEnd::FencedInLog(_) => say!("Broker {id} was fenced, because it sent no heartbeat in time", id),
         SessionEnd::TimedOut(_) => say!(
-            "Broker {id} was likely fenced, because it sent no heartbeat within the session timeout ({timeout})",
+            "Broker {id} was {LIKELY}fenced, because it sent no heartbeat within the session timeout ({timeout})",
+            LIKELY,
             id,
             timeout = timeout(context)
         )

@@ -7,7 +7,7 @@ use kraft_state::facts::{HeartbeatRequest, HeartbeatResponse, MessageContent, Re
 
 use crate::checks::context::Context;
 use crate::checks::controller;
-use crate::{Argument, Finding, Recorder, rules, say};
+use crate::{Argument, Finding, LIKELY, Recorder, rules, say};
 
 rules! {
     note STALE_EPOCH = "stale_epoch", Warn, Sequence, "Heartbeat with an outdated broker epoch", can_end;
@@ -44,8 +44,9 @@ fn stale_epoch(context: &Context, request: BrokerHeartbeatRequest, out: &mut Rec
         if epoch != accepted.epoch {
             let id = broker_id(context);
             let cause = say!(
-                "Heartbeat from broker {id} does not match its registered epoch: likely rejected with \
+                "Heartbeat from broker {id} does not match its registered epoch: {LIKELY}rejected with \
                      STALE_BROKER_EPOCH (77)",
+                LIKELY,
                 id
             )
             .likely();

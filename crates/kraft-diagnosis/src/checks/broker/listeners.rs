@@ -73,19 +73,16 @@ fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mu
     for found in hosts(request) {
         let Some(host) = found.text() else { continue };
         let mut find = |cause: Sentence| {
-            out.report(UNUSABLE_HOST.at(found.range(), cause, ""));
+            out.report(UNUSABLE_HOST.at(found.range(), cause, "Check advertised.listeners"));
         };
         let name = || context.name(NameKind::Host, host);
         match host {
-            b"" => find(say!("Listener has no host: check advertised.listeners")),
+            b"" => find(say!("Listener has no host")),
             _ if is_unreachable && is_loopback(host) => {
-                find(say!(
-                    "Clients on other machines cannot reach {host}: check advertised.listeners",
-                    host = name()
-                ));
+                find(say!("Clients on other machines cannot reach {host}", host = name()));
             }
             _ if is_wildcard(host) => find(say!(
-                "{host} is a wildcard, which clients cannot connect to: check advertised.listeners",
+                "{host} is a wildcard, which clients cannot connect to",
                 host = name()
             )),
             _ => {}
@@ -111,8 +108,8 @@ fn local_listener(context: &Context, request: BrokerRegistrationRequest, out: &m
 fn port_zero(request: BrokerRegistrationRequest, out: &mut Recorder) {
     let ports = request.listeners().filter_map(|listener| listener.port_field());
     for found in ports.filter(|found| found.int() == Some(0)) {
-        let cause = "Clients cannot connect to port 0: check advertised.listeners";
-        out.report(PORT_ZERO.at(found.range(), cause, ""));
+        let cause = "Clients cannot connect to port 0";
+        out.report(PORT_ZERO.at(found.range(), cause, "Check advertised.listeners"));
     }
 }
 

@@ -111,7 +111,11 @@ fn second_process(context: &Context, request: BrokerRegistrationRequest, out: &m
         return;
     };
     let twins = same_id(id, twins::locate(before.origin, origin(context)));
-    out.report(SECOND_PROCESS.at(place, twins, "").citing(before.request));
+    out.report(
+        SECOND_PROCESS
+            .at(place, twins, twins::CHANGE_ONE)
+            .citing(before.request),
+    );
 }
 
 fn unclean_shutdown(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
@@ -144,7 +148,7 @@ fn two_processes(context: &Context, request: BrokerRegistrationRequest, out: &mu
     if earlier.incarnation == now && last.incarnation != now {
         let twins = same_id(id, twins::locate(last.origin, origin(context)));
         let finding = TWO_PROCESSES
-            .at(place(request.incarnation_id_field()), twins, "")
+            .at(place(request.incarnation_id_field()), twins, twins::CHANGE_ONE)
             .citing(last.request);
         out.report(finding);
     }

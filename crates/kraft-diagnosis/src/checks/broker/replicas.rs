@@ -97,7 +97,10 @@ pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mu
         );
         let failure = Failure::new(&REPLICA_OUT_OF_SYNC, context.pdu_ref())
             .since(replica.occurrences.first)
-            .saying(text, "Check its log for ReplicaFetcher messages");
+            .saying(
+                text,
+                "Check that it is running, and its log for ReplicaFetcher messages",
+            );
         out.stall(Component::Broker(node), failure);
     }
     // If the controller has removed the replica by itself, its broker was stopped or fenced.
@@ -216,7 +219,7 @@ fn out_of_sync(node: NodeId, Absences { target, replica, count }: Absences, stat
             target,
             more
         );
-        let remedy = "Check its log for ReplicaFetcher messages";
+        let remedy = "Check that it is running, and its log for ReplicaFetcher messages";
         return failure.saying(text, remedy);
     }
     let text = say!(
@@ -225,7 +228,7 @@ fn out_of_sync(node: NodeId, Absences { target, replica, count }: Absences, stat
         target,
         more
     );
-    let remedy = "It may be catching up. See kafka-topics.sh --describe --under-replicated-partitions";
+    let remedy = "It may be down, or catching up. See kafka-topics.sh --describe --under-replicated-partitions";
     failure.saying(text, remedy).given(Circumstance::Inconclusive)
 }
 

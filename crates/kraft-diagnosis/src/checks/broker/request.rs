@@ -13,7 +13,7 @@ use kraft_state::{Cluster, RegistrationAttempt};
 use super::duplicates::{COMPARED, for_duplicates};
 use super::features::{finalized_levels, registration, unsupported_levels};
 use crate::checks::context::Context;
-use crate::{Argument, Evidence, Recorder, Sentence, rules, say};
+use crate::{Argument, Evidence, LIKELY, Recorder, Sentence, rules, say};
 
 rules! {
     note NO_LOG_DIRS = "no_log_dirs", Warn, Request, "No log directories in the registration", can_end;
@@ -80,20 +80,20 @@ pub(super) fn place(field: Option<FoundValue>) -> ByteRange {
 fn no_log_dirs(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     let log_dirs = request.log_dirs();
     if let (WITH_LOG_DIRS.., Some(0), Some(place)) = (context.version, log_dirs.declared_len(), log_dirs.range()) {
-        let remedy = "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
-        let cause = "No log directories: check the broker's log for failed directories";
+        let remedy = "Check the broker's log for failed directories. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
+        let cause = "No log directories";
         out.report_for(context.api(), NO_LOG_DIRS.at(place, cause, remedy));
     }
     if let Some((level, seen)) = too_old_for_log_dirs(context) {
         let version = context.version;
         let level = Argument::Level(level);
         let cause = say!(
-            "The broker is too old, upgrade it: metadata.version {level} requires log directories, which registration \
+            "The broker is too old: metadata.version {level} requires log directories, which registration \
                  v{version} cannot list",
             level,
             version
         );
-        let remedy = "Likely rejected with INVALID_REGISTRATION (119)";
+        let remedy = "Upgrade it. Likely rejected with INVALID_REGISTRATION (119)";
         out.report_for(context.api(), NO_LOG_DIRS.says(cause, remedy).citing(seen));
     }
 }
@@ -120,12 +120,7 @@ pub(super) fn reserved_directory(id: [u8; 16]) -> Option<Sentence> {
     let high = (u128::from_be_bytes(id) >> 64) as i64;
     let low = u128::from_be_bytes(id) as i64;
     let directory = Argument::Uuid(id);
-    (high == 0 && low < 100).then(|| {
-        say!(
-            "Directory id {directory} is reserved: check directory.id in meta.properties",
-            directory
-        )
-    })
+    (high == 0 && low < 100).then(|| say!("Directory id {directory} is reserved", directory))
 }
 
 /// Describes a directory id that is listed twice.
@@ -152,7 +147,7 @@ pub(super) fn foreign_directory(directory: [u8; 16], context: &Context) -> Optio
 fn reserved_log_dir(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     for (found, id) in directories(request) {
         if let Some(cause) = reserved_directory(id) {
-            let remedy = "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
+            let remedy = "Check directory.id in meta.properties. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
             out.report_for(context.api(), RESERVED_LOG_DIR.at(found.range(), cause, remedy));
         }
     }
@@ -239,7 +234,7 @@ fn odd_cluster_id(request: BrokerRegistrationRequest, out: &mut Recorder) {
     };
     let place = place(request.cluster_id_field());
     let mut find = |cause: Sentence| {
-        out.report(NONSTANDARD_CLUSTER_ID.at(place, cause, ""));
+        out.report(NONSTANDARD_CLUSTER_ID.at(place, cause, "It must match the controller's exactly"));
     };
     let is_base64 = id
         .iter()
@@ -249,13 +244,17 @@ fn odd_cluster_id(request: BrokerRegistrationRequest, out: &mut Recorder) {
         // 22 characters contain 132 bits. Only the upper two bits of the last character belong to the UUID.
         22 if is_base64 => {
             if !matches!(id[21], b'A' | b'Q' | b'g' | b'w') {
-                find(say!("Cluster id was likely mistyped or cut off: no 22-character UUID ends like that. It must match the \
-                     controller's exactly").likely());
+                find(
+                    say!(
+                        "Cluster id was {LIKELY}mistyped or cut off: no 22-character UUID ends like that",
+                        LIKELY
+                    )
+                    .likely(),
+                );
             }
         }
         _ => find(say!(
-            "Cluster id is not 22 characters of URL-safe base64, as Kafka's tools generate it; it must match the controller's \
-             exactly"
+            "Cluster id is not 22 characters of URL-safe base64, as Kafka's tools generate it"
         )),
     }
 }
@@ -273,8 +272,8 @@ fn rack_missing(context: &Context, request: BrokerRegistrationRequest, out: &mut
     let has_rack = rack.text().is_some_and(|rack| !rack.is_empty());
     if let (false, Some((other, seen))) = (has_rack, cluster(context).and_then(|cluster| cluster.with_rack)) {
         if Some(other) != id(context) {
-            let cause = say!("No rack, but broker {other} has one: check broker.rack", other);
-            out.report(RACK_MISSING.at(rack.range(), cause, "").citing(seen));
+            let cause = say!("No rack, but broker {other} has one", other);
+            out.report(RACK_MISSING.at(rack.range(), cause, "Check broker.rack").citing(seen));
         }
     }
 }

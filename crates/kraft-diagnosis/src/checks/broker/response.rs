@@ -23,8 +23,8 @@ use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::checks::twins::{self, same_id};
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Sentence, rules, say,
-    seconds,
+    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, LIKELY, Persistence, Recorder, Sentence,
+    rules, say, seconds,
 };
 
 rules! {
@@ -223,11 +223,17 @@ fn unsupported(context: &Context) -> Finding {
     let seen = context.session.finalized_features.as_ref().map(|(seen, _)| *seen);
     let (cause, remedy) = match seen {
         Some(_) => (
-            say!("A feature level was likely finalized after the broker had connected"),
+            say!(
+                "A feature level was {LIKELY}finalized after the broker had connected",
+                LIKELY
+            ),
             "Run kafka-features.sh describe: the broker supports all levels in the ApiVersions response",
         ),
         None => (
-            say!("A finalized feature level is likely outside the broker's range"),
+            say!(
+                "A finalized feature level is {LIKELY}outside the broker's range",
+                LIKELY
+            ),
             "Run kafka-features.sh describe: no ApiVersions response that names the level was captured on this connection",
         ),
     };
@@ -277,7 +283,7 @@ fn duplicate(context: &Context) -> Finding {
     // Both processes send heartbeats, or both read the metadata log.
     if let Some(proof) = rival.or_else(|| node?.fetches.proof_of_two_processes()) {
         let twins = same_id(id, holder.and_then(|(other, _)| twins::locate(here, other)));
-        return DUPLICATE_REGISTRATION.at(place, twins, "").citing(proof);
+        return DUPLICATE_REGISTRATION.at(place, twins, twins::CHANGE_ONE).citing(proof);
     }
     // After a restart, a broker may have another address, but its listener stays the same.
     let Some((other, seen)) = holder.filter(|(other, _)| other.listener.is_known() && here.listener.is_known()) else {
@@ -293,23 +299,23 @@ fn restart_or_second_broker(id: i32, origins: [RegistrationOrigin; 2], timeout: 
     match twins::pair(origins.map(|origin| origin.listener)) {
         Some([one, other]) => (
             say!(
-                "Two brokers likely have node.id {id}, change one: {one} and {other}",
+                "Two brokers {LIKELY}have node.id {id}: {one} and {other}",
+                LIKELY,
                 id,
                 one,
                 other
             ),
             say!(
-                "If one broker has moved, it is accepted when its old session times out ({timeout})",
+                "Change one of them. If one broker has moved, it is accepted when its old session times out ({timeout})",
                 timeout
             ),
         ),
         None => (
+            say!("Broker {id} has {LIKELY}restarted", LIKELY, id),
             say!(
-                "Broker {id} has likely restarted: wait until its old session times out ({timeout})",
-                id,
+                "Wait until its old session times out ({timeout}). If it is still rejected then, look for a second broker with this node.id",
                 timeout
             ),
-            say!("If it is still rejected then, look for a second broker with this node.id"),
         ),
     }
 }
@@ -339,7 +345,7 @@ fn migration(context: &Context) -> Finding {
     let cause = match migrating {
         Some(_) => say!("The broker is migrating from ZooKeeper, but the controller is not in migration"),
         None => say!(
-            "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 to 3.9)"
+            "The controller {LIKELY}accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 to 3.9)", LIKELY
         )
         .likely(),
     };
@@ -354,7 +360,7 @@ fn invalid_directory(
 ) -> Option<(PduId, Sentence, &'static str)> {
     let directories = registration.directories.iter().copied();
     if let Some(cause) = directories.clone().find_map(reserved_directory) {
-        return Some((request, cause, ""));
+        return Some((request, cause, "Check directory.id in meta.properties"));
     }
     let mut duplicate = None;
     for_duplicates(directories.clone().map(|id| (ByteRange::WHOLE_PDU, id)), |_, id| {
@@ -390,14 +396,18 @@ fn invalid(context: &Context) -> Finding {
         find(Some(request), say!("The broker has no log directories"), remedy)
     } else if registration.is_migrating {
         let cause = say!(
-            "The migrating broker likely lacks a listener with the controller's inter.broker.listener.name (Kafka 3.4 to 3.9)"
+            "The migrating broker {LIKELY}lacks a listener with the controller's inter.broker.listener.name (Kafka 3.4 to 3.9)",
+            LIKELY
         );
         find(Some(request), cause.likely(), "")
     } else if lacks_metadata_version(registration, context) {
         let cause = say!("metadata.version is missing from the request, which Kafka 4.x rejects");
         find(Some(request), cause, "Is this broker on Kafka 3.2 or older?")
     } else {
-        let cause = say!("Another broker likely registered one of its log directories before the capture");
+        let cause = say!(
+            "Another broker {LIKELY}registered one of its log directories before the capture",
+            LIKELY
+        );
         find(None, cause.likely(), "The controller's log names it")
     }
 }
@@ -433,10 +443,12 @@ fn epoch_changed(context: &Context, response: BrokerRegistrationResponse, out: &
         if found.int() != Some(before.epoch) {
             let cause = say!(
                 "Broker {id} has a new epoch without a restart: heartbeats with the old one will be rejected with \
-                     STALE_BROKER_EPOCH (77), see KAFKA-16952",
+                     STALE_BROKER_EPOCH (77)",
                 id
             );
-            let finding = EPOCH_CHANGED.at(found.range(), cause, "").citing(before.response);
+            let finding = EPOCH_CHANGED
+                .at(found.range(), cause, "See KAFKA-16952")
+                .citing(before.response);
             out.report_for(HEARTBEATS, finding);
         }
     }

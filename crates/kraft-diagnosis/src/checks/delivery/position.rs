@@ -8,7 +8,7 @@ use kraft_state::{GroupProgress, LagSample, LagTrend, State};
 use super::reader::{damage, offset_in};
 use crate::checks::context::Context;
 use crate::checks::words::counted;
-use crate::{Argument, Component, Finding, Recorder, rules, say};
+use crate::{Argument, Component, Finding, LIKELY, Recorder, rules, say};
 
 rules! {
     symptom READ_AGAIN = "read_again", "Group without committed offsets has consumed records again";
@@ -156,7 +156,8 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
         .of_client(context.client);
     // The first consumer may have died before its first commit was due.
     let cause = say!(
-        "Group {group} likely never commits offsets: the capture has no commit attempt",
+        "Group {group} {LIKELY}never commits offsets: the capture has no commit attempt",
+        LIKELY,
         group
     )
     .likely();
@@ -196,7 +197,8 @@ fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &m
 /// The cause is only likely: an application may also hold each record back until the next one arrives.
 pub(super) fn one_short(group: Name, target: TopicPartition) -> Finding {
     let cause = say!(
-        "Group {group} likely commits the last consumed offset of {target} instead of the next one, so its lag never reaches zero",
+        "Group {group} {LIKELY}commits the last consumed offset of {target} instead of the next one, so its lag never reaches zero",
+        LIKELY,
         group,
         target
     );

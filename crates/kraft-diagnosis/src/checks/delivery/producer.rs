@@ -12,7 +12,7 @@ use kraft_state::{Duplicates, Occurrences, ProducedPartition, ProducerAccount, S
 use super::reader::damage;
 use crate::checks::context::Context;
 use crate::checks::words::{counted, the_client};
-use crate::{Argument, Component, Detail, Failure, LoggedFinding, Persistence, Recorder, rules, say};
+use crate::{Argument, Component, Detail, Failure, LIKELY, LoggedFinding, Persistence, Recorder, rules, say};
 
 rules! {
     symptom RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";
@@ -164,7 +164,8 @@ fn check_retention(
         return;
     };
     let cause = say!(
-        "Records from {client} in {target} have the timestamp {day}, so retention.ms likely lets the broker delete them at once",
+        "Records from {client} in {target} have the timestamp {day}, so retention.ms {LIKELY}lets the broker delete them at once",
+        LIKELY,
         client,
         target,
         day = Argument::Day(time)

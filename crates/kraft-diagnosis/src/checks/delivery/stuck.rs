@@ -19,7 +19,7 @@ use super::standstill::{MAX_SEARCHED, STUCK_REMEDY, StandstillFinder};
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::{
-    Circumstance, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Repeat, Sentence, any_of,
+    Circumstance, Component, Detail, Extent, Failure, Finding, LIKELY, Persistence, Recorder, Repeat, Sentence, any_of,
     measured, rules, say,
 };
 
@@ -244,7 +244,16 @@ impl Progress<'_> {
             return None;
         }
 
+        if self.state.awaited_by(client, self.state.now - STALE).is_some() {
+            return None;
+        }
+
         let committed = self.progress.committed?;
+        // A later commit may have been cut, and is not repeated while no records arrive.
+        let gaps = &self.state.connection(member.connection).transport.gaps;
+        if gaps.is_truncated && gaps.last_gap_at > Some(committed.response.time) {
+            return None;
+        }
         let offset = committed.offset;
         // An application may commit once a minute, so it takes two commits to know its pace.
         let is_uncertain = self.progress.advance_count < 2 || self.progress.may_await_timer(waited);
@@ -492,7 +501,8 @@ impl<'a> RecordInspector<'a> {
         match defect {
             RecordDefect::NoSchema if !is_internal_topic(&self.state.names.bytes(target.topic)) => {
                 let cause = say!(
-                    "The consumer likely fails because the record at offset {at}{producer} lacks the Schema Registry prefix that others have",
+                    "The consumer {LIKELY}fails because the record at offset {at}{producer} lacks the Schema Registry prefix that others have",
+                    LIKELY,
                     at,
                     producer = self.producer_of(target, at)
                 );
@@ -501,7 +511,8 @@ impl<'a> RecordInspector<'a> {
             }
             RecordDefect::Compressed(codec) if at == offset && !knows_codecs => {
                 let cause = say!(
-                    "The consumer likely fails on a batch compressed with {codec}, which its library may not support",
+                    "The consumer {LIKELY}fails on a batch compressed with {codec}, which its library may not support",
+                    LIKELY,
                     codec = codec.name()
                 );
                 let remedy = "Check that the codec is installed. Otherwise see the consumer log";

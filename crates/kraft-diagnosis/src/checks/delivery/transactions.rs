@@ -31,7 +31,7 @@ fn transaction_owners(state: &State) -> HashMap<(TopicPartition, i64), Transacti
         let owner = TransactionOwner {
             client: client.id.unwrap_or(client.host),
             transactional_id: start.transactional_id,
-            is_writing: state.silence_since(produced.last.time) < STALE,
+            is_writing: state.silence_since(produced.last.response.time) < STALE,
         };
         owners.insert((target, start.first_offset), owner);
     }

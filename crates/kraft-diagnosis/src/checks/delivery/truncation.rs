@@ -6,6 +6,7 @@ use kraft_state::State;
 use kraft_state::facts::TopicPartition;
 
 use crate::checks::context::Context;
+use crate::checks::words::the_client;
 use crate::{Circumstance, Component, Failure, Finding, Persistence, Recorder, measured, rules, say};
 
 rules! {
@@ -42,8 +43,8 @@ pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
         if may_have_been_in_sync && from > to {
             // A follower may also drop records that it has kept from an earlier, clean change of the leader.
             let cause = unclean_election(election.leader, target, to, !election.previous_isr.is_empty());
-            out.failure(Component::Partition(target), lost(target, from, to, response.pdu_ref()))
-                .because(cause);
+            let failure = lost(target, from, to, response.pdu_ref()).since(election.at);
+            out.failure(Component::Partition(target), failure).because(cause);
         }
     }
 }
@@ -63,9 +64,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let is_one_log = truncation
             .servers
             .is_none_or(|servers| are_in_one_cluster(servers, state));
-        let mut failure =
-            lost(target, truncation.from, truncation.to, truncation.response).of_client(truncation.client);
-        if !is_one_log && election.is_none() {
+        let mut failure = lost(target, truncation.from, truncation.to, truncation.response)
+            .shown_by(truncation.reached_in, "The log still has the records")
+            .of_client(truncation.client);
+        if let Some(election) = election {
+            failure = failure.since(election.at);
+        } else if !is_one_log {
             let text = say!(
                 "Partition {target} had reached offset {from} on one broker, and then ended at {to} on another",
                 target,
@@ -74,6 +78,16 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             );
             let remedy = "The capture does not show that both are in the same cluster. If they are, records were lost: check unclean.leader.election.enable, min.insync.replicas and acks";
             failure = failure.saying(text, remedy).given(Circumstance::PartialView);
+        } else if truncation.is_acks_1 {
+            let text = say!(
+                "Partition {target} lost at least one acknowledged record at a leader change: it had reached offset {from}, and then ended at {to}. {who} used acks=1",
+                target,
+                from = measured(truncation.from),
+                to = measured(truncation.to),
+                who = the_client(truncation.client)
+            );
+            let remedy = "Use acks=all. With acks=1, even a clean leader change can lose the latest records";
+            failure = failure.saying(text, remedy);
         }
         out.failure(Component::Partition(target), failure)
             .because(election.map(|election| unclean_election(election.leader, target, truncation.to, true)));
@@ -82,9 +96,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
     let text = say!(
-        "Partition {target} has lost records: it had reached offset {from}, and then ended at {to}",
+        "Partition {target} has lost records: it had reached offset {from}, and then {went_back} at {to}",
         target,
         from = measured(from),
+        went_back = if to == 0 { "began again" } else { "ended" },
         to = measured(to)
     );
     let remedy = "Check unclean.leader.election.enable, min.insync.replicas and acks";
@@ -100,15 +115,15 @@ fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
         .lasting(Persistence::Damage)
 }
 
+/// The new leader may have appended records before its log was seen ending at `to`, so earlier ones may be lost, too.
 fn unclean_election(leader: i32, target: TopicPartition, to: i64, is_proven: bool) -> Finding {
     let text = say!(
-        "Broker {leader} became the leader of {target} in an unclean election, and lacked the records from offset {to} on",
+        "Broker {leader} became the leader of {target} in an unclean election, and lacked at least the records from offset {to} on",
         leader,
         target,
         to = measured(to)
     );
-    let remedy =
-        "Produce these records again. Check unclean.leader.election.enable, and why all in-sync replicas were down";
+    let remedy = "Find out which records are missing. Check unclean.leader.election.enable, and why all in-sync replicas were down";
     LOST_IN_UNCLEAN_ELECTION
         .says(if is_proven { text } else { text.likely() }, remedy)
         .of(Component::Partition(target))

@@ -18,7 +18,9 @@ use super::unidentified::is_serious;
 use crate::checks::context::{Context, EventContext, is_node};
 use crate::checks::giving_up::Achievements;
 use crate::checks::words::{describe_shared_address, the_client};
-use crate::{Circumstance, Component, Detail, Episode, Failure, Finding, Persistence, Recorder, any_of, rules, say};
+use crate::{
+    Circumstance, Component, Detail, Episode, Failure, Finding, LIKELY, Persistence, Recorder, any_of, rules, say,
+};
 
 rules! {
     symptom NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
@@ -40,7 +42,8 @@ pub(super) fn on_addresses(context: &Context, out: &mut Recorder) {
 pub(super) fn name_behind_tls(context: &EventContext) -> Option<Finding> {
     let (name, server) = encrypted::unresolvable_name(context)?;
     let cause = say!(
-        "{server} likely advertises {name}, which DNS cannot resolve",
+        "{server} {LIKELY}advertises {name}, which DNS cannot resolve",
+        LIKELY,
         server,
         name
     );

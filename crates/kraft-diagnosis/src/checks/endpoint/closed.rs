@@ -16,8 +16,8 @@ use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
 use crate::{
-    Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, Finding, Persistence, Recorder,
-    api_name, rules, say,
+    Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, Finding, LIKELY, Persistence,
+    Recorder, api_name, rules, say,
 };
 
 rules! {
@@ -228,7 +228,8 @@ fn proxy_header(context: &EventContext) -> Option<Finding> {
     // The server may close the connection before the first request shows that it is meant for Kafka.
     if is_for_kafka(context) || context.tcp?.is_controller_port || is_common_broker_port(server.port) {
         let cause = say!(
-            "{server} likely does not expect the PROXY protocol header that {proxy} sends",
+            "{server} {LIKELY}does not expect the PROXY protocol header that {proxy} sends",
+            LIKELY,
             server,
             proxy = context.client.host
         );
@@ -242,7 +243,8 @@ fn proxy_header(context: &EventContext) -> Option<Finding> {
 fn login_over_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let is_delayed = encrypted::closed_after_response(context)?;
     let cause = say!(
-        "{server} likely rejects the SASL authentication of {client}",
+        "{server} {LIKELY}rejects the SASL authentication of {client}",
+        LIKELY,
         server = server_name(context),
         client = context.client
     );
@@ -332,7 +334,8 @@ fn too_large(context: &EventContext, bytes: u32, out: &mut Recorder) -> Option<F
     let server = context.server;
     let bytes = Argument::Measure(bytes.into());
     let cause = say!(
-        "{server} closes connections on requests of {bytes} bytes: they are likely too large",
+        "{server} closes connections on requests of {bytes} bytes: they are {LIKELY}too large",
+        LIKELY,
         server,
         bytes
     );
@@ -364,7 +367,8 @@ fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         )
     };
     let cause = say!(
-        "{server} likely requires SASL, but {client} does not authenticate",
+        "{server} {LIKELY}requires SASL, but {client} does not authenticate",
+        LIKELY,
         server = server_name(context),
         client = context.client
     );
@@ -389,7 +393,11 @@ fn no_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         return Some(TLS_TO_PLAINTEXT_LISTENER.says(cause, remedy));
     }
     let closes_all = resembles_default_port(server.port) && known.accepted <= streak.count;
-    let cause = say!("{server} likely speaks plaintext, but the client speaks TLS", server);
+    let cause = say!(
+        "{server} {LIKELY}speaks plaintext, but the client speaks TLS",
+        LIKELY,
+        server
+    );
     let remedy = "Use its TLS port, or set security.protocol=PLAINTEXT";
     (streak.count >= REPEATED && (is_for_kafka(context) || closes_all))
         .then(|| TLS_TO_PLAINTEXT_LISTENER.says(cause.likely(), remedy))
@@ -407,7 +415,8 @@ fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
     let server = context.server;
     if server.port == ZOOKEEPER && !is_greeted {
         let cause = say!(
-            "{server} closes connections at once: it is likely ZooKeeper, not a broker",
+            "{server} closes connections at once: it is {LIKELY}ZooKeeper, not a broker",
+            LIKELY,
             server
         );
         let remedy = "List a broker in `bootstrap.servers`. Its port is usually 9092";

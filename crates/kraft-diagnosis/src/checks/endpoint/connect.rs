@@ -10,7 +10,7 @@ use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, i
 
 use super::step::CANNOT_CONNECT;
 use crate::checks::context::EventContext;
-use crate::{Episode, Failure, Finding, Recorder, Sentence, rules, say};
+use crate::{Episode, Failure, Finding, LIKELY, Recorder, Sentence, rules, say};
 
 rules! {
     cause NO_BROKER_FOUND = "no_broker_found", Note, Sequence,
@@ -153,7 +153,7 @@ fn advertiser(context: &EventContext) -> Option<AdvertisedBroker> {
     if let Some(found) = context.state.advertised_to(context.client.host, context.server) {
         return Some(found);
     }
-    if !context.known_server().is_kafka || !context.hosts().has_bootstrapped || context.is_at_controller() {
+    if !context.known_server().is_broker || !context.hosts().has_bootstrapped || context.is_at_controller() {
         return None;
     }
     Some(AdvertisedBroker {
@@ -205,9 +205,9 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
         return Some(BROKER_UNREACHABLE.says(cause, remedy));
     }
     let advertises = if is_certain || id.is_some() {
-        "advertises"
+        say!("advertises")
     } else {
-        "likely advertises"
+        say!("{LIKELY}advertises", LIKELY)
     };
     let cause = say!(
         "{server} {fails} clients, but {broker} {advertises} this address",
@@ -366,7 +366,8 @@ fn advertised_over_tls(context: &EventContext, contact: BootstrapContact, streak
     let fails = how_it_fails(is_refused(context));
     if is_new {
         let cause = say!(
-            "{server} {fails} clients, but {first} likely advertises it",
+            "{server} {fails} clients, but {first} {LIKELY}advertises it",
+            LIKELY,
             server,
             fails,
             first = contact.server_by_name

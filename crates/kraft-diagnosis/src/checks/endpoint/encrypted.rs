@@ -12,6 +12,7 @@ use kraft_state::thresholds::{
 };
 use kraft_state::{Connection, is_like_broker};
 
+use super::waiting::awaits_ack_since;
 use crate::checks::context::{EventContext, NetworkEvent};
 
 /// The most requests up to the end of an authentication: ApiVersions in two versions, SaslHandshake, and two steps of SCRAM.
@@ -75,10 +76,7 @@ pub(crate) fn is_closed_at_request(context: &EventContext) -> bool {
 /// Detects a request that a server has received and not responded to. Returns the server by name, and the least time
 /// for which the client has waited.
 pub(crate) fn unanswered_request(context: &EventContext) -> Option<(Endpoint, TimeDelta)> {
-    let is_retransmitted = context
-        .connection
-        .is_some_and(|connection| connection.transport.retransmitted_at.is_some());
-    if context.known_server().is_kafka || is_retransmitted {
+    if context.known_server().is_kafka || awaits_ack_since(context).is_some() {
         return None;
     }
     match unanswered_at_start(context) {

@@ -28,6 +28,7 @@ use kraft_state::thresholds::REPEATED;
 
 use crate::checks::context::{Context, EventContext};
 use crate::checks::giving_up::Achievements;
+use crate::checks::wait::is_timed;
 use crate::{Detail, Recorder, Rule, any_of};
 
 /// The rules of each file.
@@ -55,8 +56,8 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
         return;
     }
     let endpoint = context.endpoint();
-    if unanswered::is_timed(context.request_info) {
-        unanswered::on_response(context, exchange, out);
+    if is_timed(context.request_info) {
+        unanswered::on_response(context, out);
     }
     path::on_response(endpoint, exchange.length.max(context.length), out);
     if context
@@ -67,7 +68,6 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
         == Some(context.id)
     {
         setup::on_served(endpoint, Some(context.client), out);
-        unanswered::on_served(context, out);
     }
     if [METADATA_RESPONSE.id, FIND_COORDINATOR_RESPONSE.id].contains(&context.kind.id) {
         addresses::on_addresses(context, out);

@@ -10,7 +10,8 @@ use super::waiting::{given_up, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::{
-    Circumstance, Component, Detail, Extent, Failure, Finding, Involved, Persistence, Recorder, any_of, rules, say,
+    Circumstance, Component, Detail, Extent, Failure, Finding, Involved, LIKELY, Persistence, Recorder, any_of, rules,
+    say,
 };
 
 rules! {
@@ -22,7 +23,7 @@ rules! {
     note MTU_BLACK_HOLE = "mtu_black_hole", Warn, Sequence,
         "Large packets are lost, but small ones arrive", of_connection, can_end;
     note REQUEST_LOST = "request_lost", Warn, Sequence,
-        "Request on an idle connection does not reach the broker", of_connection, can_end, observation, restates("idle_connection_dropped");
+        "Request is retransmitted without getting an ACK", of_connection, can_end, observation, outage, restates("idle_connection_dropped");
 }
 
 /// The remedy for idle connections that are dropped.
@@ -102,7 +103,8 @@ fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> O
         _ => Some("closed"),
     };
     let cause = say!(
-        "Idle connections to {server} are likely dropped by a middlebox",
+        "Idle connections to {server} are {LIKELY}dropped by a middlebox",
+        LIKELY,
         server = encrypted::server_name(context)
     );
     out.failure(endpoint, failure)

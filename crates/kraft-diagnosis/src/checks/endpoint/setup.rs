@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::{Endpoint, FindingId};
 use kraft_state::facts::ClientKey;
-use kraft_state::net::tls::TlsEvent;
+use kraft_state::net::tls::{TlsEvent, TlsFailureCause};
 use kraft_state::net::{DnsKind, TcpEvent, seen};
 use kraft_state::thresholds::HANG;
 use kraft_state::{SaslTurn, State, is_workload_api};
@@ -26,6 +26,9 @@ pub(super) fn failed_step(context: &EventContext, engine: &Engine) -> Option<Fai
         NetworkEvent::Tcp(TcpEvent::Refused) => (Step::Connect, Ending::ByServer),
         NetworkEvent::Tcp(TcpEvent::SynRetransmitted) => (Step::Connect, Ending::Unanswered),
         NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => (Step::Connect, Ending::ByClient),
+        NetworkEvent::Tls(TlsEvent::Failed(ref handshake)) if handshake.cause == TlsFailureCause::ServerLate => {
+            (Step::LateHandshake, Ending::ByClient)
+        }
         NetworkEvent::Tls(TlsEvent::Failed(ref handshake)) => {
             (Step::TlsHandshake, Ending::by(handshake.is_ended_by_client))
         }
@@ -127,7 +130,7 @@ fn weigh(failure: Failure, failed: FailedStep, context: &EventContext, out: &mut
     match (failed.step, failed.ending) {
         (_, Ending::OtherProtocol) => Some(failure.of_client(context.client).lasting(Persistence::Final)),
         (Step::Resolve { .. }, _) => Some(failure.lasting(Persistence::Final)),
-        (Step::Connect, Ending::ByClient) | (Step::TlsHandshake, _) => Some(failure),
+        (Step::Connect, Ending::ByClient) | (Step::TlsHandshake | Step::LateHandshake, _) => Some(failure),
         (Step::Connect, _) => connect::weigh(failure, context, out),
         (_, Ending::ByServer) => Some(closed::weigh(failure, failed, context, out)),
         (_, Ending::ByClient | Ending::Unanswered) => unanswered::weigh(failure, failed.step, context),
@@ -139,6 +142,7 @@ fn cause(context: &EventContext, failed: FailedStep, episode: &Episode) -> Optio
         NetworkEvent::UnknownHost { .. } => addresses::name_behind_tls(context),
         NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => None,
         NetworkEvent::Tcp(TcpEvent::Refused | TcpEvent::SynRetransmitted) => connect::cause(context, episode),
+        NetworkEvent::Tls(_) if failed.step == Step::LateHandshake => None,
         NetworkEvent::Tls(TlsEvent::Failed(handshake)) => tls::cause_of(handshake, context),
         NetworkEvent::ForeignResponse(protocol) => Some(foreign::cause(*protocol, context.server)),
         _ if failed.ending == Ending::ByServer => closed::cause(context, failed.step, episode.streak),
@@ -162,7 +166,8 @@ pub(super) fn on_progress(context: &EventContext, out: &mut Recorder) {
         // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
         NetworkEvent::Tls(TlsEvent::Established) if !context.may_lack_answer() => {
             out.recovery(endpoint, Detail::Whole, |failure| {
-                *failure.symptom == HANDSHAKE_FAILED || is_at_client_hello(failure)
+                let was_late = failure.is_for(FailedStep::new(Step::LateHandshake, Ending::ByClient));
+                *failure.symptom == HANDSHAKE_FAILED || was_late || is_at_client_hello(failure)
             });
         }
         _ => {}

@@ -36,6 +36,8 @@ pub(super) enum Step {
     ClientHello,
     /// The rest of the TLS handshake.
     TlsHandshake,
+    /// A part of the TLS handshake for which the server has kept the client waiting.
+    LateHandshake,
     ApiVersions,
     Sasl,
     /// The first regular request, such as Metadata or BrokerRegistration, by its API key.
@@ -55,6 +57,7 @@ impl Step {
             Step::Resolve { .. } | Step::Connect => say!("before it was established"),
             Step::ClientHello => say!("before any response to the TLS ClientHello"),
             Step::TlsHandshake => say!("during the TLS handshake"),
+            Step::LateHandshake => say!("after waiting for the server in the TLS handshake"),
             Step::ApiVersions => say!("before any response to ApiVersions"),
             Step::Sasl => say!("during SASL authentication"),
             Step::Request(key) => say!("before any response to {api}", api = api_name(key)),
@@ -100,7 +103,9 @@ pub(super) fn at_end(out: &mut Recorder) {
                 server,
                 often = Extent::HowOften
             );
-            episode.failure.words = episode.words.as_ref().map(|(_, remedy)| (text, *remedy));
+            if let Some((words, _)) = episode.failure.words.as_deref_mut() {
+                *words = text;
+            }
         }
         true
     });
@@ -239,6 +244,7 @@ impl FailedStep {
                 "See the client log. Check its truststore, and the names and dates in the certificate"
             }
             (Step::TlsHandshake, _) => "See the logs of the server and of any proxy in between",
+            (Step::LateHandshake, _) => "Check the server's load and its log, and the network in between",
             (Step::ClientHello, _) => "Check that this listener uses TLS, and see the server log",
             (Step::ApiVersions, Ending::ByServer) => "Find out which program listens there, and see its log",
             (Step::Sasl, Ending::ByServer) => "See the server log for the reason",

@@ -71,7 +71,7 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
         TlsFailureCause::ClientCertificate => match out_of_date(failure, Endpoint::host_only(client), context) {
             Some(words) => return words,
             None => (
-                say!("{server} rejects the certificate of {client}", server, client).symptom(),
+                say!("{server} rejects the certificate of {client}", server, client),
                 "The server log has the reason",
             ),
         },
@@ -99,9 +99,10 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
             ),
             "Compare ssl.cipher.suites on both sides, and check that the server's keystore has a key",
         ),
-        TlsFailureCause::BeforeServerCertificate | TlsFailureCause::AfterPeerCertificate | TlsFailureCause::Unknown => {
-            describe_end(failure, context)
-        }
+        TlsFailureCause::BeforeServerCertificate
+        | TlsFailureCause::AfterPeerCertificate
+        | TlsFailureCause::ServerLate
+        | TlsFailureCause::Unknown => describe_end(failure, context),
     };
     (cause, remedy.into())
 }
@@ -171,14 +172,14 @@ fn server_certificate(failure: &TlsFailure, context: &EventContext) -> (Sentence
             (cause, "Clients must use a name that is in the certificate".into())
         }
         (_, Some(host), None) => (
-            refuses.symptom(),
+            refuses,
             say!(
                 "Check that it covers {host}, and check its validity dates and the client's truststore",
                 host
             ),
         ),
         (_, None, _) => (
-            refuses.symptom(),
+            refuses,
             "Check its host names and validity dates, and the client's truststore".into(),
         ),
     }

@@ -1,19 +1,18 @@
 //! A server responds late or not at all, or its client does not wait for the response.
 
-use foldhash::HashMap;
-use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST};
 use kraft_protocol::util::{Endpoint, FindingId, FrameRef, PduRef, TimeDelta};
 use kraft_state::facts::{ClientKey, RequestInfo};
 use kraft_state::net::{Exchange, Framer, LOSS_TIMEOUT};
 use kraft_state::thresholds::{BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, REPEATED, RESPONSE_TIMEOUT, STALE};
-use kraft_state::{Connection, Occurrences, PendingRequest, SaslTurn, State, is_workload_api};
+use kraft_state::{Awaited, Connection, Occurrences, PendingRequest, SaslTurn, State, is_fetch_api, is_workload_api};
 
 use super::connect::CONTROLLER_UNREACHABLE;
 use super::encrypted;
 use super::path::{MTU_BLACK_HOLE, REQUEST_LOST};
 use super::step::{Ending, FailedStep, Step};
-use super::waiting::{given_up, is_response_under_way, request_of_client, why_late};
+use super::waiting::{awaits_ack_since, given_up, is_response_under_way, request_of_client, why_late};
 use crate::checks::context::{Context, EventContext};
+use crate::checks::wait::{Wait, is_timed};
 use crate::checks::words::{NO_RESPONSE_OUTCOME, SEE_BREAKDOWN, sender, the_client};
 use crate::{
     Argument, Circumstance, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Rule, any_of, api_name,
@@ -21,7 +20,7 @@ use crate::{
 };
 
 rules! {
-    symptom SLOW_RESPONSES = "slow_responses", "Responses are late", consequence;
+    symptom REQUEST_TIMEOUT = "request_timeout", "Client gives up a request whose response is late", consequence;
     symptom NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
     symptom ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response", outage;
     symptom CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
@@ -44,51 +43,14 @@ pub(super) static CAUSES_OF_SILENCE: [&Rule; 5] = [
     &REQUEST_LOST,
 ];
 
-/// Whether this file judges how long a request waits. The broker and the quorum have their own symptoms for the control
-/// plane, but heartbeats may time out without any of them.
-pub(super) fn is_timed(request: &RequestInfo) -> bool {
-    !request.is_controller_request() || matches!(request, RequestInfo::Heartbeat(_))
-}
-
-/// Checks whether the response to a client is in time.
-pub(super) fn on_response(context: &Context, exchange: &Exchange<PendingRequest>, out: &mut Recorder) {
-    let state = context.state;
-    let connection = state.connection(context.connection);
-    let late = late_response(
-        exchange,
-        connection,
-        context.client,
-        context.server,
-        context.pdu_ref(),
-        state,
-    );
-    out.recovery(context.requests(), Detail::Server(context.server), |failure| {
-        *failure.symptom != SLOW_RESPONSES || late.is_none()
-    });
-    if let Some(failure) = late {
-        out.failure(context.requests(), failure.fading()).inherit(
-            context.endpoint(),
-            Detail::Whole,
-            any_of(&CAUSES_OF_SILENCE),
-        );
-    }
+/// Ends the timeouts of the client that gets a response.
+pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+    out.recovery(context.requests(), Detail::Server(context.server), |_| true);
     // Other threads of a broker that hangs may still respond to Metadata requests, and to other clients.
     if is_workload_api(context.kind.key) {
         out.recovery(context.endpoint(), Detail::Whole, |failure| {
             *failure.symptom == BROKER_HANGS && failure.involved.client == Some(context.client)
         });
-    }
-}
-
-/// These requests are not repeated on a connection, so no prompt response would end their lateness.
-pub(super) fn on_served(context: &Context, out: &mut Recorder) {
-    for request in [
-        &API_VERSIONS_REQUEST,
-        &SASL_HANDSHAKE_REQUEST,
-        &SASL_AUTHENTICATE_REQUEST,
-    ] {
-        let client = Component::Client(context.client, Some(request.key));
-        out.recovery(client, Detail::Server(context.server), any_of(&[&SLOW_RESPONSES]));
     }
 }
 
@@ -111,6 +73,9 @@ pub(super) fn on_abandoned(
 
 /// The cause for the connections in `streak`, which their client has closed while it waited.
 pub(super) fn cause(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+    if let Some(sent_at) = awaits_ack_since(context) {
+        return lost_on_the_way(context, context.at.time - sent_at);
+    }
     hangs(context)
         .or_else(|| hangs_at_hello(context, streak))
         .or_else(|| during_login(context, streak))
@@ -146,27 +111,11 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
     }
 }
 
-/// Adds the requests that have no response, and judges the abandoned ones.
+/// Adds the requests that have no response.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for connection in state.connections() {
         missing_response(connection, state, out);
     }
-    fade_abandoned(state, out);
-}
-
-/// Lets an abandoned request fade like a late one if its server has worked since. The client may never repeat it there.
-fn fade_abandoned(state: &State, out: &mut Recorder) {
-    let mut last_exchanges: HashMap<Endpoint, u32> = HashMap::default();
-    for (key, breakdown) in state.latency.breakdowns.iter() {
-        if breakdown.has_worked {
-            let last = last_exchanges.entry(key.server).or_default();
-            *last = breakdown.exchanges.last.frame.max(*last);
-        }
-    }
-    out.qualify(&[&SLOW_RESPONSES], Circumstance::ServerWorks, |episode, _| {
-        let last_exchange = episode.server().and_then(|server| last_exchanges.get(&server));
-        last_exchange.is_some_and(|frame| *frame > episode.last.at.frame)
-    });
 }
 
 /// The API key and the failure of a request that its client gives up on a connection that has worked.
@@ -240,14 +189,42 @@ fn is_for_controller(context: &EventContext) -> bool {
         || (context.kafka_client().is_some() && context.tcp.is_some_and(|tcp| tcp.is_controller_port))
 }
 
+/// The cause for a request that has `waited` while TCP kept retransmitting.
+fn lost_on_the_way(context: &EventContext, waited: TimeDelta) -> Option<Finding> {
+    if waited < HANG {
+        return None;
+    }
+    let cause = say!(
+        "Packets between {host} and {server} were lost: TCP kept retransmitting, and a request waited for {waited}",
+        host = context.host(),
+        server = context.server,
+        waited = Argument::Time(waited)
+    );
+    Some(REQUEST_LOST.says(
+        cause,
+        "Check that the server's host is up, and the network in both directions",
+    ))
+}
+
 fn hangs(context: &EventContext) -> Option<Finding> {
     given_up(context).filter(|unacknowledged| *unacknowledged <= 1)?;
     let request = context.pending_request()?;
-    let cause = say!(
-        "{server} receives {api} requests but does not respond to them in time",
-        server = context.server,
-        api = api_name(request.api.0)
-    );
+    let server = context.server;
+    let api = api_name(request.api.0);
+    // A long poll is acknowledged at once, so a link that breaks afterwards looks the same.
+    let cause = if is_fetch_api(request.api.0) {
+        say!(
+            "{server} does not respond to {api} requests in time, or its responses are lost",
+            server,
+            api
+        )
+    } else {
+        say!(
+            "{server} receives {api} requests but does not respond to them in time",
+            server,
+            api
+        )
+    };
     Some(BROKER_HANGS.says(cause, why_late(request)))
 }
 
@@ -257,8 +234,7 @@ fn is_hang(waited: TimeDelta, attempts: Occurrences) -> bool {
 }
 
 fn hangs_at_hello(context: &EventContext, streak: Occurrences) -> Option<Finding> {
-    let has_arrived = context.connection?.transport.retransmitted_at.is_none();
-    if !has_arrived || !is_hang(encrypted::hello_timeout(context)?, streak) {
+    if !is_hang(encrypted::hello_timeout(context)?, streak) {
         return None;
     }
     let cause = say!(
@@ -359,20 +335,11 @@ fn late_response(
     at: PduRef,
     state: &State,
 ) -> Option<Failure> {
-    // A server handles the requests of a connection one by one.
-    let started_at = connection
-        .latency
-        .accounted_until
-        .map_or(request.sent_at, |previous| previous.max(request.sent_at));
-    let latency = at.time - started_at - connection.fetch.max_wait_of(request.api.0);
-    if latency < LATE_RESPONSE || request.waits_for_group() || !connection.is_complete_since(request.sent_at) {
+    let wait = Wait::of(request, connection, at.time, state)?;
+    if wait.own < LATE_RESPONSE {
         return None;
     }
-    let sent = state.capture.pdus.pdu_ref(request.request)?;
-    if state.capture.clock.is_interrupted_since(sent.frame) {
-        return None;
-    }
-    let first = if started_at == request.sent_at { sent } else { at };
+    let sent = wait.request;
     let text = say!(
         "{who} waited too long for the {api} response from {server} ({often}, {last_for} {latency})",
         last_for = Extent::LastFor,
@@ -392,11 +359,11 @@ fn late_response(
         frame = sent.frame,
         time = Argument::Time(at.time - request.sent_at)
     );
-    let failure = Failure::new(&SLOW_RESPONSES, at)
+    let failure = Failure::new(&REQUEST_TIMEOUT, at)
         .shown_by(at, waited)
         .shown_by(sent, "The start of the wait")
         .saying(text, remedy);
-    Some(failure.of(Detail::Server(server)).since(first))
+    Some(failure.of(Detail::Server(server)).since(sent))
 }
 
 /// The request on a connection that is a problem if it waits long enough. Returns `None` if there is none, or if its
@@ -429,10 +396,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
     }
 
     // Each recording of a consumer ends while a Fetch request waits, and it may have been merged with a longer one.
-    let is_retransmitted = connection
-        .transport
-        .retransmitted_at
-        .is_some_and(|at| at > request.sent_at);
+    let is_retransmitted = state.awaited_on(connection, request.sent_at) == Some(Awaited::Ack);
     let allowed = connection.fetch.max_wait_of(api);
     let mut until = state.now;
     if allowed > TimeDelta::ZERO && !is_retransmitted {

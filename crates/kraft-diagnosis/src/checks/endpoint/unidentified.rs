@@ -221,22 +221,25 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
         }
         Observation::Tls(server) => {
             let text = say!(
-                "{server} uses TLS{place}. {next}",
+                "{server} uses TLS{place}",
                 server = server.by_name(state),
                 place = if server.hint == TlsHint::BrokerHost {
                     ", on the host of a broker"
                 } else {
                     ""
                 },
+            );
+            let remedy = say!(
+                "{next}. To decrypt TLS, see docs/tls.md",
                 next = try_port(server.address, state)
             );
-            let remedy = "In Wireshark, add the port to the preference kraft.tls.port. To decrypt TLS, see docs/tls.md";
-            let mut failure = Failure::new(&UNKNOWN_TLS, server.tls.first).saying(text, remedy);
+            let mut failure = Failure::new(&UNKNOWN_TLS, server.tls.first);
             failure.attempts = server.tls.connections();
             out.failure(
                 endpoint((server.tls.client, server.address), state),
                 observation.weigh(failure, state),
-            );
+            )
+            .because(UNKNOWN_TLS.says(text.symptom(), remedy));
         }
     }
 }
@@ -245,7 +248,10 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
 fn try_port(server: SocketAddr, state: &State) -> Sentence {
     let port = server.port();
     match state.capture.coverage.frontend {
-        Frontend::CommandLine => say!("If this is Kafka, try --port {port}", port),
+        Frontend::CommandLine => say!(
+            "If this is Kafka, try --port {port} (tshark: -o kraft.tls.port:{port})",
+            port
+        ),
         Frontend::Gui => say!(
             "If this is Kafka, add TLS port {port} in Edit > Preferences > Protocols > KRaft",
             port

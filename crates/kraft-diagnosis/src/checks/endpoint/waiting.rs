@@ -1,9 +1,10 @@
 //! The request of a client that waits when its connection ends.
 
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
+use kraft_protocol::util::Timestamp;
 use kraft_state::net::{Exchange, LOSS_TIMEOUT};
 use kraft_state::thresholds::HANG;
-use kraft_state::{PendingRequest, is_fetch_api};
+use kraft_state::{Awaited, PendingRequest, is_fetch_api};
 
 use crate::checks::context::EventContext;
 
@@ -32,6 +33,19 @@ pub(crate) fn given_up(context: &EventContext) -> Option<u32> {
     tcp.unacknowledged[context.side as usize]
 }
 
+/// The time of the pending request or ClientHello, if its client has been waiting for an ACK. Then the server is not silent.
+pub(super) fn awaits_ack_since(context: &EventContext) -> Option<Timestamp> {
+    let connection = context.connection?;
+    let sent_at = match connection.undecrypted() {
+        Some(session) => session
+            .pending_request
+            .map_or(session.started_at, |request| request.started_at),
+        None => context.pending_request()?.sent_at,
+    };
+    let awaited = context.state.awaited_on(connection, sent_at)?;
+    (awaited == Awaited::Ack).then_some(sent_at)
+}
+
 /// Whether the server has sent a part of a response, or bytes that start no message. Then it is not silent.
 pub(crate) fn is_response_under_way(context: &EventContext) -> bool {
     let server = context.side.other() as usize;
@@ -45,7 +59,6 @@ pub(crate) fn why_late(call: &Exchange<PendingRequest>) -> &'static str {
     if call.fact.info.produce().is_some_and(|sending| sending.is_acks_all) {
         "With acks=all it waits for its followers, so see their logs as well as its own. A thread dump shows where the request hangs"
     } else if is_fetch_api(call.api.0) {
-        // A long poll is acknowledged at once, so a link that breaks afterwards looks the same.
         "Check the network between the hosts, and the server log. A thread dump shows whether the request hangs"
     } else {
         "See its log. A thread dump shows where the request hangs"

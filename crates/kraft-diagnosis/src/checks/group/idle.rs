@@ -12,7 +12,7 @@ use kraft_state::{Client, Connection, GroupMember, State};
 use super::leaving::is_settled;
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
-use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
+use crate::{Circumstance, Component, Detail, Extent, Failure, LIKELY, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     symptom MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;
@@ -128,7 +128,7 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     let has_asked = state
         .activity_of(client)
         .any(|(_, work)| work.api.0 == FETCH_REQUEST.key && work.last_request_at - since.time >= STALE);
-    if !has_partitions || may_be_fetching || has_asked {
+    if !has_partitions || may_be_fetching || has_asked || state.awaited_by(member.client, state.now - STALE).is_some() {
         return None;
     }
 
@@ -208,7 +208,8 @@ pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
     };
     if has_stopped && never_fetches() {
         let cause = say!(
-            "{client} is likely too old for {server}: it never fetches records",
+            "{client} is {LIKELY}too old for {server}: it never fetches records",
+            LIKELY,
             client = context.client,
             server = context.server
         )

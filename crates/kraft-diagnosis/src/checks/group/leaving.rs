@@ -14,7 +14,8 @@ use super::rebalances;
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::{
-    Component, Detail, Episode, Extent, Failure, Finding, Location, Persistence, Recorder, Sentence, any_of, rules, say,
+    Component, Detail, Episode, Extent, Failure, Finding, LIKELY, Location, Persistence, Recorder, Sentence, any_of,
+    rules, say,
 };
 
 rules! {
@@ -76,7 +77,8 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
     // In the new protocol, and with other clients than Kafka's own, members do not say why they leave.
     if membership(client, context.state).is_some_and(|membership| membership.would_rejoin_in_loop(context.connection)) {
         let text = say!(
-            "{who} likely exceeds max.poll.interval.ms{limit} between calls of poll(), so its library leaves group {group}",
+            "{who} {LIKELY}exceeds max.poll.interval.ms{limit} between calls of poll(), so its library leaves group {group}",
+            LIKELY,
             who = consumer(client),
             group,
             limit = shown(request.timeouts.max_poll_interval)
@@ -171,7 +173,8 @@ pub(super) fn on_response(
         return None;
     }
     let text = say!(
-        "{who} has left group {group} before its commit: it likely exceeds max.poll.interval.ms between calls of poll()",
+        "{who} has left group {group} before its commit: it {LIKELY}exceeds max.poll.interval.ms between calls of poll()",
+        LIKELY,
         who = consumer(client),
         group
     );
@@ -232,7 +235,7 @@ fn on_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Re
 fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Recorder) -> Option<FindingId> {
     let client = member.client;
     let connection = context.state.connection(member.connection);
-    if !member.is_session_expired(context.now) || connection.transport.gaps.lacks_tcp {
+    if !context.state.has_timed_out(member) || connection.transport.gaps.lacks_tcp {
         return None;
     }
     // A member that hangs does not close its connection.

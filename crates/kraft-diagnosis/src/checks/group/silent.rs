@@ -1,9 +1,9 @@
 //! A member owes its coordinator a heartbeat or a JoinGroup request, and keeps its connection open without sending it.
 
-use kraft_protocol::schema::messages::FETCH_REQUEST;
 use kraft_protocol::util::Name;
 use kraft_state::facts::MemberId;
 use kraft_state::facts::group::REBALANCE_IN_PROGRESS;
+use kraft_state::net::Exchange;
 use kraft_state::thresholds::{LONG, PATIENCE};
 use kraft_state::{ConsumerGroup, GroupMember, State};
 
@@ -58,10 +58,11 @@ fn is_silent(member: &GroupMember, state: &State) -> bool {
         && !connection.is_closed()
         && !state.has_lost_coordinator(member)
         && connection.is_complete_since(member.last_request.time)
-        && connection
+        && !connection
             .exchanges
             .next_expected()
-            .is_none_or(|request| request.api.0 == FETCH_REQUEST.key)
+            .is_some_and(Exchange::waits_for_group)
+        && state.awaited_by(member.client, member.last_request.time).is_none()
 }
 
 /// The failure of a silent member, which only counts once its next step is overdue.

@@ -216,7 +216,7 @@ impl WrittenPartitions {
         for ((client, target), produced) in all {
             let first = written.first.entry(target).or_insert(produced.first_response);
             *first = std::cmp::min_by_key(*first, produced.first_response, |response| response.pdu);
-            let append = (produced.last.time, client.host);
+            let append = (produced.last.response.time, client.host);
             let last = written.last.entry(target).or_insert(append);
             *last = append.max(*last);
         }

@@ -2,6 +2,7 @@
 
 use kraft_protocol::util::{Endpoint, FindingId, TimeDelta};
 use kraft_state::facts::ClientKey;
+use kraft_state::net::StallFrames;
 use kraft_state::thresholds::{BRIEF, FAR, OFTEN, SHORTEST_BREAKDOWN};
 use kraft_state::{
     BreakdownKey, ConnectionRole, LatencyBreakdown, Occurrences, PacketLoss, Phase, PhaseTimes, SlowRequests, State,
@@ -9,8 +10,8 @@ use kraft_state::{
 
 use crate::checks::words::{SEE_BROKER, the_client};
 use crate::{
-    Argument, Circumstance, Component, Detail, Engine, Extent, Failure, Finding, Location, Persistence, Recorder,
-    measured, rules, say,
+    Argument, Circumstance, Component, Detail, Failure, Finding, Location, Persistence, Recorder, measured, rules, say,
+    seconds,
 };
 
 rules! {
@@ -43,19 +44,19 @@ impl Bottleneck {
         percent: i64,
         seen: Occurrences<impl Into<Location>>,
     ) -> Failure {
+        let failure = Failure::new(&HELD_UP, seen.last).since(seen.first);
         let text = say!(
             "{who} spent {share} % of its time{with} {activity} (over {seconds} s)",
             who = the_client(client),
             share = measured(percent.clamp(0, 100)),
             with = server.map(|server| say!(" with {server}", server)),
             activity = self.activity,
-            seconds = Extent::Span
+            seconds = seconds(failure.seen().duration())
         );
-        Failure::new(&HELD_UP, seen.last)
+        failure
             .saying(text, self.remedy)
             .of(server.map_or(Detail::Whole, Detail::Server))
             .separate_for(self.activity)
-            .since(seen.first)
             .lasting(Persistence::Final)
             .fading()
             .given_if(self.may_be_intended, Circumstance::MayBeIntended)
@@ -78,18 +79,10 @@ impl std::ops::Deref for AssessedBreakdown<'_> {
     }
 }
 
-/// The accounts of clients that are long enough. A quota has a rule of its own, and explains all the rest.
+/// The accounts of clients that can be [assessed](AssessedBreakdown::new).
 pub(crate) fn of_clients(state: &State) -> impl Iterator<Item = AssessedBreakdown<'_>> {
-    let all = state
-        .latency
-        .breakdowns
-        .iter()
-        .map(|(key, account)| AssessedBreakdown { key, account });
-    all.filter(|it| {
-        it.key.role != ConnectionRole::Cluster
-            && it.phases.captured() >= SHORTEST_BREAKDOWN
-            && it.phases.percent(&[Phase::Throttle]) < 20
-    })
+    let all = state.latency.breakdowns.iter();
+    all.filter_map(|(key, account)| AssessedBreakdown::new(key, account))
 }
 
 /// The breakdowns of clients with this role whose connections neither lose packets nor stall.
@@ -98,6 +91,15 @@ pub(crate) fn unhindered(job: ConnectionRole, state: &State) -> impl Iterator<It
 }
 
 impl AssessedBreakdown<'_> {
+    /// Returns `None` unless the account is that of a client, and long enough. A quota has a rule of its own, and explains all
+    /// the rest.
+    pub(super) fn new(key: BreakdownKey, account: &LatencyBreakdown) -> Option<AssessedBreakdown<'_>> {
+        let counts = key.role != ConnectionRole::Cluster
+            && account.phases.captured() >= SHORTEST_BREAKDOWN
+            && account.phases.percent(&[Phase::Throttle]) < 20;
+        counts.then_some(AssessedBreakdown { key, account })
+    }
+
     /// The retransmissions in both directions.
     pub(crate) fn loss(&self) -> PacketLoss {
         let mut traffic = self.sent;
@@ -139,10 +141,10 @@ impl AssessedBreakdown<'_> {
         self.phases.percent(&Phase::BUSY) >= 70
     }
 
-    /// The last slow calls, if they were a problem; and whether fast ones have followed for a while.
-    pub(crate) fn slow_requests(&self) -> Option<(&SlowRequests, bool)> {
-        let slow = self.slow.as_deref().filter(|slow| slow.is_sustained())?;
-        Some((slow, self.exchanges.last.time - slow.responses.last.time >= BRIEF))
+    /// The run of requests that take seconds, if it is sustained until the end.
+    pub(crate) fn current_run(&self) -> Option<&SlowRequests> {
+        let run = self.slow.as_deref();
+        run.filter(|run| run.is_sustained() && self.exchanges.last.time - run.responses.last.time < BRIEF)
     }
 
     /// The share of some owners, for a text.
@@ -167,25 +169,29 @@ impl AssessedBreakdown<'_> {
 
     /// Records that the client spends its time with this server in some `phases`, unless something else holds it up there.
     pub(super) fn hold_up(&self, by: &Bottleneck, phases: &[Phase], cause: Option<FindingId>, out: &mut Recorder) {
-        if !self.is_held_up(out) {
-            let failure = by.failure(
-                self.key.client,
-                Some(self.key.server),
-                self.phases.percent(phases),
-                self.exchanges,
-            );
-            out.failure(self.component(), failure.separate_for(self.key.role))
-                .explained_by(cause);
+        let BreakdownKey { client, server, role } = self.key;
+        let mut episodes = out.open_episodes(self.component(), Detail::Server(server)).iter();
+        if episodes.any(|episode| *episode.symptom == HELD_UP && episode.is_for(role)) {
+            return;
         }
+        let mut failure = by.failure(client, Some(server), self.phases.percent(phases), self.exchanges);
+        if phases == [Phase::Retransmission] {
+            failure = during_loss(failure, &self.stall_frames);
+        }
+        out.failure(self.component(), failure.separate_for(role))
+            .explained_by(cause);
     }
+}
 
-    /// Whether a bottleneck of this breakdown was recorded.
-    pub(super) fn is_held_up(&self, engine: &Engine) -> bool {
-        let mut episodes = engine
-            .open_episodes(self.component(), Detail::Server(self.key.server))
-            .iter();
-        episodes.any(|episode| *episode.symptom == HELD_UP && episode.last == self.exchanges.last.into())
+/// Limits a failure to the time from the first retransmission to the last. It keeps the PDUs by which filters select it.
+pub(super) fn during_loss(mut failure: Failure, frames: &StallFrames) -> Failure {
+    let first = frames.retransmissions().min_by_key(|at| at.frame);
+    let last = frames.retransmissions().max_by_key(|at| at.frame);
+    if let (Some(first), Some(last)) = (first, last) {
+        failure.first.at = first;
+        failure.last.at = last;
     }
+    failure
 }
 
 /// The remedy for slow writes to `server`, if the capture does not tell whether the leader or a follower is slow.
@@ -193,7 +199,7 @@ pub(crate) fn where_to_look(phases: &PhaseTimes, server: Endpoint, state: &State
     if phases[Phase::Replication] <= phases[Phase::Broker] {
         SEE_BROKER
     } else if state.latency.follower_acks.get(&server.host).is_none() {
-        "With acks=all, the leader or a follower may be slow. Capture at this broker to tell which"
+        "Check that broker's log and request metrics. If its partitions have followers, it also waits for them (acks=all): a capture at the broker shows that"
     } else {
         "See the logs and the replica fetcher metrics of its followers"
     }

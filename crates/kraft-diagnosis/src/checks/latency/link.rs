@@ -6,9 +6,9 @@ use kraft_state::net::{SegmentStats, StallFrames, WindowScale};
 use kraft_state::thresholds::{COSTLY_LOSS, FAR, LATE_RESPONSE, SHORTEST_BREAKDOWN};
 use kraft_state::{ConnectionRole, EncryptedBreakdown, PacketLoss, Phase, State};
 
-use super::breakdowns::{AssessedBreakdown, Bottleneck, of_clients};
+use super::breakdowns::{AssessedBreakdown, Bottleneck, during_loss, of_clients};
 use crate::checks::words::the_client;
-use crate::{Argument, Citation, Component, Finding, Recorder, Sentence, rules, say};
+use crate::{Argument, Citation, Component, Finding, LIKELY, Recorder, Sentence, rules, say};
 
 rules! {
     note PACKET_LOSS = "packet_loss", "Network loses packets";
@@ -74,7 +74,7 @@ fn encrypted_loss(state: &State, out: &mut Recorder) {
             server,
         };
         let cause = PACKET_LOSS.says(describe_loss(client, server, loss), remedy);
-        out.failure(endpoint, failure)
+        out.failure(endpoint, during_loss(failure, &breakdown.stall_frames))
             .because(cause.shown_by(retransmissions(&breakdown.stall_frames)));
     }
 }
@@ -193,7 +193,7 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
             say!("Raise {receive}, and net.core.rmem_max on the same host", receive),
         ),
         WindowScale::Unknown if has_pauses => (
-            say!("a socket buffer is likely too small").likely(),
+            say!("a socket buffer is {LIKELY}too small", LIKELY).likely(),
             say!(
                 "Raise {send} and {receive}. A capture with the start of the connection shows which one",
                 send,
@@ -201,7 +201,7 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
             ),
         ),
         _ if has_pauses => (
-            say!("the send buffer is likely too small").likely(),
+            say!("the send buffer is {LIKELY}too small", LIKELY).likely(),
             say!("Raise {send}, and net.core.wmem_max on the same host", send),
         ),
         _ => return None,

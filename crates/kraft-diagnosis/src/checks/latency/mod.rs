@@ -12,7 +12,7 @@ mod fetch;
 mod link;
 mod patterns;
 mod produce;
-mod requests;
+pub(super) mod requests;
 
 use kraft_state::{State, Transition};
 
@@ -40,9 +40,8 @@ pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mu
 /// Adds the clients that are slow. The first bottleneck that is found between a client and a server counts.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     link::at_end(state, out);
-    let slow_writes = produce::at_end(state, out);
+    produce::at_end(state, out);
     fetch::at_end(state, out);
-    requests::at_end(&slow_writes, state, out);
     patterns::at_end(state, out);
     backlog::at_end(state, out);
 }

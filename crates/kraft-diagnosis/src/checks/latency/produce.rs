@@ -1,16 +1,14 @@
 //! Produce requests take long at the broker.
 
 use foldhash::HashMap;
-use kraft_protocol::schema::messages::{METADATA_REQUEST, PRODUCE_REQUEST};
-use kraft_protocol::util::{FindingId, TimeDelta};
+use kraft_protocol::util::TimeDelta;
 use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::{BRIEF, NOTICEABLE_DELAY};
-use kraft_state::{BreakdownKey, ConnectionRole, Phase, SlowRequests, State};
+use kraft_state::{ConnectionRole, Phase, SlowRequests, State};
 
 use super::breakdowns::{AssessedBreakdown, Bottleneck, rate, unhindered, where_to_look};
-use crate::checks::endpoint::unanswered::SLOW_RESPONSES;
 use crate::checks::words::SEE_BROKER;
-use crate::{Argument, Citation, Component, Detail, Finding, Recorder, rules, say};
+use crate::{Argument, Citation, Component, Episode, Finding, Recorder, rules, say};
 
 rules! {
     note FOLLOWER_SLOW = "follower_slow", "Produce requests wait for one slow follower";
@@ -24,14 +22,22 @@ const BROKER: Bottleneck = Bottleneck {
     may_be_intended: false,
 };
 
-/// Adds the producers whose writes are slow. Returns their causes, which also explain a high latency.
-pub(super) fn at_end(state: &State, out: &mut Recorder) -> HashMap<BreakdownKey, FindingId> {
-    let mut causes = HashMap::default();
+/// Adds the producers whose writes are slow.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for it in slow(state) {
-        let finding = match it.why {
-            SlowCause::Follower(id, time) => follower(&it, id, time),
-            SlowCause::Queue => queue(&it),
-            SlowCause::Broker => broker(&it, state),
+        // Requests that take seconds are a symptom of the server, with their periods. A mean that they make says nothing.
+        let is_skewed = it.of.load.slow_service * 3 > it.of.load.service;
+        let finding = match (it.why, it.of.current_run()) {
+            (SlowCause::Follower(id, _), Some(run)) if is_skewed => {
+                let cause = out.conclude(it.of.component(), run.responses, follower(&it, id, None));
+                out.explain(Component::Server(it.of.key.server), cause, Episode::is_open);
+                continue;
+            }
+            (SlowCause::Broker, Some(_)) => continue,
+            (_, None) if is_skewed => continue,
+            (SlowCause::Follower(id, time), _) => follower(&it, id, Some(time)),
+            (SlowCause::Queue, _) => queue(&it),
+            (SlowCause::Broker, None) => broker(&it, state),
         };
         let reason = say!(
             "Longest service time: {time}, not counting its queue time",
@@ -42,16 +48,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) -> HashMap<BreakdownKey,
         if it.holds_up() {
             it.of.hold_up(&BROKER, &Phase::SERVING, Some(cause), out);
         }
-        // Other requests wait behind the writes.
-        let BreakdownKey { client, server, .. } = it.of.key;
-        for api in [PRODUCE_REQUEST.key, METADATA_REQUEST.key] {
-            out.explain(Component::Client(client, Some(api)), cause, |episode| {
-                *episode.symptom == SLOW_RESPONSES && episode.detail == Detail::Server(server)
-            });
-        }
-        causes.insert(it.of.key, cause);
     }
-    causes
 }
 
 /// Why writes are slow.
@@ -68,7 +65,7 @@ struct Slow<'a> {
     /// The breakdown of the producer with the broker.
     of: AssessedBreakdown<'a>,
     why: SlowCause,
-    /// The means. Pauses of a broker hit only a few requests, so a median would hide them.
+    /// The means.
     queue: TimeDelta,
     service: TimeDelta,
     /// The service at its fastest broker, if that is far shorter.
@@ -83,8 +80,7 @@ impl Slow<'_> {
             return false;
         }
         let is_long = self.queue + self.service >= NOTICEABLE_DELAY * 2 || self.elsewhere.is_some();
-        self.of.phases.captured() >= BRIEF
-            && ((is_long && self.of.is_saturated()) || self.of.slow_requests().is_some_and(|(_, is_over)| !is_over))
+        self.of.phases.captured() >= BRIEF && ((is_long && self.of.is_saturated()) || self.of.current_run().is_some())
     }
 }
 
@@ -95,7 +91,7 @@ fn timed(state: &State) -> impl Iterator<Item = (AssessedBreakdown<'_>, TimeDelt
         .filter_map(|it| Some((it, it.load.mean(it.load.service)?)))
 }
 
-/// The producers whose writes to a broker are slow, and still are at the end.
+/// The producers whose writes to a broker are slow on average.
 fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
     let mut fastest: HashMap<ClientKey, TimeDelta> = HashMap::default();
     for (it, service) in timed(state) {
@@ -118,11 +114,8 @@ fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
             _ if is_full && elsewhere.is_none() && queue >= service * 10 => SlowCause::Queue,
             _ => SlowCause::Broker,
         };
-        let is_past = it
-            .slow_requests()
-            .is_some_and(|(slow, is_over)| is_over && slow.phases.sum(&Phase::SERVING) * 2 >= serving);
         let is_slow = usual >= NOTICEABLE_DELAY || is_full || elsewhere.is_some();
-        if !is_slow || is_past {
+        if !is_slow {
             return None;
         }
         Some(Slow {
@@ -135,16 +128,17 @@ fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
     })
 }
 
-fn follower(it: &Slow, follower: i32, time: TimeDelta) -> Finding {
+fn follower(it: &Slow, follower: i32, time: Option<TimeDelta>) -> Finding {
     let client = it.of.key.client;
-    let time = Argument::Time(time);
     let service = Argument::Time(it.service);
+    let share = time
+        .map(Argument::Time)
+        .map(|time| say!(": it accounts for {time} of the {service} per request", time, service));
     let cause = say!(
-        "Produce requests from {client} wait for follower {follower} (acks=all): it accounts for {time} of the {service} per request",
+        "Produce requests from {client} wait for follower {follower} (acks=all){share}",
         client,
         follower,
-        time,
-        service
+        share
     );
     let remedy = say!(
         "See the log and the replica fetcher metrics of broker {follower}",
@@ -195,7 +189,7 @@ fn broker(it: &Slow, state: &State) -> Finding {
         )
     });
     let cause = say!(
-        "{server} takes {service} per Produce request from {client}{compared}{queued}",
+        "{server} takes {service} per Produce request from {client} on average{compared}{queued}",
         server,
         service,
         client,

@@ -1,72 +1,110 @@
-//! Many requests to a server take seconds.
+//! Requests to a server take seconds. That is one symptom of the server, whichever clients and APIs show it.
 
-use foldhash::HashMap;
-use kraft_protocol::util::{Endpoint, FindingId};
-use kraft_state::thresholds::WINDOW;
-use kraft_state::{BreakdownKey, Phase, PhaseTimes, SlowRequests, State};
+use kraft_protocol::util::{Endpoint, PduRef, TimeDelta};
+use kraft_state::thresholds::{BRIEF, LATE_RESPONSE, QUIET};
+use kraft_state::{BreakdownKey, Phase, PhaseTimes, SlowRequests};
 
-use super::breakdowns::{AssessedBreakdown, of_clients, where_to_look};
+use super::breakdowns::{AssessedBreakdown, where_to_look};
 use super::link::{FULL_WINDOW, RETRANSMISSIONS, TRANSFER};
+use crate::checks::context::Context;
+use crate::checks::wait::{Wait, is_timed};
 use crate::checks::words::SEE_BREAKDOWN;
-use crate::{Argument, Detail, Failure, Persistence, Recorder, Sentence, api_name, measured, rules, say};
+use crate::{Argument, Component, Detail, Failure, Recorder, Sentence, api_name, measured, rules, say};
 
 rules! {
-    symptom HIGH_LATENCY = "high_latency", "Request latency is several seconds", state, consequence;
+    symptom SLOW_RESPONSES = "slow_responses", "Requests to a server take seconds", consequence;
 }
 
-/// Adds the clients with such requests, unless a bottleneck says more. `causes` are those of slow writes.
-pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, out: &mut Recorder) {
-    for it in of_clients(state) {
-        if it.is_held_up(out) {
-            continue;
-        }
-        for earlier in &it.earlier_slow {
-            out.episode(
-                it.component(),
-                high_latency(it, earlier, state).separate_for(earlier.began),
-            );
-        }
-        let Some((slow, is_over)) = it.slow_requests() else {
-            continue;
-        };
-        let failure = high_latency(it, slow, state);
-        let mut episode = if is_over {
-            out.episode(it.component(), failure)
-        } else {
-            out.failure(it.component(), failure)
-        };
-        // A cause has the means and the times of the whole capture, which say little about a short part of it.
-        if !is_over || it.exchanges.duration() - slow.responses.duration() < WINDOW {
-            episode.explained_by(causes.get(&it.key).copied());
-        }
+/// Checks whether a response is late, or is one of many that its client gets slowly.
+pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
+    let Some(exchange) = context.exchange else { return };
+    if !out.depth.prepares_report() || context.is_forwarded || !is_timed(context.request_info) {
+        return;
     }
+    let server = Component::Server(context.server);
+    let open = out.current(server, &SLOW_RESPONSES);
+    let pause = open.map_or(TimeDelta::ZERO, |open| exchange.sent_at - open.last.at.time);
+    let was_slow = open.is_some_and(|open| open.requests.contains(&(context.client, context.kind.key)));
+    let is_same_api = open.is_some_and(|open| open.involved.api == Some(context.kind.key));
+
+    let connection = context.state.connection(context.connection);
+    let Some(wait) = Wait::of(exchange, connection, context.now, context.state) else {
+        if was_slow && pause >= BRIEF {
+            out.recovery(server, Detail::Whole, |_| true);
+        }
+        return;
+    };
+    let run = sustained_run(context);
+    let latency = context.now - exchange.fact.first_byte_at;
+    let is_slow = wait.own >= LATE_RESPONSE || run.is_some();
+    // A request that has queued behind a late one, or that its client has given up, may still be the slowest of all.
+    let is_new_peak = open.is_some_and(|open| {
+        latency > open.peak && pause < TimeDelta::ZERO && (is_slow || open.has_client(context.client))
+    });
+    if !is_new_peak && (!is_slow || context.is_too_late) {
+        return;
+    }
+    // Hiccups of different requests do not add up to a long episode.
+    let max_pause = if is_same_api { QUIET } else { BRIEF };
+    if !was_slow && pause >= max_pause {
+        out.lapse(server, None, &SLOW_RESPONSES);
+    }
+    out.failure(server, slow_response(context, wait.request, latency, run));
 }
 
-/// The failure for one run of slow requests.
-fn high_latency(it: AssessedBreakdown, slow: &SlowRequests, state: &State) -> Failure {
-    let BreakdownKey { client, server, .. } = it.key;
-    let (place, remedy) = match where_time_goes(&slow.phases, server) {
-        Some(share) => (Some(share.text), share.remedy),
-        None => (None, Some(SEE_BREAKDOWN)),
+/// The run of slow requests that a response continues, if that is more than a hiccup.
+fn sustained_run<'a>(context: &Context<'a>) -> Option<&'a SlowRequests> {
+    let key = BreakdownKey {
+        client: context.client,
+        server: context.server,
+        role: context.state.connection(context.connection).latency.role,
     };
-    let text = say!(
-        "Requests from {client} take {each} on average, and {api} up to {longest}{place}",
-        client,
-        each = Argument::Time(slow.phases.total() / slow.responses.count.into()),
-        api = api_name(slow.longest_api),
-        longest = Argument::Time(slow.longest),
-        place
+    let breakdown = context.state.latency.breakdowns.get(&key)?;
+    let run = breakdown.slow.as_deref()?;
+    let continues = context.exchange?.sent_at - run.responses.last.time <= SlowRequests::MAX_GAP;
+    (continues && run.is_sustained() && AssessedBreakdown::new(key, breakdown).is_some()).then_some(run)
+}
+
+/// The failure for one slow response. Its episode keeps the words of the slowest.
+fn slow_response(context: &Context, request: PduRef, latency: TimeDelta, run: Option<&SlowRequests>) -> Failure {
+    let state = context.state;
+    let server = context.server;
+    let longest = Argument::Time(latency);
+    let slowest = say!(
+        "{api} from {client}",
+        api = api_name(context.kind.key),
+        client = context.client
     );
-    let remedy = remedy.unwrap_or_else(|| where_to_look(&it.phases, server, state));
-    let slowest = say!("The slowest request takes {time}", time = Argument::Time(slow.longest));
-    Failure::repeated(&HIGH_LATENCY, slow.responses)
-        .shown_by(slow.slowest, slowest)
-        .shown_by(slow.responses.first, "First of the requests that take a second or more")
-        .shown_by(slow.responses.last, "Last of the requests that take a second or more")
+    let text = say!(
+        "Requests to {server} are slow: responses take up to {longest} ({slowest})",
+        server,
+        longest = longest.clone(),
+        slowest = slowest.example()
+    );
+    let remedy = match run.and_then(|run| Some((run, where_time_goes(&run.phases, server)?))) {
+        Some((run, share)) => share
+            .remedy
+            .unwrap_or_else(|| where_to_look(&run.phases, server, state)),
+        None if state.endpoints.servers.get(server).is_controller => {
+            "Check that controller's log for slow events and slow disk writes"
+        }
+        None => SEE_BREAKDOWN,
+    };
+    let waited = say!(
+        "The request in frame {frame} has waited for {longest}",
+        frame = request.frame,
+        longest
+    );
+    let mut failure = Failure::new(&SLOW_RESPONSES, context.pdu_ref())
+        .shown_by(context.pdu_ref(), waited)
+        .shown_by(request, "The start of the wait")
         .saying(text, remedy)
-        .of(Detail::Server(server))
-        .lasting(Persistence::Final)
-        .fading()
+        .since(run.map_or(request, |run| run.responses.first))
+        .of_client(context.client)
+        .fading();
+    failure.involved.api = Some(context.kind.key);
+    failure.peak = latency;
+    failure
 }
 
 /// The phase in which a client spends most of its time.

@@ -80,7 +80,7 @@ fn is_used_later(episode: &Episode, state: &State) -> bool {
         .partitions
         .produced
         .get(&(client, target))
-        .map(|produced| produced.last.time);
+        .map(|produced| produced.last.response.time);
     let last_fetch = state
         .partitions
         .consumed

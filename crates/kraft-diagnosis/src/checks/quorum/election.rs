@@ -10,7 +10,7 @@ use kraft_state::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
 
 use super::context::{QuorumContext, quorum_of};
 use crate::checks::context::Context;
-use crate::{Argument, Component, Extent, Failure, Persistence, Recorder, Repeat, Sentence, rules, say};
+use crate::{Argument, Component, Extent, Failure, LIKELY, Persistence, Recorder, Repeat, Sentence, rules, say};
 
 rules! {
     symptom CANDIDATE_REJECTED = "candidate_rejected", "Voters keep rejecting a candidate", state;
@@ -138,7 +138,11 @@ fn vote_refused(context: &Context, out: &mut Recorder) {
     }
     find(
         None,
-        say!("this voter likely voted for another candidate, or its log is longer").likely(),
+        say!(
+            "this voter {LIKELY}voted for another candidate, or its log is longer",
+            LIKELY
+        )
+        .likely(),
     );
 }
 
@@ -255,7 +259,7 @@ fn late_resignation(context: &Context, out: &mut Recorder) {
             node,
             leader = leader.node
         );
-        let remedy = say!("Node {node} was likely paused or cut off", node).likely();
+        let remedy = say!("Node {node} was {LIKELY}paused or cut off", LIKELY, node).likely();
         out.report(LATE_RESIGNATION.says(cause, remedy).citing(leader.pdu));
     }
 }

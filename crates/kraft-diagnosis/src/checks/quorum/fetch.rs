@@ -15,7 +15,7 @@ use super::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::context::{Context, has_lasted};
 use crate::checks::controller;
 use crate::{
-    Argument, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, any_of, rules, say, seconds,
+    Argument, Component, Detail, Extent, Failure, Finding, LIKELY, Persistence, Recorder, any_of, rules, say, seconds,
 };
 
 rules! {
@@ -175,7 +175,7 @@ fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
 
     let cause = say!(
         "The controllers have {likely}lost the metadata log of node {node}, or never had it: it is in epoch {epoch}, their leader in {older}",
-        likely = if is_proven { "" } else { "likely " },
+        likely = if is_proven { "".into() } else { LIKELY },
         node,
         epoch = i64::from(epoch),
         older = i64::from(leader.epoch)
@@ -228,7 +228,8 @@ fn node_named_as_leader(context: &Context) -> Option<i32> {
 fn has_leader_id(context: &Context, node: i32, range: ByteRange) -> Finding {
     let host = context.client.host;
     let cause = say!(
-        "The node at {host} likely has the same node.id as the active controller, {node}",
+        "The node at {host} {LIKELY}has the same node.id as the active controller, {node}",
+        LIKELY,
         host,
         node
     );

@@ -94,11 +94,11 @@ fn node_id_twice(context: &Context, out: &mut Recorder) {
         Endpoint::host_only(rivals.endpoints[side as usize].host)
     });
     let clients = [other, Endpoint::host_only(context.client.host)];
-    let remedy = "Both fetch the metadata log";
+    let remedy = "Both fetch the metadata log. Give one of them another node.id";
     match twins::pair(clients).or_else(|| registered(context, replica)) {
         Some([one, other]) => {
             let cause = say!(
-                "Two processes have node.id {replica}, change one: {one} and {other}",
+                "Two processes have node.id {replica}: {one} and {other}",
                 replica,
                 one,
                 other
@@ -106,7 +106,7 @@ fn node_id_twice(context: &Context, out: &mut Recorder) {
             out.report(DUPLICATE_NODE_ID.says(cause, remedy).citing(rival.request));
         }
         None => {
-            let cause = say!("Two processes have node.id {replica}: change one of them", replica);
+            let cause = say!("Two processes have node.id {replica}", replica);
             out.report(DUPLICATE_NODE_ID.says(cause, remedy).citing(rival.request));
         }
     }
@@ -130,12 +130,12 @@ fn controller_id_twice(context: &Context, out: &mut Recorder) {
         let server = context.server;
         let client = context.client.host;
         let cause = say!(
-            "Two nodes have node.id {node}, change one: controller {server} and a node at {client}",
+            "Two nodes have node.id {node}: controller {server} and a node at {client}",
             node,
             server,
             client
         );
-        let remedy = "The ids of controllers and brokers must differ";
+        let remedy = "Change one of them: the ids of controllers and brokers must differ";
         let finding = DUPLICATE_CONTROLLER_ID
             .says(cause, remedy)
             .once_per((quorum_case.cluster, node));

@@ -9,7 +9,7 @@ use kraft_state::{LeaderlessPeriod, LostLeader, Quorum, State};
 use super::context::self_addressed_node;
 use super::context::{QuorumContext, quorum_of, quorum_state_of};
 use crate::checks::context::Context;
-use crate::{Argument, Extent, Failure, Finding, Persistence, Recorder, Sentence, rules, say};
+use crate::{Argument, Extent, Failure, Finding, LIKELY, Persistence, Recorder, Sentence, rules, say};
 
 rules! {
     symptom QUORUM_WITHOUT_LEADER = "quorum_without_leader", "Quorum has no leader", state;
@@ -56,8 +56,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {
         let period = quorum_state_of(episode, state).and_then(|(_, quorum)| quorum.leaderless());
         if let (Some(period), true) = (period, episode.is_open()) {
-            if let (Some((text, _)), true) = (&mut episode.failure.words, period.began > episode.failure.first.at.time)
-            {
+            if let (Some((text, _)), true) = (
+                episode.failure.words.as_deref_mut(),
+                period.began > episode.failure.first.at.time,
+            ) {
                 *text = say!("The quorum had no stable leader {long}", long = Extent::HowLong);
             }
             episode.causes.retain(|id| {
@@ -106,7 +108,8 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
     let is_one_epoch = first_epoch == last_epoch.max(epoch_of(quorum_case));
     if let (true, Some(node)) = (is_one_epoch, self_addressed_node(context)) {
         let cause = say!(
-            "No leader, because controller {node} likely knows no voters: it fetches from itself, and holds no election",
+            "No leader, because controller {node} {LIKELY}knows no voters: it fetches from itself, and holds no election",
+            LIKELY,
             node
         );
         let remedy =

@@ -10,14 +10,14 @@ use kraft_protocol::schema::messages::{
     BEGIN_QUORUM_EPOCH_RESPONSE as BEGIN, END_QUORUM_EPOCH_RESPONSE as END, FETCH_RESPONSE as FETCH,
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, PRODUCE_REQUEST, VOTE_RESPONSE as VOTE,
 };
-use kraft_protocol::util::{Endpoint, PduId};
+use kraft_protocol::util::{Endpoint, PduId, is_loopback};
 use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
 use kraft_state::facts::{Facts, PendingQuorumRequest};
 
 use super::context::self_addressed_node;
 use super::context::{has_had_leader, quorum_of};
 use crate::checks::context::Context;
-use crate::{Argument, Finding, Recorder, rules, say};
+use crate::{Argument, Finding, LIKELY, Recorder, rules, say};
 
 rules! {
     cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller";
@@ -112,7 +112,8 @@ fn wrong_listener(context: &Context, answer: FetchOutcome) -> Finding {
         }
         (Some(node), None) => {
             let cause = say!(
-                "Node {node} is likely connected to a broker ({server}), not a controller",
+                "Node {node} is {LIKELY}connected to a broker ({server}), not a controller",
+                LIKELY,
                 node,
                 server
             )
@@ -121,7 +122,8 @@ fn wrong_listener(context: &Context, answer: FetchOutcome) -> Finding {
         }
         (None, _) => {
             let cause = say!(
-                "The client is likely connected to a broker ({server}), not a controller",
+                "The client is {LIKELY}connected to a broker ({server}), not a controller",
+                LIKELY,
                 server
             )
             .likely();
@@ -165,7 +167,8 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
     let server = context.server;
     if let (Some((voter, _)), Some(node)) = (answer.question.voter, self_addressed_node(context)) {
         let cause = say!(
-            "Node {node} likely reaches itself at {server} instead of voter {voter}",
+            "Node {node} {LIKELY}reaches itself at {server} instead of voter {voter}",
+            LIKELY,
             node,
             server,
             voter
@@ -190,16 +193,26 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
             one,
             other
         );
-        let remedy = "Is it a load balancer or a service? Give each its own address in controller.quorum.voters";
+        let remedy = if is_loopback(&context.state.names.bytes(server.host)) {
+            "Give each its own address in controller.quorum.voters and advertised.listeners"
+        } else {
+            "Is it a load balancer or a service? Give each its own address in controller.quorum.voters"
+        };
         return QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key);
     }
+    other_voter(server, answer).once_per(key)
+}
+
+/// The finding for a server that is not the voter for which a request was meant.
+fn other_voter(server: Endpoint, answer: FetchOutcome) -> Finding {
+    let range = answer.range;
     let describe = "Run kafka-metadata-quorum.sh describe --replication";
     match answer.question.voter {
         // Without a directory id, only the node id can be wrong.
         Some((voter, Some(NO_DIRECTORY) | None)) => {
             let cause = say!("Controller {server} is not voter {voter}", server, voter);
             let remedy = "Compare node.id and controller.quorum.voters on all controllers";
-            QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key)
+            QUORUM_VOTER_KEY.at(range, cause, remedy)
         }
         Some((voter, Some(directory))) => {
             let directory = Argument::Uuid(directory);
@@ -214,11 +227,11 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
                 "Compare directory.id in its meta.properties with the voter's. {describe}",
                 describe
             );
-            QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key)
+            QUORUM_VOTER_KEY.at(range, cause, remedy)
         }
         _ => {
             let cause = "The request was meant for another voter";
-            QUORUM_VOTER_KEY.at(range, cause, describe).once_per(key)
+            QUORUM_VOTER_KEY.at(range, cause, describe)
         }
     }
 }
@@ -235,7 +248,8 @@ fn is_before_leader(context: &Context) -> bool {
 /// super users (Kafka's `AuthorizerNotReadyException`).
 fn authorizer_not_ready(context: &Context, answer: FetchOutcome) -> Finding {
     let cause = say!(
-        "Controller {server} likely cannot authorize requests before there is a leader",
+        "Controller {server} {LIKELY}cannot authorize requests before there is a leader",
+        LIKELY,
         server = context.server
     )
     .likely();
@@ -267,7 +281,12 @@ fn snapshot_gone(context: &Context, answer: FetchOutcome) -> Finding {
 }
 
 fn shutting_down(context: &Context, answer: FetchOutcome) -> Finding {
-    let cause = say!("Controller {server} is likely shutting down", server = context.server).likely();
+    let cause = say!(
+        "Controller {server} is {LIKELY}shutting down",
+        LIKELY,
+        server = context.server
+    )
+    .likely();
     let remedy = "The node will look for the new leader";
     QUORUM_SHUTTING_DOWN
         .at(answer.range, cause, remedy)

@@ -9,7 +9,7 @@ use kraft_state::facts::{RequestInfo, ResponseError};
 
 use crate::checks::context::{Context, has_lasted};
 use crate::checks::words::{consumer, the_client};
-use crate::{Argument, Citation, Finding, rules, say};
+use crate::{Argument, Citation, Finding, LIKELY, rules, say};
 
 rules! {
     cause TOO_FEW_BROKERS = "too_few_brokers", Error, Response,
@@ -60,7 +60,8 @@ pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurre
     let who = the_client(context.client);
     let brokers = if count == 1 { "broker" } else { "brokers" };
     let cause = say!(
-        "{who} finds no coordinator: {topic} likely cannot be created on {count} {brokers}",
+        "{who} finds no coordinator: {topic} {LIKELY}cannot be created on {count} {brokers}",
+        LIKELY,
         who,
         topic,
         count,

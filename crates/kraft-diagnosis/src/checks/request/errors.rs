@@ -9,7 +9,7 @@ use kraft_protocol::schema::messages::{
 use kraft_protocol::util::{FindingId, TimeDelta};
 use kraft_state::facts::group::is_member_api;
 use kraft_state::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
-use kraft_state::facts::{ClientKey, MessageContent, ResponseError, SaslStep, TopicPartition};
+use kraft_state::facts::{ClientKey, Facts, MessageContent, ResponseError, SaslStep, TopicPartition};
 use kraft_state::thresholds::{BRIEF, LONG, STALE};
 use kraft_state::{State, UNKNOWN_TOPIC, is_regular_api};
 
@@ -69,6 +69,9 @@ const FAILS_FOR_UNKNOWN_TOPICS: [i16; 6] = [
 /// Records the errors and the successes in a response. `timeout` is the reason why its group does not know the member.
 pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &mut Recorder) {
     on_successes(context, out);
+    if context.is_forwarded && out.open_count() > 0 {
+        on_forwarded_successes(context, out);
+    }
     if context.errors.with_code(&[NOT_LEADER]).next().is_some() {
         misdirected::on_redirects(context, out);
     }
@@ -192,6 +195,29 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         return failure.normal_for(BRIEF);
     }
     failure
+}
+
+/// Ends the episodes of a client at the other brokers of a cluster. A forwarded request has the host of the broker that
+/// forwards it, and its retry may go through any other.
+fn on_forwarded_successes(context: &Context, out: &mut Recorder) {
+    const MAX_BROKERS: usize = 200;
+
+    let state = context.state;
+    for ((cluster, _), broker) in state.cluster.brokers.iter().rev().take(MAX_BROKERS) {
+        let Some(ClientKey { host, .. }) = broker.client else {
+            continue;
+        };
+        let client = ClientKey { host, ..context.client };
+        let requests = Component::Client(client, Some(context.kind.key));
+        let has_failed = out.has_open_target(requests) || !out.open_episodes(requests, context.api()).is_empty();
+        if has_failed && state.cluster_key(cluster) == context.cluster() {
+            let facts = &Facts {
+                client,
+                ..*context.facts
+            };
+            on_successes(&Context { facts, ..*context }, out);
+        }
+    }
 }
 
 /// Ends the episodes of all that has no error in a response.

@@ -10,7 +10,7 @@ use kraft_state::thresholds::EPISODE_GAP;
 use super::unexplained::error_failure;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::topic;
-use crate::{Argument, Circumstance, Component, Finding, Persistence, Recorder, rules, say};
+use crate::{Argument, Circumstance, Component, Finding, LIKELY, Persistence, Recorder, rules, say};
 
 rules! {
     symptom IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";
@@ -50,7 +50,8 @@ fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
         return None;
     }
     let cause = say!(
-        "Records of {topic} were likely deleted before {client} consumed them: its offset is out of range",
+        "Records of {topic} were {LIKELY}deleted before {client} consumed them: its offset is out of range",
+        LIKELY,
         topic = topic(error.topic),
         client = context.client
     );
@@ -67,7 +68,8 @@ fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
 /// The member of a share group has worked too long on its records (KIP-932).
 fn lock_expired(context: &Context, error: &ResponseError) -> Finding {
     let cause = say!(
-        "{client} acknowledges records of {topic} too late: their lock has likely expired",
+        "{client} acknowledges records of {topic} too late: their lock has {LIKELY}expired",
+        LIKELY,
         client = context.client,
         topic = topic(error.topic)
     );
@@ -109,7 +111,8 @@ fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> 
         ),
         None => (
             say!(
-                "Producer {client} was fenced: its transaction {id} likely took too long",
+                "Producer {client} was fenced: its transaction {id} {LIKELY}took too long",
+                LIKELY,
                 client,
                 id
             )

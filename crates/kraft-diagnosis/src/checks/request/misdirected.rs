@@ -10,7 +10,7 @@ use kraft_state::{Occurrences, State};
 
 use crate::checks::context::Context;
 use crate::checks::words::{describe_shared_address, the_client};
-use crate::{Argument, Component, Detail, Failure, Finding, Recorder, Sentence, rules, say};
+use crate::{Argument, Component, Detail, Failure, Finding, LIKELY, Recorder, Sentence, rules, say};
 
 rules! {
     cause WRONG_BROKER = "wrong_broker", Error, Response,
@@ -110,7 +110,8 @@ fn cause(context: &Context, leader: i32) -> Sentence {
     let server = context.server;
     let follower = context.state.endpoints.servers.only_follower_on(server.host);
     let cause = say!(
-        "The address {server} likely routes to a broker other than {leader}: it keeps redirecting to broker {leader}{evidence}",
+        "The address {server} {LIKELY}routes to a broker other than {leader}: it keeps redirecting to broker {leader}{evidence}",
+        LIKELY,
         server,
         leader,
         evidence = follower.map(|follower| say!(", and its host fetches as broker {follower}", follower))

@@ -14,7 +14,7 @@ use kraft_state::thresholds::LATE_RESPONSE;
 
 use crate::checks::context::Context;
 use crate::checks::words;
-use crate::{Argument, Finding, Recorder, Rule, Sentence, rules, say};
+use crate::{Argument, Finding, LIKELY, Recorder, Rule, Sentence, rules, say};
 
 rules! {
     cause SASL_MECHANISM = "sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server";
@@ -170,7 +170,7 @@ fn login_refused(context: &Context) -> Finding {
     let is_known = user.is_some_and(|user| context.state.clients.users.get(&(user, context.is_local)).is_some());
     if is_known && needs_log(context) && is_quorum_silent(context) {
         let cause = say!(
-            "SCRAM authentication worked earlier but now fails: the passwords are in the metadata log, and there is likely no leader"
+            "SCRAM authentication worked earlier but now fails: the passwords are in the metadata log, and there is {LIKELY}no leader", LIKELY
         )
         .likely();
         let remedy = "Use PLAIN or mutual TLS between the controllers";

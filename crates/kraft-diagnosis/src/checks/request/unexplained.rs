@@ -2,9 +2,12 @@
 
 use kraft_protocol::schema::error_codes::{ClientReaction, ErrorCode, code};
 use kraft_protocol::schema::errors::client_reaction;
-use kraft_protocol::schema::messages::{OFFSET_COMMIT_REQUEST, SYNC_GROUP_REQUEST, TXN_OFFSET_COMMIT_REQUEST};
+use kraft_protocol::schema::messages::{
+    FIND_COORDINATOR_REQUEST, OFFSET_COMMIT_REQUEST, SYNC_GROUP_REQUEST, TXN_OFFSET_COMMIT_REQUEST,
+};
 use kraft_state::facts::{ResponseError, TopicPartition};
-use kraft_state::{State, UNKNOWN_TOPIC};
+use kraft_state::thresholds::LATE_RESPONSE;
+use kraft_state::{BrokerStatus, State, UNKNOWN_TOPIC};
 
 use super::operations::purpose;
 use super::records::is_unverified_transaction;
@@ -21,6 +24,8 @@ rules! {
     cause EXPECTED_ERROR = "expected_error", Note, Response,
         "Request failed with an error that clients expect", repeats_error;
 }
+
+const COORDINATOR_NOT_AVAILABLE: i64 = code("COORDINATOR_NOT_AVAILABLE");
 
 /// An error with this code as a failed attempt of the client. Errors can be frequent, so [`add_words`] follows at the end.
 pub(super) fn error_failure(
@@ -54,7 +59,7 @@ pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
                 about = episode.involved.target.map(|target| say!(" for {target}", target)),
                 often = Extent::HowOften
             );
-            episode.failure.words = Some((text, advice(api, code, episode.involved.target, state)));
+            episode.failure.words = Some(Box::new((text, advice(api, code, episode.involved.target, state))));
         }
         true
     });
@@ -97,20 +102,50 @@ fn known(code: i64) -> &'static ErrorCode {
 /// `Client shop cannot write to partition orders-0: the partition has no leader`. The server's own words know more than the table.
 fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
     let words = error_message(context.kind.key, rejection);
-    let why = words.map_or(Argument::Term(known(rejection.code).meaning), |words| {
-        said(context, words).into()
-    });
+    let why = match words {
+        Some(words) => said(context, words).into(),
+        None => meaning(context, rejection.code),
+    };
+    let meanwhile = absent_broker(context, rejection).map(|id| say!(" while broker {id} is out of service", id));
     say!(
-        "{who} cannot {purpose}: {why}",
+        "{who} cannot {purpose}{meanwhile}: {why}",
         who = sender_with_user(context),
         purpose = purpose(context, rejection),
+        meanwhile,
         why
     )
 }
 
+/// The meaning of an error code. A coordinator that cannot replicate a write calls itself unavailable, too.
+fn meaning(context: &Context, error: i64) -> Argument {
+    if error != COORDINATOR_NOT_AVAILABLE || context.kind.key == FIND_COORDINATOR_REQUEST.key {
+        return Argument::Term(known(error).meaning);
+    }
+    let latency = context.exchange.map(|exchange| context.now - exchange.sent_at);
+    let long_latency = latency.filter(|latency| *latency >= LATE_RESPONSE);
+    let after = long_latency.map(|latency| say!(" after {latency}", latency = Argument::Time(latency)));
+    say!("a request failed at {server}{after}", server = context.server, after).into()
+}
+
+/// A broker that is shutting down or gone, if the error is about a replication factor.
+fn absent_broker(context: &Context, rejection: &ResponseError) -> Option<i32> {
+    if rejection.code != const { code("INVALID_REPLICATION_FACTOR") } {
+        return None;
+    }
+    let cluster = context.cluster();
+    let mut brokers = context.state.cluster.life_cycles.iter();
+    let (node, _) = brokers.find(|(node, life)| {
+        node.cluster == cluster && matches!(life.status, BrokerStatus::ShuttingDown | BrokerStatus::Gone)
+    })?;
+    Some(node.id)
+}
+
 /// Kafka's name of the error, by which people search, and where to look.
 fn remedy(context: &Context, rejection: &ResponseError, is_retriable: bool) -> Sentence {
-    let advice = advice(context.kind.key, rejection.code, rejection.target(), context.state);
+    let advice = match absent_broker(context, rejection) {
+        Some(_) => "Try again when that broker is back, or choose a replication factor that the others can meet",
+        None => advice(context.kind.key, rejection.code, rejection.target(), context.state),
+    };
     if advice.is_empty() || is_unverified_transaction(rejection) {
         return say!("The error is {error}", error = Argument::Error(rejection.code));
     }
@@ -131,6 +166,9 @@ fn advice(api: i16, error: i64, target: Option<TopicPartition>, state: &State) -
     match error {
         REQUEST_TIMED_OUT if [OFFSET_COMMIT_REQUEST.key, TXN_OFFSET_COMMIT_REQUEST.key].contains(&api) => {
             "The coordinator cannot write to __consumer_offsets in time: check the replicas of that topic"
+        }
+        COORDINATOR_NOT_AVAILABLE if api == OFFSET_COMMIT_REQUEST.key => {
+            "Check the followers and the ISR of __consumer_offsets, to which the coordinator writes each commit"
         }
         REBALANCE_IN_PROGRESS if api == SYNC_GROUP_REQUEST.key => {
             "If no member has joined or left, check that the coordinator can write to __consumer_offsets"

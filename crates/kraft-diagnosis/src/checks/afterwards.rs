@@ -1,0 +1,100 @@
+//! A client may never repeat what has failed: it has moved to another broker, or no longer needs it. Then no success ends
+//! the episode, and what the client and the server have done since decides whether it still holds.
+
+use foldhash::{HashMap, HashSet};
+use kraft_protocol::util::{Endpoint, Timestamp};
+use kraft_state::State;
+use kraft_state::thresholds::{BRIEF, LONG, PATIENCE};
+
+use crate::checks::endpoint::closed::DISCONNECTED;
+use crate::checks::endpoint::step::{CANNOT_CONNECT, CLOSED_EARLY, NO_FIRST_RESPONSE};
+use crate::checks::endpoint::unanswered::{BROKER_HANGS, REQUEST_TIMEOUT};
+use crate::checks::request::errors::{REQUESTS_REJECTED, REQUESTS_RETRIED};
+use crate::{Circumstance, Episode, Recorder, Rule};
+
+/// The symptoms that only the success of another attempt ends.
+static OF_ATTEMPTS: [&Rule; 7] = [
+    &REQUESTS_REJECTED,
+    &REQUESTS_RETRIED,
+    &REQUEST_TIMEOUT,
+    &BROKER_HANGS,
+    &DISCONNECTED,
+    &CLOSED_EARLY,
+    &NO_FIRST_RESPONSE,
+];
+
+/// Judges the failures that were not repeated.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    let last_served = last_served(state);
+    let has_served_since = |episode: &Episode| {
+        // Without a server, it is the cluster that has responded with an error, and that still serves the client.
+        let since = episode.last.at.time;
+        episode
+            .server()
+            .is_none_or(|server| last_served.get(&server) > Some(&since))
+    };
+    out.qualify(&OF_ATTEMPTS, Circumstance::NotRepeated, |episode, _| {
+        episode.is_open() && has_served_since(episode) && has_moved_on(episode, state)
+    });
+    out.qualify(&[&REQUEST_TIMEOUT], Circumstance::ServerWorks, |episode, _| {
+        has_served_since(episode)
+    });
+
+    // Where the capture has the life cycles of brokers, those tell whether one is down.
+    let with_life_cycles: HashSet<_> = state
+        .cluster
+        .life_cycles
+        .iter()
+        .map(|(broker, _)| Some(broker.cluster))
+        .collect();
+    out.qualify(&[&CANNOT_CONNECT], Circumstance::ServerStillDown, |episode, _| {
+        let is_undecided = episode.is_open() && !with_life_cycles.contains(&episode.cluster(state));
+        is_undecided && !has_served_since(episode) && has_stayed_down(episode, state)
+    });
+}
+
+/// The time at which each server has last served a client that does more than bootstrap.
+fn last_served(state: &State) -> HashMap<Endpoint, Timestamp> {
+    let mut times: HashMap<Endpoint, Timestamp> = HashMap::default();
+    for (key, breakdown) in state.latency.breakdowns.iter() {
+        if breakdown.has_worked {
+            let last = times.entry(key.server).or_default();
+            *last = breakdown.exchanges.last.time.max(*last);
+        }
+    }
+    times
+}
+
+/// Whether the client of an episode was still at work when its next attempt was long overdue.
+fn has_moved_on(episode: &Episode, state: &State) -> bool {
+    let client = episode.involved.client.or(episode.component.client());
+    let Some(client) = client.and_then(|client| state.clients.get(client)) else {
+        return false;
+    };
+    let patience = PATIENCE.max(episode.seen().mean_interval() * 2);
+    state
+        .activity_of(client)
+        .any(|(connection, work)| connection.has_worked() && work.last_request_at - episode.last.at.time > patience)
+}
+
+/// Whether nothing shows the return of a broker whose clients have stopped trying. After a controlled shutdown, they stop
+/// at once.
+fn has_stayed_down(episode: &Episode, state: &State) -> bool {
+    let Some(address) = episode.server() else { return false };
+    let server = state.endpoints.servers.get(address);
+    let failures = episode.seen();
+    let down_for = state.capture.clock.observed_time(failures.first.time, state.now);
+    if !server.is_broker
+        || server.accepted_frame > failures.last.frame
+        || failures.duration() < BRIEF
+        || down_for < LONG
+    {
+        return false;
+    }
+    // Metadata responses list a dead broker until its session expires.
+    let advertised = &state.endpoints.advertised;
+    let listings = advertised
+        .find(address, &state.names)
+        .and_then(|found| advertised.responses(found.address));
+    listings.is_none_or(|listings| listings.last.time - failures.first.time < LONG)
+}

@@ -1,0 +1,173 @@
+//! The problems that say the same, and so make one entry of the report.
+
+use std::cmp::Reverse;
+
+use foldhash::HashMap;
+use kraft_protocol::bytes::ExpertGroup;
+use kraft_protocol::util::OrderBy;
+use kraft_state::thresholds::QUIET;
+
+use super::component::ComponentKind;
+use super::finding::LoggedFinding;
+use super::period::{EntryState, Period};
+use super::problems::Diagnosed;
+use super::sentence::Certainty;
+
+/// The problems that make one entry of the report.
+#[derive(Clone, Debug)]
+pub struct EntryGroup<'a> {
+    /// The problems with the same cause or symptom, beginning with the [main](EntryGroup::main) one. Never empty.
+    pub members: Vec<&'a Diagnosed>,
+    /// The entries that likely follow from this one.
+    pub related: Vec<EntryGroup<'a>>,
+    /// The position in its section of the whole report, from 1; `None` if it is in no section.
+    pub number: Option<u32>,
+    /// The times at which the fault has shown, in order. Never empty.
+    pub periods: Vec<Period>,
+}
+
+impl<'a> EntryGroup<'a> {
+    /// The group of some problems with the same words. There must be at least one.
+    pub(crate) fn new(mut members: Vec<&'a Diagnosed>) -> EntryGroup<'a> {
+        // Among equal problems, one that goes on provides the words, or else the slowest, or one that was minutes longer.
+        members.order_by(|member| {
+            let minutes = member.is_over.then(|| member.period.length().as_secs_f64() as u64 / 60);
+            let weight = Reverse((member.episode.peak, minutes));
+            let began = (member.headline.occurrences.first.frame, member.headline.id);
+            (member.status.section(), member.is_over, order(member), weight, began)
+        });
+        let periods = members.iter().flat_map(|member| member.periods()).collect();
+        let mut group = EntryGroup {
+            members,
+            related: Vec::new(),
+            number: None,
+            periods: Vec::new(),
+        };
+        group.add_periods(periods);
+        group
+    }
+
+    /// Makes one entry of the incidents with the same words, and likewise of their related entries.
+    pub(crate) fn join(incidents: Vec<EntryGroup<'a>>) -> EntryGroup<'a> {
+        let mut members = Vec::new();
+        let mut related = Vec::new();
+        let mut periods = Vec::new();
+        for incident in incidents {
+            members.extend(incident.members);
+            related.extend(incident.related.into_iter().flat_map(|victim| victim.members));
+            periods.extend(incident.periods);
+        }
+        let mut entry = EntryGroup::new(members);
+        entry.related = group_by_cause(related).into_iter().map(EntryGroup::new).collect();
+        entry.add_periods(periods);
+        entry
+    }
+
+    /// The problem that provides the wording.
+    pub fn main(&self) -> &'a Diagnosed {
+        self.members[0]
+    }
+
+    /// The problems of this entry, and then those of the related ones.
+    pub fn all_members(&self) -> impl Iterator<Item = &'a Diagnosed> {
+        let related = self.related.iter().flat_map(|related| &related.members);
+        self.members.iter().chain(related).copied()
+    }
+
+    /// The occurrences of a member that the text of the entry describes. Returns `None` if they are of another rule: two
+    /// rules may find the same cause, in a request and in its error response, and that is one occurrence.
+    pub fn observation_of(&self, member: &'a Diagnosed) -> Option<&'a LoggedFinding> {
+        let observed = match (self.main().explained_symptom(), &member.symptom) {
+            (Some(_), Some(symptom)) => symptom,
+            _ => &member.headline,
+        };
+        if observed.rule == self.main().described().rule {
+            Some(observed)
+        } else {
+            None
+        }
+    }
+
+    /// The time from the start of the first period to the end of the last.
+    pub fn span(&self) -> Period {
+        self.periods.iter().copied().fold(self.main().period, Period::join)
+    }
+
+    /// Whether any problem goes on, or else whether all problems of the last period were seen to end.
+    pub fn state(&self) -> EntryState {
+        let status = self.main().status;
+        let worst = self.members.iter().filter(|member| member.status == status);
+        let end = worst.clone().map(|member| member.period.last.time).max();
+        let latest =
+            worst.filter(|member| member.state == EntryState::Ongoing || Some(member.period.last.time + QUIET) >= end);
+        latest.map(|member| member.state).fold(EntryState::Ended, Ord::min)
+    }
+
+    /// Adds periods, and merges those without a quiet gap between them.
+    pub(crate) fn add_periods(&mut self, periods: Vec<Period>) {
+        self.periods.extend(periods);
+        self.periods.order_by(|period| period.first.time);
+        self.periods.dedup_by(|later, earlier| {
+            let continues = earlier.is_near(*later, QUIET);
+            if continues {
+                *earlier = earlier.join(*later);
+            }
+            continues
+        });
+        self.periods.shrink_to_fit();
+    }
+}
+
+/// Joins the problems whose headlines say the same about different clients or partitions, and keeps their order.
+/// Different SASL users stay apart. A problem whose user is unknown joins the first user with the same words.
+pub(crate) fn group_by_cause<'a>(problems: impl IntoIterator<Item = &'a Diagnosed>) -> Vec<Vec<&'a Diagnosed>> {
+    let mut groups: Vec<Vec<&Diagnosed>> = Vec::new();
+    let mut indexes = HashMap::default();
+    let mut first_users = HashMap::default();
+    for problem in problems {
+        let wording = problem.headline.text.wording();
+        let user = problem.headline.text.user();
+        let other_user = user.filter(|user| first_users.entry(wording).or_insert(*user) != user);
+        let index = *indexes.entry((wording, other_user)).or_insert(groups.len());
+        if index == groups.len() {
+            groups.push(Vec::new());
+        }
+        groups[index].push(problem);
+    }
+    groups
+}
+
+/// The position of a problem in the report: the culprit before its victims, and a cause before a symptom.
+pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
+    let headline = &problem.headline;
+    let kind = if headline.rule.blames_endpoint {
+        ComponentKind::Endpoint
+    } else if problem.is_outage() {
+        problem.component.kind().min(ComponentKind::Endpoint)
+    } else {
+        problem.component.kind()
+    };
+    let is_cause = headline.certainty() != Certainty::Symptom;
+    // The nodes of a cluster depend on each other, so among them a cause counts for more than the kind.
+    let is_cause_in_cluster = is_cause && kind <= ComponentKind::Broker;
+    // A violation of the protocol follows from nothing else.
+    let is_root = is_cause_in_cluster || problem.is_violation();
+    // A client whose requests are rejected for a proven reason also holds up its group.
+    let is_rejected = headline.certainty() == Certainty::Proven && headline.rule.group == ExpertGroup::Response;
+    let kind = if is_rejected {
+        kind.min(ComponentKind::Group)
+    } else {
+        kind
+    };
+    (
+        problem.is_consequence(),
+        if is_root { None } else { Some(kind) },
+        Reverse(headline.rule.severity),
+        headline.certainty(),
+        problem.headline.rule.is_only_in_report(),
+        // People have read the error in a log.
+        headline.rule.group != ExpertGroup::Response,
+        // A stall shows that something has waited, but not for what.
+        problem.episode.is_snapshot(),
+    )
+}

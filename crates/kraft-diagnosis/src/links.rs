@@ -1,0 +1,224 @@
+//! The entities that problems have in common, by which one can follow from another.
+
+use foldhash::HashSet;
+use kraft_protocol::util::{Endpoint, Name, NameKind, is_loopback};
+use kraft_state::facts::{ClientKey, TopicPartition};
+use kraft_state::{ClientRole, HostSet, State};
+
+use super::component::{Component, ComponentKind, Status};
+use super::finding::Occasion;
+use super::group::EntryGroup;
+use super::problems::Diagnosed;
+use super::sentence::{Argument, Certainty};
+
+/// The address and the node at which a problem shows, as far as they are known.
+fn place_of(problem: &Diagnosed, state: &State) -> [Option<Entity>; 2] {
+    let server = problem.server();
+    let node = problem.component.node_id().or_else(|| state.node_at(server?));
+    [server.map(Entity::UnavailableServer), node.map(Entity::UnreachableNode)]
+}
+
+/// The id of the node that cannot reach another one in an outage. It lacks that one as a follower, or as its controller.
+fn cut_off_node(problem: &Diagnosed, state: &State) -> Option<i32> {
+    let client = problem.episode.involved.client.or(problem.component.client())?;
+    let is_application = client.id.is_some() && state.role_of(client) == ClientRole::Application;
+    if !problem.is_outage() || is_application {
+        return None;
+    }
+    state.endpoints.servers.only_follower_on(client.host)
+}
+
+/// Whether a broker is among the clients that a problem holds up.
+pub(crate) fn holds_up_node(problem: &Diagnosed, state: &State) -> bool {
+    let mut clients = problem.episode.clients().into_iter();
+    cut_off_node(problem, state).is_some() || clients.any(|client| state.role_of(client) != ClientRole::Application)
+}
+
+/// Something that two problems can have in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Entity {
+    /// A broker or controller.
+    Node(i32),
+    Server(Endpoint),
+    /// A port of the local host, which has several names and addresses.
+    Loopback(u16),
+    Partition(TopicPartition),
+    Group(Name),
+    Component(Component),
+    /// A client, as the one who waits.
+    Client(ClientKey),
+    /// The host of a broker, which has several listeners.
+    Host(Name),
+    /// A node that is down, or at either end of a broken link.
+    UnreachableNode(i32),
+    /// An address at which requests fail or get no response.
+    UnavailableServer(Endpoint),
+    /// The brokers, which wait for each other to replicate.
+    Brokers,
+    /// The followers, as what keeps the ISRs full.
+    Followers,
+    /// The quorum, as what all nodes need.
+    Quorum,
+    /// The voters, as what an election needs.
+    Voters,
+    /// The rule of a cause that several voters may have, among related hosts. Their cluster ids may be what is wrong.
+    VoterFault(&'static str, HostSet),
+}
+
+impl Entity {
+    /// Whether each cluster has its own entity of this name.
+    pub(crate) const fn is_in_each_cluster(self) -> bool {
+        matches!(
+            self,
+            Entity::Node(_)
+                | Entity::UnreachableNode(_)
+                | Entity::Followers
+                | Entity::Quorum
+                | Entity::Voters
+                | Entity::Brokers
+        )
+    }
+
+    fn server(server: Endpoint, state: &State) -> Entity {
+        if is_loopback(&state.names.bytes(server.host)) {
+            Entity::Loopback(server.port)
+        } else {
+            Entity::Server(server)
+        }
+    }
+}
+
+/// The entities by which an entry can follow from another one, or explain it.
+#[derive(Default)]
+pub(crate) struct Links {
+    /// The components, and what the words name. These link in both directions.
+    pub(crate) named: HashSet<Entity>,
+    /// The entities from whose faults a bare symptom may follow.
+    pub(crate) depends_on: HashSet<Entity>,
+    /// The entities that a fault may hold up, although it does not name them.
+    pub(crate) disturbs: HashSet<Entity>,
+}
+
+impl Links {
+    /// The links of all problems of an entry. Of the resolved entries and the notes, only consequences, pauses and the waits
+    /// during an outage are folded.
+    pub(crate) fn of(group: &EntryGroup, state: &State) -> Links {
+        let main = group.main();
+        let is_foldable = main.status <= Status::Degraded || main.is_consequence() || main.episode.is_pause();
+        let mut links = Links::default();
+        // A violation of the protocol already has its consequences, and follows from nothing else.
+        for member in group.members.iter().filter(|member| !member.is_violation()) {
+            links.add_outage(member, state);
+            if is_foldable {
+                links.add_named(member, state);
+                links.add_dependencies(member, state);
+            }
+        }
+        links
+    }
+
+    /// Adds the nodes that an outage takes away, and the one that a wait depends on.
+    fn add_outage(&mut self, problem: &Diagnosed, state: &State) {
+        let [server, node] = place_of(problem, state);
+        if problem.is_outage() {
+            self.disturbs.extend(node);
+            self.disturbs
+                .extend(cut_off_node(problem, state).map(Entity::UnreachableNode));
+        }
+        if problem.is_outage() || (problem.is_unexplained_wait() && problem.status <= Status::Degraded) {
+            self.disturbs.extend(server);
+        }
+        if problem.is_unexplained_wait() {
+            self.depends_on.extend(node);
+            self.depends_on.extend(server);
+        }
+        let is_delayed_request = problem.episode.is_slowness() || problem.is_waiting_client();
+        if is_delayed_request {
+            self.depends_on.insert(Entity::Brokers);
+        }
+        // That one application cannot reach a server says nothing about the brokers.
+        let is_among_nodes = problem.component.node().is_some() || cut_off_node(problem, state).is_some();
+        if problem.status <= Status::Degraded && (is_delayed_request || (problem.is_outage() && is_among_nodes)) {
+            self.disturbs.insert(Entity::Brokers);
+        }
+    }
+
+    /// Adds the component of a problem, the listener of a broker, and the entities that its words name.
+    fn add_named(&mut self, problem: &Diagnosed, state: &State) {
+        self.named.insert(Entity::Component(problem.component.as_counted()));
+        if let Component::Broker(node) = problem.component {
+            let attempt = state.latest_broker(node).and_then(|broker| broker.last_attempt);
+            let listener = attempt
+                .map(|attempt| attempt.origin.listener)
+                .filter(|it| it.is_known());
+            self.disturbs.extend(listener.map(Entity::UnavailableServer));
+        }
+        for explained in problem.symptom.iter().chain([&problem.headline]) {
+            let Occasion {
+                component, involved, ..
+            } = explained.occasion;
+            self.named.extend(component.node_id().map(Entity::Node));
+            self.named.extend(involved.target.map(Entity::Partition));
+            for (_, argument) in explained.text.values() {
+                match *argument {
+                    Argument::Node(id) => _ = self.named.insert(Entity::Node(id)),
+                    Argument::Target(target) => _ = self.named.insert(Entity::Partition(target)),
+                    Argument::Name(name) if name.kind() == NameKind::Group => {
+                        _ = self.named.insert(Entity::Group(name));
+                    }
+                    Argument::Machine(server) if server.port != 0 => {
+                        self.named.insert(Entity::server(server, state));
+                        let advertised = state.endpoints.advertised.find(server, &state.names);
+                        let broker = advertised
+                            .filter(|found| found.is_certain)
+                            .and_then(|found| found.broker);
+                        self.named.extend(broker.map(Entity::Node));
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    /// Adds what the roles imply: a client waits because of its other faults, a broker's clients wait for its followers,
+    /// an ISR needs them, too, all nodes need the quorum, and the quorum needs its voters.
+    fn add_dependencies(&mut self, problem: &Diagnosed, state: &State) {
+        let client = problem.episode.involved.client.or(problem.component.client());
+        // A key without a client id may only stand for a host whose requests were not read.
+        let is_client = |client: &ClientKey| client.id.is_some() || state.connections_of(*client).next().is_some();
+        // A server that is slow for several clients does not depend on one of them.
+        if let (Some(client), 0 | 1) = (client.filter(is_client), problem.episode.clients().len()) {
+            self.disturbs.insert(Entity::Client(client));
+            if problem.is_consequence() {
+                self.depends_on.insert(Entity::Client(client));
+            }
+            if state.role_of(client) == ClientRole::Follower {
+                let leader = problem.headline.occasion.involved.server;
+                self.disturbs.extend(leader.map(|leader| Entity::Host(leader.host)));
+            }
+        }
+        if problem.is_consequence() {
+            let server = problem.episode.server();
+            self.depends_on.extend(server.map(|server| Entity::Host(server.host)));
+        }
+
+        let is_follower = client.is_some_and(|client| state.role_of(client) == ClientRole::Follower);
+        if is_follower || problem.component.node_id().is_some() {
+            self.disturbs.insert(Entity::Followers);
+        } else if problem.is_consequence() && problem.component.kind() == ComponentKind::Partition {
+            self.depends_on.insert(Entity::Followers);
+        }
+
+        if matches!(problem.component, Component::Quorum(_)) {
+            self.disturbs.insert(Entity::Quorum);
+            self.depends_on.insert(Entity::Voters);
+        } else if problem.component.node_id().is_some() && problem.headline.certainty() == Certainty::Symptom {
+            self.depends_on.insert(Entity::Quorum);
+        } else if matches!(problem.component, Component::Node(_)) && problem.status == Status::Failing {
+            self.disturbs.insert(Entity::Voters);
+            let hosts = problem.server().map(|server| state.host_set(server.host));
+            self.named
+                .extend(hosts.map(|hosts| Entity::VoterFault(problem.headline.rule.name, hosts)));
+        }
+    }
+}

@@ -1,0 +1,205 @@
+//! The labeled lines of an entry, which the text, the HTML page, the Diagnosis window and `--follow` share.
+
+use std::fmt::{self, Display, Write};
+use std::io;
+
+use anstyle::AnsiColor::{Green, Red};
+use kraft_diagnosis::{Certainty, EntryState};
+use kraft_protocol::util::Timestamp;
+
+use super::lines::{FAINT, INDENT, Lines, NORMAL, Style, TimeFormat, pluralize, with_full_stop};
+use crate::cell::Cell;
+use crate::entry::{Entry, MAX_LISTED};
+use crate::updates::ProblemUpdate;
+
+/// The label of a line of an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Label {
+    Seen,
+    LikelyCause,
+    Affected,
+    When,
+    Fix,
+    Related,
+    Packets,
+}
+
+impl Label {
+    /// The word before the line.
+    pub(crate) const fn text(self) -> &'static str {
+        match self {
+            Label::Seen => "Seen",
+            Label::LikelyCause => "Likely cause",
+            Label::Affected => "Affected",
+            Label::When => "When",
+            Label::Fix => "Fix",
+            Label::Related => "Related",
+            Label::Packets => "Packets",
+        }
+    }
+}
+
+/// A line of an entry.
+pub(crate) type LabeledLine = (Label, String);
+
+impl Entry {
+    /// The sentence that stands first: a proven cause, or else the observation.
+    pub(crate) fn title(&self) -> String {
+        with_full_stop(self.title_words())
+    }
+
+    /// The [title](Entry::title) without a full stop.
+    pub(crate) fn title_words(&self) -> &str {
+        match &self.cause {
+            Some(cause) if cause.certainty == Certainty::Proven => &cause.text,
+            _ => &self.text,
+        }
+    }
+
+    /// The lines below the title that have content. Beyond `max_related`, related entries are only counted, and `more` says
+    /// where they are.
+    pub(crate) fn lines(&self, time_format: TimeFormat, max_related: usize, more: &str) -> Vec<LabeledLine> {
+        let mut lines = self.explanation();
+        lines.push((Label::When, self.when(time_format, "")));
+        lines.extend(self.fix());
+
+        let mut telling = self.related.iter().filter(|related| !related.redundant);
+        for related in telling.by_ref().take(max_related) {
+            let times = related.times(time_format);
+            lines.push((
+                Label::Related,
+                format!("{times}, {}: {}", related.state, related.title()),
+            ));
+        }
+        if let omitted @ 1.. = telling.count() {
+            lines.push((Label::Related, format!("{omitted} more. {more}.")));
+        }
+        if self.waiting_clients > 0 {
+            let clients = pluralize(self.waiting_clients, "client");
+            lines.push((Label::Related, format!("{clients} had to wait or retry.")));
+        }
+        lines.push((Label::Packets, self.proof_filter.clone()));
+        lines
+    }
+
+    /// The observation or the cause, whichever is not the title, and those who are affected.
+    fn explanation(&self) -> Vec<LabeledLine> {
+        let mut lines = Vec::new();
+        match &self.cause {
+            Some(cause) if cause.certainty == Certainty::Proven => {
+                lines.push((Label::Seen, with_full_stop(&self.text)));
+            }
+            Some(cause) => lines.push((Label::LikelyCause, with_full_stop(&cause.statement))),
+            None => {}
+        }
+        if !self.affected.is_empty() {
+            lines.push((Label::Affected, self.affected.to_string()));
+        }
+        lines
+    }
+
+    fn fix(&self) -> Option<LabeledLine> {
+        (!self.remedy.is_empty()).then(|| (Label::Fix, with_full_stop(&self.remedy)))
+    }
+
+    /// `12:04:21 to 12:05:10`, or `3 periods from 12:04:21 to 12:09:10`.
+    fn times(&self, time_format: TimeFormat) -> String {
+        let range = time_format.range(self.first_time, self.last_time);
+        match self.periods.len() {
+            _ if self.flapping => format!("on and off from {range}"),
+            0 | 1 => range,
+            count => format!("{count} periods from {range}"),
+        }
+    }
+
+    /// `12:04:21 to 12:05:10 (49 s)`, for each period if they are few. The count follows, unless the text has it.
+    fn when(&self, time_format: TimeFormat, zone: &str) -> String {
+        let with_length = |&[first, last]: &[Timestamp; 2]| {
+            let range = time_format.range(first, last) + zone;
+            match (last - first).as_secs_f64() {
+                ..1.0 => range,
+                seconds => format!("{range} ({seconds:.0} s)"),
+            }
+        };
+        let mut text = if self.flapping || self.periods.len() > MAX_LISTED {
+            self.times(time_format) + zone
+        } else {
+            Vec::from_iter(self.periods.iter().map(with_length)).join(", ")
+        };
+        let is_symptom_shown = self.cause.is_some() || self.rule == self.symptom;
+        if let Some(count @ 2..) = self.count {
+            if !is_symptom_shown || self.values.get("times") != Some(&Cell::Number(count as i64)) {
+                let _ = write!(text, ", {count} times");
+            }
+        }
+        text
+    }
+
+    /// Adds some of the entry's lines to a text, with their labels in a column.
+    pub(super) fn add_lines(&self, lines: &[LabeledLine], out: &mut Lines) {
+        let width = lines.iter().map(|(label, _)| label.text().len()).max().unwrap_or(0);
+        for (label, text) in lines {
+            let margin = format!("{INDENT}{:width$}  ", label.text());
+            if *label != Label::Packets {
+                out.paragraph(NORMAL, &margin, text);
+                continue;
+            }
+            // A filter with line breaks could not be pasted.
+            let filter = format!("{margin}{text}");
+            let rule = format!("(rule {})", self.rule.as_str());
+            let both = format!("{filter}  {rule}");
+            if out.fits(&both) {
+                out.line(FAINT, &both);
+            } else {
+                out.line(FAINT, &filter);
+                out.paragraph(FAINT, &" ".repeat(margin.len()), &rule);
+            }
+        }
+    }
+
+    /// The title, and the lines that do not refer to the capture, as sentences.
+    pub(crate) fn sentences(&self) -> Vec<String> {
+        let mut sentences = vec![self.title()];
+        for (label, text) in self.explanation().into_iter().chain(self.fix()) {
+            sentences.push(match label {
+                Label::Seen | Label::Fix => text,
+                _ => format!("{}: {}", label.text(), with_full_stop(&text)),
+            });
+        }
+        sentences
+    }
+}
+
+impl Display for Entry {
+    /// Writes the observation and its cause, a proven one first, and then those who are affected, and the remedy.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.sentences().join(" "))
+    }
+}
+
+impl ProblemUpdate {
+    /// Writes that an incident has opened, with its remedy, or that it has closed, with its times in UTC.
+    ///
+    /// # Errors
+    /// Fails if `out` fails.
+    pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
+        let entry = &self.problem;
+        let (change, color) = match (self.is_closed, entry.state) {
+            (false, _) => ("opened", Red.on_default()),
+            (true, EntryState::Ongoing) => ("downgraded", NORMAL),
+            (true, EntryState::LastSeen) => ("closed", NORMAL),
+            (true, EntryState::Ended) => ("closed", Green.on_default()),
+        };
+        let mut lines = Lines::new(style);
+        let title = format!("Incident {} {change}, {}: {}", self.number, entry.state, entry.title());
+        lines.paragraph(color, "", &title);
+
+        let when = (Label::When, entry.when(TimeFormat { has_date: false }, " UTC"));
+        let mut labeled = vec![when];
+        if !self.is_closed {
+            labeled = [entry.explanation(), labeled, Vec::from_iter(entry.fix())].concat();
+        }
+        entry.add_lines(&labeled, &mut lines);
+        lines.write(out)
+    }
+}
