@@ -213,13 +213,13 @@ fn what_goes_on_comes_before_what_is_over() {
 
 #[test]
 fn a_later_outage_leaves_the_times_of_an_earlier_one_as_they_are() {
-    let periods = |seconds| {
+    let frames = |seconds| {
         let report = report_until("two-outages", seconds);
         assert_eq!(report.warnings[0].rule, "controller_unresponsive", "{report}");
         assert_eq!(report.warnings[0].state, kraft::EntryState::Ended);
-        report.warnings[0].periods.clone()
+        [report.warnings[0].first_frame, report.warnings[0].last_frame]
     };
-    assert_eq!(periods(60), periods(180));
+    assert_eq!([60, 180].map(frames), [[103, 306]; 2]);
 }
 
 #[test]

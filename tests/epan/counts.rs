@@ -55,6 +55,29 @@ fn stated_counts(text: &str) -> Vec<u64> {
     counts
 }
 
+/// A wait, or a cause in a request, begins before the first occurrence, and related entries extend an incident. Other
+/// entries begin and end exactly with their frames.
+fn assert_spans_its_frames(entry: &Entry, context: &str) {
+    const INSTANT: [&str; 8] = [
+        "cannot_connect",
+        "closed_early",
+        "disconnected",
+        "foreign_response",
+        "handshake_failed",
+        "irreversible_error",
+        "requests_retried",
+        "throttled",
+    ];
+
+    let frames = filtered_frames(entry);
+    let ends = [frames[0], frames[frames.len() - 1]];
+    let is_instant = INSTANT.iter().any(|symptom| entry.symptom == *symptom);
+    if is_instant && entry.related.is_empty() && !stated_counts(&entry.text.to_string()).is_empty() {
+        assert_eq!([entry.first_frame, entry.last_frame], ends, "{context}");
+    }
+    assert!(entry.first_frame <= ends[0] && ends[1] <= entry.last_frame, "{context}");
+}
+
 fn assert_counts_agree(capture: &Path) -> usize {
     let report = report_of(capture);
     let entries = all_entries(&report);
@@ -67,12 +90,7 @@ fn assert_counts_agree(capture: &Path) -> usize {
         assert!(found > 0, "the filter finds nothing in {context}");
         let Some(count) = entry.count else { continue };
         assert_eq!(found, count, "{context}");
-        // The incident may have begun before the first occurrence, with a request or with a related entry.
-        let mut frames = filtered_frames(entry).into_iter();
-        assert!(
-            frames.all(|frame| (entry.first_frame..=entry.last_frame).contains(&frame)),
-            "{context}"
-        );
+        assert_spans_its_frames(entry, &context);
         for stated in stated_counts(&format!("{} {}", entry.text, entry.headline())) {
             assert_eq!(stated, count, "{context}");
         }

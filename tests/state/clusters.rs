@@ -140,5 +140,8 @@ fn an_entry_about_brokers_with_the_same_id_names_their_clusters() {
     let report = report_of_sorted(frames);
     let mut shutdowns = report.notes.iter().filter(|note| note.rule == "broker_shut_down");
     let note = shutdowns.next().expect("the brokers of both clusters shut down");
-    assert!(note.affected.starts_with("clusters "), "{report}");
+    assert_eq!(
+        note.affected,
+        "clusters mdMQxMHpT8OKfgEspUVpLg and 676Msm3XQr29-wJMrJbrtw"
+    );
 }

@@ -29,6 +29,9 @@ pub(crate) const MAX_CAUSES: usize = 1024;
 /// The maximum number of periods of an episode.
 const MAX_PARTS: usize = 8;
 
+/// The maximum number of clients and API keys that the episode of a server remembers.
+const MAX_REQUESTS: usize = 10_000;
+
 /// How long a failure speaks for its component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Persistence {
@@ -582,6 +585,15 @@ impl Episode {
         clients
     }
 
+    /// Adds clients with their API keys, as far as there is room.
+    fn add_requests(&mut self, requests: impl IntoIterator<Item = (ClientKey, i16)>) {
+        for request in requests {
+            if self.requests.len() < MAX_REQUESTS {
+                self.requests.insert(request);
+            }
+        }
+    }
+
     /// Whether a client is among the [`clients`](Episode::clients).
     pub(crate) fn has_client(&self, client: ClientKey) -> bool {
         self.requests
@@ -665,7 +677,7 @@ impl Episode {
         } else if let Some(part) = self.parts.last_mut() {
             part.add(failure.clone());
         }
-        self.requests.extend(failure.request_at(self.component));
+        self.add_requests(failure.request_at(self.component));
 
         // The finding has its own frames.
         if !self.is_one_finding() {
@@ -848,7 +860,7 @@ impl Episode {
         };
         self.failed_connections += next.failed_connections;
         self.frames.extend(&next.frames);
-        self.requests.extend(&next.requests);
+        self.add_requests(next.requests.iter().copied());
         for cause in &next.causes {
             self.add_cause(*cause);
         }

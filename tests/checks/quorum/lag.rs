@@ -12,8 +12,8 @@ use crate::checks::pair::Pair;
 use crate::support::batches::METADATA_TOPIC;
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 use crate::support::scenes::quorum::{
-    fetch_as_two_processes, fetch_as_two_processes_from, fetch_log, log_fetch_request, log_fetch_response,
-    repeat_same_fetch, reveal_leader, stop_two_voters, topic,
+    count_findings, fetch_as_two_processes, fetch_as_two_processes_from, fetch_log, log_election, log_fetch_request,
+    log_fetch_response, repeat_same_fetch, reveal_leader, stop_two_voters, topic,
 };
 
 pub const PAIRS: &[Pair] = &[
@@ -204,4 +204,22 @@ fn request_snapshot_chunk(scenario: &mut Scenario, position: i64) -> ConnectionH
             .with_topics(vec![part]),
     );
     connection
+}
+
+#[test]
+fn voters_that_wait_for_the_leader_are_not_silent() {
+    for (is_answered, expected) in [(true, 1), (false, 0)] {
+        let mut scenario = Scenario::new();
+        let observer = log_election(&mut scenario, &[1, 2, 3]);
+        for voter in [2, 3] {
+            let connection = scenario.connect(HOST_1);
+            fetch_log(&mut scenario, connection, voter, 41, 41);
+            if !is_answered {
+                scenario.request(connection, 12, &log_fetch_request(voter, 41));
+            }
+        }
+        scenario.pause(9000);
+        fetch_log(&mut scenario, observer, 9, 41, 41);
+        assert_eq!(count_findings(&scenario, "majority_not_fetching"), expected);
+    }
 }

@@ -99,8 +99,6 @@ pub struct NodeProgress {
     pub last: PduId,
     /// The time of the last request.
     pub last_at: Timestamp,
-    /// The time of the successful response to the last request; `None` while the request is in flight.
-    pub response_at: Option<Timestamp>,
     /// The first request with this offset after the log had grown beyond it, and its time.
     pub behind: Option<(PduId, Timestamp)>,
     /// The number of successful responses since the request in `behind`, or else since the offset last changed.
@@ -133,7 +131,7 @@ pub struct LogFetch {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LastLogFetches {
     /// The last request.
-    last: Option<LogFetch>,
+    pub(super) last: Option<LogFetch>,
     /// The last request on another connection than that of `last`.
     on_previous_connection: Option<LogFetch>,
     /// The number of times that the two connections proved to belong to two processes.
@@ -860,7 +858,6 @@ impl Quorums {
             since: request,
             last: request,
             last_at: time,
-            response_at: None,
             behind: None,
             responses: 0,
             high_watermark,
@@ -892,13 +889,12 @@ impl Quorums {
     }
 
     /// Records a successful Fetch response to a node.
-    pub(crate) fn record_fetch_response(&mut self, cluster: Name, node: i32, time: Timestamp) {
+    pub(crate) fn record_fetch_response(&mut self, cluster: Name, node: i32) {
         let Some(replica) = self.nodes.get_mut(&(cluster, node)) else {
             return;
         };
         replica.rejected_votes = None;
         if let Some(progress) = &mut replica.progress {
-            progress.response_at = Some(time);
             progress.responses = progress.responses.saturating_add(1);
         }
     }
@@ -922,7 +918,7 @@ mod tests {
     fn fetch(quorums: &mut Quorums, node: i32, offset: i64, pdu: u32, time: i64) {
         let time = Timestamp(time);
         quorums.record_fetch_request(CLUSTER, node, offset, 7, PduId(pdu), time);
-        quorums.record_fetch_response(CLUSTER, node, time);
+        quorums.record_fetch_response(CLUSTER, node);
     }
 
     fn set_high_watermark(quorums: &mut Quorums, offset: i64) {

@@ -4,7 +4,7 @@ use kraft_protocol::schema::error_codes;
 use kraft_protocol::util::{ConnectionId, Name, NameKind, Timestamp};
 use smallvec::SmallVec;
 
-use super::quorum::{Leader, LeaderlessPeriod, LogFetch, NodeProgress, Resignation};
+use super::quorum::{Leader, LeaderlessPeriod, LogFetch, NodeProgress, NodeState, Resignation};
 use super::quorum_node::QuorumNode;
 use crate::State;
 use crate::connection::parties::Requester;
@@ -60,6 +60,16 @@ pub(crate) fn shows_no_leader(facts: &Facts, message: &QuorumMessage, state: &St
         || resigned_leader(facts, message, state).is_some()
 }
 
+/// Whether a node has [waited](State::awaited_on) for the leader since its last Fetch request, and so was not silent.
+pub fn has_waited(node: &NodeState, state: &State) -> bool {
+    let (Some(fetch), Some(progress)) = (node.fetches.last, node.progress) else {
+        return false;
+    };
+    state
+        .awaited_on(state.connection(fetch.connection), progress.last_at)
+        .is_some()
+}
+
 /// The voters that have stopped fetching, and the progress of the last one that stopped.
 ///
 /// Returns `None` if the remaining voters are still a majority, or if `message` is not a successful Fetch response: only
@@ -86,6 +96,7 @@ pub fn silent_voters<'a>(
             .cluster
             .quorums
             .node(cluster, voter)
+            .filter(|node| !has_waited(node, state))
             .and_then(|node| node.progress.as_ref())
         else {
             continue;
@@ -133,7 +144,7 @@ pub fn lost_leader(facts: &Facts, message: &QuorumMessage, cluster: Name, state:
             .cluster
             .quorums
             .node(cluster, voter)
-            .is_some_and(|node| node.last_seen_at < period.began);
+            .is_some_and(|node| node.last_seen_at < period.began && !has_waited(node, state));
         if is_silent && Some(voter) != sender {
             silent_voters.push(voter);
         }

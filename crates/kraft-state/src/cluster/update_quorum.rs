@@ -485,10 +485,7 @@ impl QuorumUpdater<'_> {
 
         if let Some(replica) = replica {
             self.node(replica).record_served(facts.pdu_ref().frame_ref());
-            self.state
-                .cluster
-                .quorums
-                .record_fetch_response(self.cluster, replica, facts.now);
+            self.state.cluster.quorums.record_fetch_response(self.cluster, replica);
         }
         self.record_high_watermark(high_watermark);
         if let Some(leader) = leader {

@@ -283,3 +283,15 @@ fn describe_lookup(host: Argument, name: Name, resolver: Name, result: DnsKind) 
         reason
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_with_an_unknown_api_key_leaves_no_gap_in_the_sentence() {
+        let mut text = String::new();
+        Step::Request(999).when().write(&NameTable::default(), &mut text);
+        assert_eq!(text, "before any response to unknown API");
+    }
+}

@@ -37,7 +37,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             (_, None) if is_skewed => continue,
             (SlowCause::Follower(id, time), _) => follower(&it, id, Some(time)),
             (SlowCause::Queue, _) => queue(&it),
-            (SlowCause::Broker, None) => broker(&it, state),
+            (SlowCause::Broker, None) if it.holds_up() => broker(&it, state),
+            // A mean without a cause or an effect is only a number in the tables.
+            (SlowCause::Broker, None) => continue,
         };
         let reason = say!(
             "Longest service time: {time}, not counting its queue time",

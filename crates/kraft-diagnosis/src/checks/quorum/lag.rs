@@ -5,7 +5,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{Endpoint, PduId};
 use kraft_state::facts::QuorumContent;
-use kraft_state::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
+use kraft_state::raft::{fetches_from_itself, has_waited, is_duplicate_node, log_fetch, silent_voters};
 use kraft_state::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
 use kraft_state::{NodeState, Quorum, Senders, SnapshotFetch, State};
 
@@ -239,8 +239,7 @@ fn replica_stalled(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Reported only if the previous request was answered and the connection is older. Otherwise, the node was restarted or
-/// disconnected.
+/// Reported only if the node has fetched on this connection before. Otherwise, the node was restarted or disconnected.
 fn fetch_gap(context: &Context, out: &mut Recorder) {
     let Some((replica, _, node, quorum)) = asking(context) else {
         return;
@@ -249,10 +248,10 @@ fn fetch_gap(context: &Context, out: &mut Recorder) {
     let (Some(reading), true) = (node.progress, is_known) else {
         return;
     };
-    let (Some(answered), Some(_)) = (reading.response_at, reading.growth(quorum)) else {
+    if reading.growth(quorum).is_none() || node.has_fetch_error || has_waited(node, context.state) {
         return;
-    };
-    let silent = context.state.silence_since(answered);
+    }
+    let silent = context.state.silence_since(reading.last_at);
     if silent >= LONG_FETCH_PAUSE && would_show_next_fetch(context.client.into(), reading.last, context.state) {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
         let remedy = "Check its log and GC log for a pause at that time";
