@@ -282,9 +282,9 @@ fn log_state(analysis: &Analysis, connection: ConnectionId) -> LogState {
         let name = String::from_utf8(state.names.bytes(feature).to_vec()).expect("a feature name should be UTF-8");
         log_state.feature_levels.insert(name, *level);
     }
-    for (broker, logged) in log.brokers.iter() {
-        if !logged.unregistered {
-            log_state.broker_epochs.insert(broker, (logged.epoch, logged.pdu));
+    for (node, broker) in state.cluster.brokers.all.iter() {
+        if let Some(logged) = broker.logged {
+            log_state.broker_epochs.insert(node.id, (logged.epoch, logged.pdu));
         }
     }
     log_state

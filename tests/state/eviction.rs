@@ -14,8 +14,8 @@ fn idle_brokers_are_evicted_for_new_ones() {
     let state = &mut scenario.analysis.state;
     let cluster = state.names.intern(NameKind::Cluster, CLUSTER.as_bytes());
     let is_full = |id: &i32| {
-        state.cluster.brokers.entry((cluster, *id));
-        state.cluster.brokers.evictions() > 0
+        state.cluster.brokers.all.entry(state.node_in(cluster, *id));
+        state.cluster.brokers.all.evictions() > 0
     };
     let last = (1..1_000_000)
         .find(is_full)

@@ -610,6 +610,9 @@ fn check_and_apply(
     state: &mut State,
     engine: &mut Engine,
 ) -> RequestInfo {
+    if let MessageContent::Heartbeat(heartbeat) = facts.content {
+        state.separate_namesake(heartbeat, facts.server);
+    }
     if let Some(cluster) = state.cluster_of_node(facts) {
         state.record_claimed_cluster(cluster, facts.server);
     }

@@ -200,7 +200,7 @@ impl Analysis {
         let mut needed: HashSet<PduId> = self.state.referenced_pdus().collect();
 
         // The outcome of a broker's second to last registration may be the latest that is known about the broker.
-        for broker in self.state.cluster.brokers.values() {
+        for broker in self.state.cluster.brokers.all.values() {
             let Some(attempt) = broker.last_attempt else { continue };
             let findings = self.engine.log.items_of(attempt.request);
             let retries = findings

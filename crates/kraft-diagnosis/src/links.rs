@@ -147,7 +147,12 @@ impl Links {
     fn add_named(&mut self, problem: &Diagnosed, state: &State) {
         self.named.insert(Entity::Component(problem.component.as_counted()));
         if let Component::Broker(node) = problem.component {
-            let attempt = state.latest_broker(node).and_then(|broker| broker.last_attempt);
+            let attempt = state
+                .cluster
+                .brokers
+                .all
+                .get(&node)
+                .and_then(|broker| broker.last_attempt);
             let listener = attempt
                 .map(|attempt| attempt.origin.listener)
                 .filter(|it| it.is_known());

@@ -12,14 +12,14 @@ use kraft_state::{
 pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
     use Change::*;
     let sentence = match change {
-        RegistrationRequested(process) => describe_registration_request(state.cluster.processes.get(process)?),
+        RegistrationRequested(process) => describe_registration_request(state.cluster.brokers.process(process)?),
         RegistrationAccepted(process) => {
-            let process = state.cluster.processes.get(process)?;
+            let process = state.cluster.brokers.process(process)?;
             let id = process.node.id;
             let epoch = process.accepted.map_or(-1, |(_, epoch)| epoch);
             say!("Broker {id} was accepted with broker epoch {epoch}", id, epoch)
         }
-        RegistrationRejected { process, error } => describe_rejection(state.cluster.processes.get(process)?, error),
+        RegistrationRejected { process, error } => describe_rejection(state.cluster.brokers.process(process)?, error),
         Broker(id, change) => say!("Broker {id} {does}", id, does = describe_broker_change(change)?),
         Group(group, GroupChange::Joined(client)) => say!("{client} joined group {group}", client, group),
         Group(group, GroupChange::Left(client)) => say!("{client} left group {group}", client, group),

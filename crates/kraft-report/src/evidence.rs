@@ -541,7 +541,7 @@ impl MessageDigest {
 fn requester_name(requester: Requester, state: &State) -> Option<Sentence> {
     match requester {
         Requester::Broker(id) => {
-            let process = state.cluster.processes.get(id)?;
+            let process = state.cluster.brokers.process(id)?;
             let listener = process.listener;
             let at = listener.is_known().then(|| say!(" at {listener}", listener));
             Some(say!("broker {broker}{at}", broker = process.node.id, at))

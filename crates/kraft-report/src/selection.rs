@@ -137,7 +137,7 @@ impl TappedPdu {
     /// The `node.id` of the broker or quorum node that sends the request. Returns `None` for other clients.
     pub(crate) fn node_id(&self, state: &State) -> Option<i32> {
         match self.requester(state)? {
-            Requester::Broker(process) => Some(state.cluster.processes.get(process)?.node.id),
+            Requester::Broker(process) => Some(state.cluster.brokers.process(process)?.node.id),
             Requester::Node(node) => Some(state.cluster.quorum_nodes.get(node)?.node),
         }
     }
@@ -167,11 +167,11 @@ impl TappedPdu {
     /// known.
     pub(crate) fn process_of(&self, broker: i32, state: &State) -> Option<ProcessId> {
         let cluster = match self.requester(state) {
-            Some(Requester::Broker(process)) => state.cluster.processes.get(process)?.node.cluster,
+            Some(Requester::Broker(process)) => state.cluster.brokers.process(process)?.node.cluster,
             Some(Requester::Node(node)) => state.cluster_key(state.cluster.quorum_nodes.get(node)?.cluster),
             None => state.cluster_at(self.server),
         };
-        state.cluster.processes.of_broker(cluster.node(broker), self.id)
+        state.cluster.brokers.of_broker(cluster.node(broker), self.id)
     }
 
     /// The process that a change in this PDU is about: the one that a metadata record names, or else the requester.

@@ -47,7 +47,7 @@ impl State {
     ///
     /// Other PDUs are only cited as evidence, which only a protocol tree shows.
     pub fn referenced_pdus(&self) -> impl Iterator<Item = PduId> {
-        let of_brokers = self.cluster.brokers.values().flat_map(pdus_of_broker);
+        let of_brokers = self.cluster.brokers.all.values().flat_map(pdus_of_broker);
         let log_fetches = self.cluster.quorum_nodes.last_fetches().map(|fetch| fetch.request);
         let forwarded = self
             .clients

@@ -19,7 +19,6 @@
 //!   without an explanation is reported under *Not read*.
 //! - **Similar records have different scopes.** [`ConsumedPartition`] and [`ProducedPartition`] have the offsets that expert
 //!   items need. [`ReaderAccount`] and [`ProducerAccount`] have the counts for reports, also of followers and share groups.
-//!   [`Broker`] has one sender's requests, while [`LifeCycle`] follows an id across connections and the metadata log.
 
 #![forbid(unsafe_code)]
 
@@ -50,8 +49,8 @@ pub use client::{Client, Membership};
 pub use cluster::broker::{AcceptedRegistration, Broker, BrokerStatus, LastHeartbeat, RegistrationAttempt};
 pub use cluster::heartbeat::SessionEnd;
 pub use cluster::key::{ClusterKey, NodeId};
-pub use cluster::life_cycle::{LifeCycle, LifeCycleSteps, MAX_LIFE_CYCLES, PlannedRestart, Unfencing};
-pub use cluster::process::{BrokerProcess, MAX_PROCESSES, ProcessId, RegistrationStatus};
+pub use cluster::life_cycle::{LifeCycleSteps, PlannedRestart, Unfencing};
+pub use cluster::process::{BrokerProcess, MAX_PROCESSES, ProcessId, Stage};
 pub use cluster::quorum::{
     ControllerRegistrations, Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum, QuorumRole, Quorums,
     Resignation, SnapshotFetch,
@@ -59,9 +58,8 @@ pub use cluster::quorum::{
 pub use cluster::quorum_node::{QuorumNode, QuorumNodeId};
 pub use cluster::raft;
 pub use cluster::raft::LostLeader;
-pub use cluster::starts::{StartSeries, StartStage};
 pub use cluster::status::ProcessStatus;
-pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT};
+pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT, MAX_BROKERS};
 pub use connection::copies::{CopyStatus, OriginalsOnly, SuspectedPdu};
 pub use connection::fetch::is_fetch_api;
 pub use connection::parties::{ClientRole, Requester, SentClientId};

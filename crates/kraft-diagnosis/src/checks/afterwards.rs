@@ -43,8 +43,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     // Where the capture has the life cycles of brokers, those tell whether one is down.
     let with_life_cycles: HashSet<_> = state
         .cluster
-        .life_cycles
-        .iter()
+        .brokers
+        .observed()
         .map(|(broker, _)| Some(broker.cluster))
         .collect();
     out.qualify(&[&CANNOT_CONNECT], Circumstance::ServerStillDown, |episode, _| {

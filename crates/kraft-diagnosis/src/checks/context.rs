@@ -344,5 +344,5 @@ pub(super) fn has_lasted(streak: &Occurrences) -> bool {
 
 /// The state of the broker that an episode is about.
 pub(super) fn broker_of<'a>(episode: &Episode, state: &'a State) -> Option<&'a Broker> {
-    state.latest_broker(episode.component.node()?)
+    state.cluster.brokers.all.get(&episode.component.node()?)
 }

@@ -27,8 +27,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 fn excuse_restarts(state: &State, out: &mut Recorder) {
     let mut restarts = Vec::new();
-    for (broker, life) in state.cluster.life_cycles.iter() {
-        restarts.extend(life.restarts.iter().map(|restart| (broker, *restart)));
+    for (broker, record) in state.cluster.brokers.observed() {
+        restarts.extend(record.restarts.iter().map(|restart| (broker, *restart)));
     }
 
     let is_explained = |episode: &Episode| {
@@ -56,8 +56,8 @@ fn excuse_restarts(state: &State, out: &mut Recorder) {
 /// The nodes and the clients of a new cluster may be started in any order.
 fn excuse_first_start(state: &State, out: &mut Recorder) {
     let mut starts = Vec::new();
-    for (broker, life) in state.cluster.life_cycles.iter() {
-        starts.extend(life.first_start.map(|time| (broker.cluster, time)));
+    for (broker, record) in state.cluster.brokers.observed() {
+        starts.extend(record.first_start.map(|time| (broker.cluster, time)));
     }
     let has_waited = |episode: &Episode| {
         let error = episode.involved.error;

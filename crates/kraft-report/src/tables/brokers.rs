@@ -9,8 +9,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{Direction, FrameRef, Name, RedactableText, TimeDelta, Timestamp};
 use kraft_state::{
-    BrokerChange, BrokerProcess, BrokerStatus, Change, MAX_PROCESSES, ProcessId, ProcessStatus, RegistrationStatus,
-    SessionEnd,
+    BrokerChange, BrokerProcess, BrokerStatus, Change, MAX_PROCESSES, ProcessId, ProcessStatus, SessionEnd, Stage,
 };
 
 use super::failures;
@@ -107,7 +106,7 @@ impl BrokerRow {
     }
 
     fn process<'a>(&self, analysis: &'a Analysis) -> Option<&'a BrokerProcess> {
-        analysis.state.cluster.processes.get(self.process)
+        analysis.state.cluster.brokers.process(self.process)
     }
 
     fn write_address(&self, analysis: &Analysis, out: &mut RedactableText) {
@@ -138,8 +137,8 @@ impl BrokerRow {
     /// The frame that shows the accepted registration, and the broker epoch; `None` if no frame does.
     fn registered(&self, analysis: &Analysis) -> Option<(FrameRef, i64)> {
         let process = self.process(analysis)?;
-        let at = match process.registration {
-            RegistrationStatus::NotCaptured => self.accepted.or(self.logged),
+        let at = match process.stage {
+            Stage::NotCaptured => self.accepted.or(self.logged),
             _ => self.accepted,
         };
         at.zip(process.epoch)
@@ -231,8 +230,8 @@ impl Table for BrokerTable {
         let rows = self.brokers.iter().filter(|(process, _)| {
             state
                 .cluster
-                .processes
-                .get(*process)
+                .brokers
+                .process(*process)
                 .is_none_or(|process| state.is_broker(process))
         });
         let section = context.section::<BrokerRow>(rows.map(|(_, row)| row), self.brokers.omitted());

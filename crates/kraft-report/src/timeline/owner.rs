@@ -59,7 +59,7 @@ impl LaneOwner {
                 if is_observer
                     && state
                         .cluster
-                        .processes
+                        .brokers
                         .of_broker(id, state.capture.pdus.next_id())
                         .is_some()
                 {
@@ -72,7 +72,7 @@ impl LaneOwner {
                 })
             }
             TrackKey::Process(id) => {
-                let process = state.cluster.processes.get(id)?;
+                let process = state.cluster.brokers.process(id)?;
                 let listener = if process.listener.is_known() {
                     Some(process.listener)
                 } else {

@@ -1,12 +1,13 @@
-//! The state of a broker, as shown by its registrations and heartbeats (KIP-631).
+//! The one record of a broker, from its registrations, its heartbeats and the metadata log (KIP-631).
 
-use kraft_protocol::util::{ConnectionId, PduId, PduRef, TimeDelta, Timestamp};
+use kraft_protocol::util::{ConnectionId, Endpoint, PduId, PduRef, TimeDelta, Timestamp};
+use smallvec::SmallVec;
 
 use super::heartbeat::HeartbeatHistory;
-use super::starts::StartSeries;
+use super::life_cycle::{PlannedRestart, Unfencing};
+use super::process::ProcessId;
 use crate::facts::{ClientKey, Directories, RegistrationOrigin};
 use crate::occurrences::Occurrences;
-use crate::timeline::changes::BrokerChange;
 
 /// A BrokerRegistration request that the controller has accepted.
 #[derive(Clone, Copy, Debug)]
@@ -48,6 +49,19 @@ pub struct RegistrationAttempt {
     pub error: Option<i64>,
 }
 
+/// A registration record of the metadata log.
+#[derive(Clone, Copy, Debug)]
+pub struct LoggedRegistration {
+    /// The incarnation id of the broker.
+    pub incarnation: [u8; 16],
+    /// The broker epoch.
+    pub epoch: i64,
+    /// The first listener.
+    pub listener: Endpoint,
+    /// The PDU with the record.
+    pub pdu: PduId,
+}
+
 /// The last heartbeat of a broker, with what is known about earlier ones.
 #[derive(Clone, Copy, Debug)]
 pub struct LastHeartbeat {
@@ -70,9 +84,32 @@ pub struct FencedPeriod {
     pub offset: i64,
 }
 
-/// The state of one broker id in one cluster.
+/// The state of one broker id in one cluster, across its processes and connections.
 #[derive(Clone, Debug, Default)]
 pub struct Broker {
+    /// The recent processes, oldest first.
+    pub(super) processes: SmallVec<[ProcessId; 2]>,
+    /// The status according to the last controller response or metadata record.
+    pub status: BrokerStatus,
+    /// The PDUs that show the status. `None` if it is only known from records that were written before the capture.
+    pub seen: Option<Occurrences<PduRef>>,
+    /// Whether the broker is fenced, and was running until then.
+    pub is_down: bool,
+    /// Whether the broker has registered and has not been unfenced since.
+    pub(super) is_starting: bool,
+    /// The unfencing of a new process that has not yet shown that it goes on running.
+    pub fresh_start: Option<Unfencing>,
+    /// The start of a controlled shutdown, until the broker is unfenced again.
+    pub shutdown_at: Option<Timestamp>,
+    /// The latest planned restarts, oldest first.
+    pub restarts: Vec<PlannedRestart>,
+    /// The accepted registrations of the processes since the last one that has done its work.
+    pub starts: Option<Occurrences<PduRef>>,
+    /// The time of its registration, if it was the first broker of a new cluster.
+    pub first_start: Option<Timestamp>,
+
+    /// The last registration in the metadata log, unless the broker was unregistered since.
+    pub logged: Option<LoggedRegistration>,
     /// The last accepted registration.
     pub accepted: Option<AcceptedRegistration>,
     /// The last attempt to register.
@@ -81,12 +118,11 @@ pub struct Broker {
     pub registration_error: Option<i64>,
     /// The last attempt of the previous incarnation that tried to register.
     pub previous_incarnation: Option<RegistrationAttempt>,
+
     /// The client that sends the heartbeats.
     pub client: Option<ClientKey>,
     /// The last heartbeat.
     pub heartbeat: Option<LastHeartbeat>,
-    /// The status according to the last controller response, the broker's own shutdown request, or the metadata log.
-    pub status: BrokerStatus,
     /// The last successful heartbeat response, and its time.
     pub(crate) last_heartbeat_response: Option<(PduId, Timestamp)>,
     /// The time of the last heartbeat response that reported the broker as unfenced.
@@ -97,8 +133,6 @@ pub struct Broker {
     pub shutting_down: Option<(PduId, Timestamp)>,
     /// The broker epoch in which the controller allowed a shutdown, and the response that allowed it.
     pub shutdown_granted: Option<(i64, PduId)>,
-    /// The latest starts, if a registration was captured.
-    pub starts: Option<Box<StartSeries>>,
     /// The latest heartbeats, if they have equal gaps and the metadata log has fenced the broker in each gap.
     pub evenly_late_heartbeats: Option<Box<Occurrences<PduRef>>>,
     /// The offline log directories in the last heartbeat.
@@ -108,40 +142,20 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Sets the status from a controller response or from a request of the broker itself.
-    ///
-    /// Returns the change for the timeline, or `None` if the status is unchanged or unknown.
-    pub(crate) fn set_status(&mut self, status: BrokerStatus) -> Option<BrokerChange> {
-        let previous = std::mem::replace(&mut self.status, status);
-        if previous == status {
-            return None;
-        }
-        match status {
-            BrokerStatus::Fenced | BrokerStatus::CatchingUp if previous == BrokerStatus::Running => {
-                Some(BrokerChange::Fenced)
-            }
-            BrokerStatus::CatchingUp => Some(BrokerChange::CatchingUp),
-            BrokerStatus::Fenced => Some(BrokerChange::StillFenced),
-            BrokerStatus::Running => Some(BrokerChange::Unfenced),
-            BrokerStatus::ShuttingDown => Some(BrokerChange::ShutdownRequested),
-            BrokerStatus::Gone => Some(BrokerChange::ShutdownGranted),
-            BrokerStatus::Unknown => None,
+    /// The status, including a shutdown that the broker has requested and the controller has not yet confirmed.
+    pub fn announced_status(&self) -> BrokerStatus {
+        if self.shutting_down.is_some() && self.status != BrokerStatus::Gone {
+            BrokerStatus::ShuttingDown
+        } else {
+            self.status
         }
     }
 
-    /// Sets the status from the metadata record at `offset`. Returns whether the status has changed.
-    pub(crate) fn set_status_from_log(&mut self, status: BrokerStatus, offset: i64) -> bool {
-        // A replica may fetch a record late, when heartbeats have already shown a newer status.
-        let is_stale = self
-            .heartbeat
-            .is_some_and(|heartbeat| heartbeat.history.last.is_newer_than_record(offset));
-        // Fencing is a normal part of a shutdown.
-        let is_part_of_shutdown = self.status.is_stopping() && status == BrokerStatus::Fenced;
-        if is_stale || is_part_of_shutdown || self.status == status {
-            return false;
-        }
-        self.status = status;
-        true
+    /// Whether the broker's own messages are newer than the metadata record at `offset`. A node may fetch a record late.
+    pub(super) fn is_newer_than_record(&self, offset: i64) -> bool {
+        self.heartbeat
+            .is_some_and(|heartbeat| heartbeat.history.last.is_newer_than_record(offset))
+            || self.accepted.is_some_and(|accepted| offset <= accepted.epoch)
     }
 
     /// The response that allowed the registered process to shut down, or `None` if there was none in its epoch.
@@ -199,6 +213,11 @@ pub enum BrokerStatus {
 }
 
 impl BrokerStatus {
+    /// Whether the broker is fenced, whether or not it has caught up.
+    pub const fn is_fenced(self) -> bool {
+        matches!(self, BrokerStatus::Fenced | BrokerStatus::CatchingUp)
+    }
+
     /// Whether the broker is shutting down or gone.
     pub(crate) const fn is_stopping(self) -> bool {
         matches!(self, BrokerStatus::ShuttingDown | BrokerStatus::Gone)

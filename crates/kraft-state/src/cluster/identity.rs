@@ -1,6 +1,6 @@
 //! Decides which cluster a message or a server belongs to.
 //!
-//! The state of brokers and quorums is stored under the cluster id that their messages claim, or under a placeholder. All
+//! The state of quorums is stored under the cluster id that their messages claim, or under a placeholder. All
 //! names of one cluster have the same [`ClusterKey`]. A message without an id belongs to the cluster of its server, or else
 //! to that of the [related hosts](crate::endpoint::hosts).
 
@@ -11,7 +11,7 @@ use super::key::{ClusterKey, NodeId};
 use super::quorum::Quorum;
 use crate::State;
 use crate::endpoint::hosts::HostSet;
-use crate::facts::{Facts, raft_node_id};
+use crate::facts::{Facts, HeartbeatRequest, raft_node_id};
 
 /// The keys of clusters.
 impl State {
@@ -34,7 +34,7 @@ impl State {
     /// The broker ids that several clusters use.
     pub fn shared_node_ids(&self) -> HashSet<i32> {
         let mut seen = HashSet::default();
-        let ids = self.cluster.life_cycles.iter().map(|(node, _)| node.id);
+        let ids = self.cluster.brokers.observed().map(|(node, _)| node.id);
         ids.filter(|id| !seen.insert(*id)).collect()
     }
 
@@ -48,7 +48,7 @@ impl State {
 
     /// Returns `cluster` if it is a real cluster id, or `None` if it is a placeholder or empty.
     pub(crate) fn known_cluster_id(&self, cluster: Name) -> Option<Name> {
-        if ClusterKey(cluster).is_host() || matches!(*self.names.bytes(cluster), [] | [0xff, ..]) {
+        if ClusterKey(cluster).is_host() || matches!(*self.names.bytes(cluster), [] | [0xff, _, _, _, _]) {
             None
         } else {
             Some(cluster)
@@ -175,6 +175,28 @@ impl State {
             None => self.add_cluster_name(cluster, server),
         };
         self.host_facts_mut(server.host).cluster.get_or_insert(key);
+    }
+
+    /// Makes the placeholder of a connection a cluster of its own, if its first heartbeat may not be of the server's cluster:
+    /// the server has several, or the broker id has a live session with another epoch.
+    pub fn separate_namesake(&mut self, heartbeat: &HeartbeatRequest, server: Endpoint) {
+        if self.cluster.keys.by_name.contains_key(&heartbeat.cluster) {
+            return;
+        }
+        let known = self
+            .cluster
+            .brokers
+            .all
+            .get(&self.cluster_at(server).node(heartbeat.broker));
+        let last = known.and_then(|broker| Some(broker.heartbeat?.history.last));
+        let is_taken = last.is_some_and(|last| {
+            last.epoch != heartbeat.epoch && !last.is_leaving && self.now - last.time < self.assumed_session_timeout()
+        });
+        if is_taken || self.endpoints.servers.get(server).has_several_clusters {
+            let key = ClusterKey(heartbeat.cluster);
+            self.cluster.keys.by_name.insert(heartbeat.cluster, key);
+            self.cluster.keys.hosts.insert(key, server.host);
+        }
     }
 
     /// Records that a server has accepted the cluster id in the request of a node. `evidence` is a PDU of that exchange.

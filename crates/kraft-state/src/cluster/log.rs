@@ -4,51 +4,10 @@
 //! order, and a node that fetches old records later changes nothing. The records of a snapshot describe the state at
 //! its end, so they all count as the last record before the end offset.
 
-use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, PduId, Timestamp};
+use kraft_protocol::util::{BoundedMap, ConnectionId, Name, PduId, Timestamp};
 
-use super::broker::BrokerStatus;
 use crate::facts::versions::MAX_FEATURES;
-use crate::facts::{LogEntry, LogRecord, RegistrationOrigin};
-
-/// The maximum number of brokers that are stored per cluster.
-const MAX_BROKERS: usize = 100_000;
-
-/// The state of a broker according to the metadata log.
-#[derive(Clone, Debug)]
-pub struct BrokerRecord {
-    /// The incarnation id.
-    pub incarnation: [u8; 16],
-    /// The broker epoch.
-    pub epoch: i64,
-    /// The first listener of the broker, and the PDU with its registration record.
-    pub registered: (RegistrationOrigin, PduId),
-    /// Whether the broker is fenced.
-    pub fenced: bool,
-    /// Whether the broker is in controlled shutdown.
-    pub(crate) shutting_down: bool,
-    /// Whether the broker was unregistered.
-    pub unregistered: bool,
-    /// The offset of the last record about the broker.
-    pub(crate) offset: i64,
-    /// The PDU with the last record about the broker.
-    pub pdu: PduId,
-}
-
-impl BrokerRecord {
-    /// The status that the records add up to.
-    pub(crate) fn status(&self) -> BrokerStatus {
-        // The controller fences a broker as the last step of its controlled shutdown.
-        if self.unregistered || (self.shutting_down && self.fenced) {
-            BrokerStatus::Gone
-        } else if self.shutting_down {
-            BrokerStatus::ShuttingDown
-        } else if self.fenced {
-            BrokerStatus::Fenced
-        } else {
-            BrokerStatus::Running
-        }
-    }
-}
+use crate::facts::{LogEntry, LogRecord};
 
 /// The position up to which a metadata log has been applied. Several replicas fetch the same records.
 #[derive(Clone, Copy, Debug, Default)]
@@ -96,8 +55,6 @@ pub struct MetadataLog {
     pub(crate) has_records: bool,
     /// Whether a broker has begun a controlled shutdown during the capture, and none was unfenced since.
     pub(crate) has_shutdown: bool,
-    /// The registered brokers, by id.
-    pub brokers: BoundedMap<i32, BrokerRecord, MAX_BROKERS>,
     /// The finalized level of each feature, and the PDU with the record.
     pub feature_levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
     /// The PDU, and its time, with the record that says that the migration from ZooKeeper is waiting for brokers.
@@ -105,65 +62,14 @@ pub struct MetadataLog {
 }
 
 impl MetadataLog {
-    /// Applies a record in `pdu`. A record that is not new only fills in a broker or feature that is still unknown.
+    /// Applies a record in `pdu`. A record that is not new only fills in a feature that is still unknown.
     pub(crate) fn apply(&mut self, entry: &LogEntry, connection: ConnectionId, pdu: PduId) {
         self.has_records = true;
         let is_new = self.progress.advance(entry, connection);
-        match entry.record {
-            LogRecord::Registered {
-                broker,
-                incarnation,
-                epoch,
-                listener,
-                fenced,
-                ..
-            } => {
-                if !is_new && self.brokers.get(&broker).is_some() {
-                    return;
-                }
-                let origin = RegistrationOrigin {
-                    listener,
-                    sender: Endpoint::UNKNOWN,
-                };
-                let logged = BrokerRecord {
-                    incarnation,
-                    epoch,
-                    registered: (origin, pdu),
-                    fenced,
-                    shutting_down: false,
-                    unregistered: false,
-                    offset: entry.offset,
-                    pdu,
-                };
-                self.brokers.insert(broker, logged);
-            }
-            LogRecord::Fenced { broker, fenced } if is_new => {
-                self.update_broker(broker, entry.offset, pdu, |logged| {
-                    logged.fenced = fenced;
-                    if !fenced {
-                        logged.shutting_down = false;
-                    }
-                });
-            }
-            LogRecord::ShuttingDown { broker } if is_new => {
-                self.update_broker(broker, entry.offset, pdu, |logged| logged.shutting_down = true);
-            }
-            LogRecord::Unregistered { broker } if is_new => {
-                self.update_broker(broker, entry.offset, pdu, |logged| logged.unregistered = true);
-            }
-            LogRecord::FeatureLevel { feature, level } if is_new || self.feature_levels.get(&feature).is_none() => {
+        if let LogRecord::FeatureLevel { feature, level } = entry.record {
+            if is_new || self.feature_levels.get(&feature).is_none() {
                 self.feature_levels.insert(feature, (level, pdu));
             }
-            _ => {}
-        }
-    }
-
-    /// Applies the record at `offset` to a broker, if its registration is known.
-    fn update_broker(&mut self, broker: i32, offset: i64, pdu: PduId, update: impl FnOnce(&mut BrokerRecord)) {
-        if let Some(logged) = self.brokers.get_mut(&broker) {
-            update(logged);
-            logged.offset = offset;
-            logged.pdu = pdu;
         }
     }
 }

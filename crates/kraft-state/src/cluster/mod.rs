@@ -10,7 +10,6 @@ pub(crate) mod process;
 pub(crate) mod quorum;
 pub(crate) mod quorum_node;
 pub mod raft;
-pub(crate) mod starts;
 pub(crate) mod status;
 pub(crate) mod update_broker;
 pub(crate) mod update_log;
@@ -23,9 +22,9 @@ use self::broker::BrokerStatus;
 use crate::cluster::broker::{Broker, LogReader};
 use crate::cluster::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
 use crate::cluster::key::{ClusterKey, ClusterKeys, NodeId};
-use crate::cluster::life_cycle::{LifeCycle, LifeCycleSteps, LifeCycles};
+use crate::cluster::life_cycle::{BrokerEvent, LifeCycleSteps};
 use crate::cluster::log::MetadataLog;
-use crate::cluster::process::BrokerProcesses;
+use crate::cluster::process::{Brokers, Stage};
 use crate::cluster::quorum::{Leader, Quorums};
 use crate::cluster::quorum_node::QuorumNodes;
 use crate::net::SnapshotReassembler;
@@ -38,7 +37,7 @@ const MAX_DIRECTORIES: usize = 100_000;
 const MAX_CONTROLLERS: usize = 16;
 
 /// The maximum number of brokers that are stored. The largest clusters have some hundreds, and each takes much memory.
-const MAX_BROKERS: usize = 5_000;
+pub const MAX_BROKERS: usize = 2_000;
 
 /// The maximum number of clusters that are stored. If heartbeats do not reveal their cluster, each connection counts as
 /// one.
@@ -56,14 +55,8 @@ pub struct ClusterState {
     keys: ClusterKeys,
     /// The metadata snapshots that are being fetched.
     pub snapshots: SnapshotReassembler,
-    /// The broker processes.
-    pub processes: BrokerProcesses,
-    /// The brokers, by cluster and broker id.
-    pub brokers: BoundedMap<(Name, i32), Broker, MAX_BROKERS>,
-    /// The life cycle of each broker id.
-    pub life_cycles: LifeCycles,
-    /// For a broker whose heartbeats do not reveal its cluster, the placeholder of the connection with the latest one.
-    pub(crate) placeholders: BoundedMap<NodeId, Name, MAX_BROKERS>,
+    /// The brokers and their processes.
+    pub brokers: Brokers,
     /// The nodes that fetch the metadata log. The value is `None` once a node is known to be a broker or a controller.
     pub(crate) log_readers: BoundedMap<NodeId, Option<LogReader>, MAX_BROKERS>,
     /// The voters and observers of all quorums.
@@ -83,13 +76,7 @@ pub struct ClusterState {
 impl ClusterState {
     /// The number of evicted entries about single brokers and quorum nodes.
     pub(crate) fn node_evictions(&self) -> u64 {
-        self.brokers.evictions()
-            + self.life_cycles.evictions()
-            + self.processes.evicted()
-            + self.quorum_nodes.evicted()
-            + self.quorums.evicted()
-            + self.placeholders.evictions()
-            + self.log_readers.evictions()
+        self.brokers.evicted() + self.quorum_nodes.evicted() + self.quorums.evicted() + self.log_readers.evictions()
     }
 
     /// The number of evicted entries about whole clusters and their metadata.
@@ -99,7 +86,7 @@ impl ClusterState {
             + self.timeouts.evictions()
             + self.logs.evictions();
         for cluster in self.logs.values() {
-            count += cluster.brokers.evictions() + cluster.feature_levels.evictions();
+            count += cluster.feature_levels.evictions();
         }
         for cluster in self.registrations.values() {
             count += cluster.directories.evictions();
@@ -177,56 +164,38 @@ impl Controllers {
 
 /// Brokers and their session timeouts.
 impl State {
-    /// The state of a broker, or `None` if it has neither registered nor sent a heartbeat in `cluster`.
+    /// The record of a broker, or `None` if no message has named it. The name of its cluster may be a placeholder.
     pub fn broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
-        self.cluster.brokers.get(&(cluster, id))
+        self.cluster.brokers.all.get(&self.node_in(cluster, id))
     }
 
-    /// The state of a broker under its cluster id, or else that on the latest connection of its heartbeats.
-    pub fn latest_broker(&self, node: NodeId) -> Option<&Broker> {
-        let by_id = self.broker(self.cluster_name(node.cluster), node.id);
-        by_id.or_else(|| self.broker(*self.cluster.placeholders.get(&node)?, node.id))
-    }
-
-    /// The key in `ClusterState::brokers` of the broker that a record in the metadata log of `cluster` names.
-    ///
-    /// Returns `None` if no matching broker has sent a registration or heartbeat.
-    pub fn broker_key_for_log(&self, cluster: Name, id: i32) -> Option<(Name, i32)> {
-        let by_id = self.broker(cluster, id);
-        // Another process may have tried to register, while the one that runs is only known by its heartbeats.
-        let has_run = by_id.is_some_and(|broker| broker.accepted.is_some() || broker.heartbeat.is_some());
-        match self.cluster.placeholders.get(&self.node_in(cluster, id)) {
-            Some(placeholder) if !has_run => Some((*placeholder, id)),
-            _ => by_id.and(Some((cluster, id))),
-        }
+    fn broker_mut(&mut self, cluster: Name, id: i32) -> &mut Broker {
+        self.cluster.brokers.all.entry(self.node_in(cluster, id))
     }
 
     /// The message that shows the end of a broker's controlled shutdown, unless another process has registered since.
     pub fn completed_shutdown(&self, cluster: Name, id: i32) -> Option<PduId> {
-        let life = self.cluster.life_cycles.get(&self.node_in(cluster, id))?;
-        if life.status == BrokerStatus::Gone {
-            Some(life.since.pdu)
-        } else {
-            None
-        }
+        let broker = self
+            .broker(cluster, id)
+            .filter(|broker| broker.status == BrokerStatus::Gone)?;
+        Some(broker.seen?.first.pdu)
     }
 
-    /// Updates the life cycle of a broker, and records the steps that `update` returns.
-    fn update_life_cycle(
-        &mut self,
-        cluster: Name,
-        id: i32,
-        at: PduRef,
-        update: impl FnOnce(&mut LifeCycle) -> Option<LifeCycleSteps>,
-    ) {
-        let node = self.node_in(cluster, id);
-        let steps = update(self.cluster.life_cycles.get_or_insert_with(node, || LifeCycle::new(at)));
-        if let Some(restart) = steps.and_then(|steps| steps.restart) {
+    /// Applies an event to a broker, and records the steps that it has taken.
+    fn apply_broker_event(&mut self, node: NodeId, event: BrokerEvent, at: PduRef) {
+        let brokers = &mut self.cluster.brokers;
+        let Some(steps) = brokers.all.entry(node).apply(event, at) else {
+            return;
+        };
+        if let Some(process) = steps.aborted_start.and_then(|_| brokers.heartbeating_mut(node)) {
+            process.stage = Stage::StoppedAtOnce;
+        }
+        if let Some(restart) = steps.restart {
             let downtime = restart.ended - restart.began;
-            let change = Change::Broker(id, BrokerChange::Restarted { downtime });
+            let change = Change::Broker(node.id, BrokerChange::Restarted { downtime });
             self.timeline.changes.record(at.pdu, change);
         }
-        if let Some(steps) = steps.filter(|steps| *steps != LifeCycleSteps::default()) {
+        if steps != LifeCycleSteps::default() {
             self.transitions.push(Transition::Broker(node, steps));
         }
     }
@@ -270,15 +239,20 @@ impl State {
     /// Whether a node may be a broker. One whose fetch was rejected is taken for one, unless it turns out to be a
     /// controller.
     pub fn may_be_broker(&self, node: NodeId) -> bool {
-        let id = self.cluster.processes.of_broker(node, self.capture.pdus.next_id());
-        id.and_then(|id| self.cluster.processes.get(id))
+        let id = self.cluster.brokers.of_broker(node, self.capture.pdus.next_id());
+        id.and_then(|id| self.cluster.brokers.process(id))
             .is_some_and(|process| self.is_broker(process))
     }
 
     /// A node that fetches the metadata log, or `None` if its messages or the log show what kind of node it is.
     pub fn unidentified_log_reader(&self, node: NodeId) -> Option<LogReader> {
         let reader = (*self.cluster.log_readers.get(&node)?)?;
-        let is_registered = self.logged_status(node).is_some();
+        let is_registered = self
+            .cluster
+            .brokers
+            .all
+            .get(&node)
+            .is_some_and(|broker| broker.logged.is_some());
         if is_registered { None } else { Some(reader) }
     }
 }
@@ -292,12 +266,6 @@ impl State {
             return None;
         }
         quorum.leader()
-    }
-
-    /// The status of a broker in the metadata log, or `None` if the captured part does not register it.
-    fn logged_status(&self, node: NodeId) -> Option<BrokerStatus> {
-        let log = self.log(self.cluster_name(node.cluster))?;
-        Some(log.brokers.get(&node.id)?.status())
     }
 
     /// The metadata log of a cluster, or `None` if none of it was captured.

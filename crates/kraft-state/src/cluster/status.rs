@@ -4,12 +4,12 @@
 //! fenced the broker, its session may have expired, or there may be no controller left to respond.
 
 use foldhash::HashSet;
-use kraft_protocol::util::{Name, NameKind, PduId, Timestamp};
+use kraft_protocol::util::{Name, PduId, Timestamp};
 
 use super::broker::{Broker, BrokerStatus};
 use super::heartbeat::SessionEnd;
 use super::key::{ClusterKey, NodeId};
-use super::process::{BrokerProcess, ProcessId, RegistrationStatus};
+use super::process::{BrokerProcess, ProcessId, Stage};
 use super::quorum::{NodeState, QuorumRole};
 use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
 use crate::State;
@@ -37,55 +37,28 @@ pub enum ProcessStatus {
 impl State {
     /// The status of a broker process at the end of the capture.
     pub fn process_status(&self, id: ProcessId) -> ProcessStatus {
-        let Some(process) = self.cluster.processes.get(id) else {
+        let Some(process) = self.cluster.brokers.process(id) else {
             return ProcessStatus::Known(BrokerStatus::Unknown);
         };
-        match process.registration {
-            RegistrationStatus::Requested => return ProcessStatus::Registering,
-            RegistrationStatus::Rejected => return ProcessStatus::Rejected,
-            RegistrationStatus::Accepted | RegistrationStatus::NotCaptured => {}
+        match (process.stage, self.cluster.brokers.all.get(&process.node)) {
+            (Stage::Registering, _) => ProcessStatus::Registering,
+            (Stage::Rejected, _) => ProcessStatus::Rejected,
+            (_, None) => ProcessStatus::Known(BrokerStatus::Unknown),
+            (_, Some(broker)) if is_replaced(process, broker) => ProcessStatus::Known(BrokerStatus::Gone),
+            (_, Some(broker)) => self.current_status(self.cluster_name(process.node.cluster), broker),
         }
-
-        if let Some(status) = self.status_from_requests(process) {
-            return status;
-        }
-        ProcessStatus::Known(self.status_from_log(process).unwrap_or(BrokerStatus::Unknown))
-    }
-
-    /// The status of a process according to the registrations and heartbeats of its broker id, if they show one.
-    fn status_from_requests(&self, process: &BrokerProcess) -> Option<ProcessStatus> {
-        // The heartbeats of a process that was running before the capture are stored apart from later registrations.
-        if self
-            .latest_broker(process.node)
-            .is_some_and(|broker| is_replaced(process, broker))
-        {
-            return Some(ProcessStatus::Known(BrokerStatus::Gone));
-        }
-        let cluster = self.stored_cluster(process)?;
-        let broker = self.broker(cluster, process.node.id)?;
-        if broker.status == BrokerStatus::Unknown {
-            return None;
-        }
-        Some(self.current_status(cluster, broker))
-    }
-
-    /// The status of a process according to the metadata log, if the log has its broker id.
-    fn status_from_log(&self, process: &BrokerProcess) -> Option<BrokerStatus> {
-        // The broker may have registered before the captured part of the log.
-        let of_life_cycle = || Some(self.cluster.life_cycles.get(&process.node)?.status);
-        self.logged_status(process.node).or_else(of_life_cycle)
     }
 
     /// Brings the last reported status of a broker up to date with the end of the capture.
     fn current_status(&self, cluster: Name, broker: &Broker) -> ProcessStatus {
-        let reported = ProcessStatus::Known(broker.status);
+        let reported = ProcessStatus::Known(broker.announced_status());
         let Some(heartbeat) = broker.heartbeat else {
             return reported;
         };
         let is_of_previous_process = broker
             .accepted
             .is_some_and(|accepted| accepted.epoch > heartbeat.history.last.epoch);
-        if broker.status == BrokerStatus::Gone || is_of_previous_process {
+        if matches!(broker.announced_status(), BrokerStatus::Gone | BrokerStatus::Unknown) || is_of_previous_process {
             return reported;
         }
 
@@ -123,19 +96,14 @@ impl State {
 
     /// Whether a broker has announced its shutdown or was unregistered, and has not come back.
     pub fn has_announced_shutdown(&self, node: NodeId) -> bool {
-        let life = self.cluster.life_cycles.get(&node);
-        let is_restarting = life.is_some_and(|life| life.shutdown_at.is_some());
-        if is_restarting || self.logged_status(node).is_some_and(BrokerStatus::is_stopping) {
-            return true;
-        }
-        let status = self.cluster.processes.newest_of(node).map(|id| self.process_status(id));
-        matches!(status, Some(ProcessStatus::Known(status)) if status.is_stopping())
+        let broker = self.cluster.brokers.all.get(&node);
+        broker.is_some_and(|broker| broker.shutdown_at.is_some() || broker.announced_status().is_stopping())
     }
 
     /// The clusters in which a broker was last seen fenced, starting or stopping.
     pub fn clusters_with_stopped_broker(&self) -> HashSet<ClusterKey> {
-        let all = self.cluster.life_cycles.iter();
-        let stopped = all.filter(|(_, life)| life.status != BrokerStatus::Running);
+        let all = self.cluster.brokers.observed();
+        let stopped = all.filter(|(_, record)| record.status != BrokerStatus::Running);
         stopped.map(|(node, _)| node.cluster).collect()
     }
 
@@ -149,41 +117,11 @@ impl State {
         // capture may have accepted the broker.
         let is_still_trying = self.now - attempt.time <= tried_for * 2;
 
-        if is_stuck && is_still_trying && self.cluster.processes.is_registering(self.node_in(cluster, id)) {
+        if is_stuck && is_still_trying && self.cluster.brokers.is_registering(self.node_in(cluster, id)) {
             Some(attempt.first_time)
         } else {
             None
         }
-    }
-
-    /// For a broker whose heartbeats do not reveal its cluster: its status on its latest connection.
-    ///
-    /// Returns `None` unless the last heartbeat on that connection had this broker epoch.
-    pub(crate) fn status_in_placeholder_cluster(&self, node: NodeId, epoch: i64) -> Option<BrokerStatus> {
-        let placeholder = *self.cluster.placeholders.get(&node)?;
-        let broker = self.broker(placeholder, node.id)?;
-        if broker.heartbeat?.history.last.epoch == epoch {
-            Some(broker.status)
-        } else {
-            None
-        }
-    }
-
-    /// The cluster under which a broker is stored, which is a placeholder if its heartbeats do not reveal the cluster.
-    ///
-    /// Returns `None` if the broker has sent neither a registration nor a heartbeat.
-    pub fn stored_cluster(&self, process: &BrokerProcess) -> Option<Name> {
-        let id = process.node.id;
-        if let Some(cluster) = process.cluster {
-            let (stored, _) = self.broker_key_for_log(cluster, id)?;
-            return Some(stored);
-        }
-        // A registration may have an empty cluster id.
-        let empty = self.names.intern(NameKind::Cluster, b"");
-        if self.broker(empty, id).is_some() {
-            return Some(empty);
-        }
-        self.cluster.placeholders.get(&process.node).copied()
     }
 
     /// The status of a quorum node at the end of the capture.
@@ -283,7 +221,7 @@ fn is_replaced(process: &BrokerProcess, broker: &Broker) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use kraft_protocol::util::{Endpoint, TimeDelta};
+    use kraft_protocol::util::{Endpoint, NameKind, PduRef, TimeDelta};
 
     use super::super::{
         broker,
@@ -302,7 +240,7 @@ mod tests {
         let cluster = state.known_cluster_id(cluster);
         let process = state
             .cluster
-            .processes
+            .brokers
             .record_heartbeat(node, cluster, 7, PduId(0))
             .expect("the process is not evicted");
         state.process_status(process)
@@ -322,7 +260,7 @@ mod tests {
             history.record_heartbeat(heartbeat_at(second), &mut timeout);
             history.record_response(at(second), true);
         }
-        let broker = state.cluster.brokers.entry((cluster, 1));
+        let broker = state.broker_mut(cluster, 1);
         broker.heartbeat = Some(broker::LastHeartbeat {
             request: PduId(20),
             history,
@@ -357,7 +295,7 @@ mod tests {
         add_running_broker(&mut state, cluster);
         let final_status = |state: &mut State| final_status(state, cluster);
         let host = state.names.intern(NameKind::Host, b"10.0.0.1");
-        state.cluster.brokers.entry((cluster, 1)).client = Some(ClientKey { host, id: None });
+        state.broker_mut(cluster, 1).client = Some(ClientKey { host, id: None });
         state.host_facts_mut(host).cut_off_at = Some(at(21));
         state.now = at(22);
         assert_eq!(
@@ -377,28 +315,18 @@ mod tests {
     #[test]
     fn a_broker_without_a_cluster_stays_the_same_on_its_next_connection() {
         let mut state = State::default();
-        for _ in 0..2 {
+        let [first, next] = [(); 2].map(|()| {
             let connection = state.add_connection(None);
             let cluster = state.cluster_of_heartbeats(connection);
             state.record_claimed_cluster(cluster, Endpoint::UNKNOWN);
-            let node = state.node_in(cluster, 1);
-            state.cluster.placeholders.insert(node, cluster);
-            assert_eq!(
-                state.status_in_placeholder_cluster(node, 7),
-                None,
-                "no heartbeat on this connection yet"
-            );
-            add_running_broker(&mut state, cluster);
-            state.now = at(21);
-            assert_eq!(
-                final_status(&mut state, cluster),
-                ProcessStatus::Known(BrokerStatus::Running)
-            );
-            assert_eq!(
-                [7, 8].map(|epoch| state.status_in_placeholder_cluster(node, epoch)),
-                [Some(BrokerStatus::Running), None]
-            );
-        }
+            cluster
+        });
+        add_running_broker(&mut state, first);
+        state.now = at(21);
+        assert_eq!(
+            final_status(&mut state, next),
+            ProcessStatus::Known(BrokerStatus::Running)
+        );
     }
 
     #[test]
@@ -410,7 +338,7 @@ mod tests {
         let mut heartbeat = |epoch| {
             state
                 .cluster
-                .processes
+                .brokers
                 .record_heartbeat(ClusterKey(cluster).node(1), Some(cluster), epoch, PduId(0))
                 .expect("the process is not evicted")
         };
@@ -430,7 +358,7 @@ mod tests {
         let mut state = State::default();
         let cluster = state.names.intern(NameKind::Cluster, b"a");
         add_running_broker(&mut state, cluster);
-        let process = state.cluster.processes.record_registration(
+        let process = state.cluster.brokers.record_registration(
             ClusterKey(cluster).node(1),
             Some(cluster),
             Some([2; 16]),
@@ -439,10 +367,15 @@ mod tests {
         );
         let process = process.expect("the process is not evicted");
         assert_eq!(state.process_status(process), ProcessStatus::Registering);
-        state
-            .cluster
-            .processes
-            .record_registration_result(process, Err(101), PduId(31));
+        state.cluster.brokers.record_registration_result(
+            process,
+            Err(101),
+            PduRef {
+                pdu: PduId(31),
+                frame: 31,
+                time: at(21),
+            },
+        );
         assert_eq!(state.process_status(process), ProcessStatus::Rejected);
     }
 }

@@ -6,8 +6,8 @@ use kraft_protocol::views::{AnyMessage, BrokerRegistrationResponse, View};
 
 use super::broker::{AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt};
 use super::heartbeat::{Heartbeat, HeartbeatHistory};
+use super::life_cycle::BrokerEvent;
 use super::process::{ProcessId, is_final_error};
-use super::starts::StartSeries;
 use crate::State;
 use crate::cluster::key::NodeId;
 use crate::connection::parties::Requester;
@@ -30,7 +30,7 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
     let broker_id = match registration {
         Some(registration) => {
             state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
-            let broker = state.cluster.brokers.entry((registration.cluster, registration.broker));
+            let broker = state.broker_mut(registration.cluster, registration.broker);
             record_attempt(facts, registration, broker);
             Some(registration.broker)
         }
@@ -46,7 +46,7 @@ pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Regis
     let incarnation = registration.map(|registration| registration.incarnation);
     if let Some(process) = state
         .cluster
-        .processes
+        .brokers
         .record_registration(node, cluster, incarnation, listener, facts.id)
     {
         state
@@ -110,7 +110,7 @@ pub(crate) fn on_registration_response(facts: &Facts, response: BrokerRegistrati
     record_controller_response(facts, registration.cluster, state);
     infer_session_timeout(facts, registration, state);
 
-    let broker = state.cluster.brokers.entry((registration.cluster, registration.broker));
+    let broker = state.broker_mut(registration.cluster, registration.broker);
     broker.registration_error = facts.error_code().filter(|error| *error != NONE);
     if let Some(attempt) = broker
         .last_attempt
@@ -142,8 +142,8 @@ fn record_result_in_process(facts: &Facts, request: PduId, epoch: Option<i64>, s
     if facts.error_code() == Some(NONE) {
         state
             .cluster
-            .processes
-            .record_registration_result(process, Ok(epoch.unwrap_or(-1)), facts.id);
+            .brokers
+            .record_registration_result(process, Ok(epoch.unwrap_or(-1)), facts.pdu_ref());
         state
             .timeline
             .changes
@@ -155,8 +155,8 @@ fn record_result_in_process(facts: &Facts, request: PduId, epoch: Option<i64>, s
     let error = facts.error_code().unwrap_or(NONE);
     state
         .cluster
-        .processes
-        .record_registration_result(process, Err(error), facts.id);
+        .brokers
+        .record_registration_result(process, Err(error), facts.pdu_ref());
     if is_final_error(error) {
         state
             .timeline
@@ -177,29 +177,19 @@ fn record_controller_response(facts: &Facts, cluster: Name, state: &mut State) {
 
 /// Applies an accepted registration to the broker and to its cluster.
 fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration, response: PduRef, state: &mut State) {
-    let broker = state.cluster.brokers.entry((registration.cluster, registration.broker));
-    // A new process starts fenced. A running process that only updates its registration keeps its status.
-    if broker
-        .accepted
-        .is_none_or(|previous| previous.incarnation != registration.incarnation)
-    {
-        broker.status = BrokerStatus::Fenced;
-        let earlier = broker.starts.take().map(|starts| *starts);
-        broker.starts = Some(Box::new(StartSeries::after(earlier, response)));
+    let node = state.node_in(registration.cluster, registration.broker);
+    state.apply_broker_event(node, BrokerEvent::Registered(registration.incarnation), response);
+
+    let is_first = !state.cluster.registrations.entry(registration.cluster).has_accepted;
+    let broker = state.cluster.brokers.all.entry(node);
+    if is_first && accepted.epoch <= MAX_EPOCH_IN_NEW_CLUSTER {
+        broker.first_start = Some(response.time);
     }
     broker.accepted = Some(accepted);
     broker.fenced = None;
     broker.shutting_down = None;
     broker.offline_directories.clear();
     let previous_directories = std::mem::replace(&mut broker.directories, registration.directories.clone());
-
-    let is_first = !state.cluster.registrations.entry(registration.cluster).has_accepted;
-    state.update_life_cycle(registration.cluster, registration.broker, response, |life| {
-        if is_first && accepted.epoch <= MAX_EPOCH_IN_NEW_CLUSTER {
-            life.first_start = Some(response.time);
-        }
-        life.on_registration(registration.incarnation, response)
-    });
 
     let cluster = state.cluster.registrations.entry(registration.cluster);
     cluster.has_accepted = true;
@@ -265,22 +255,14 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     let id = request.broker;
     let node = state.node_in(cluster, id);
 
-    // Without a cluster id, each connection has a broker entry of its own, which inherits the previous one's status.
-    let mut inherited_status = None;
-    if state.cluster_of(facts.connection).is_none() {
-        inherited_status = state.status_in_placeholder_cluster(node, request.epoch);
-        state.cluster.placeholders.insert(node, cluster);
-    }
-
     let mut bounds = state.timeout_bounds(cluster);
-    let broker = state.cluster.brokers.entry((cluster, id));
-    if broker.heartbeat.is_none() {
-        if let Some(status) = inherited_status {
-            broker.status = status;
-        } else if broker.accepted.is_none() {
-            let change = BrokerChange::FirstHeartbeat { epoch: request.epoch };
-            state.timeline.changes.record(facts.id, Change::Broker(id, change));
-        }
+    let broker = state.cluster.brokers.all.entry(node);
+    let last_epoch = broker.heartbeat.map(|last| last.history.last.epoch);
+    if broker.accepted.is_none() && last_epoch < Some(request.epoch) {
+        let change = BrokerChange::FirstHeartbeat { epoch: request.epoch };
+        state.timeline.changes.record(facts.id, Change::Broker(id, change));
+        broker.last_heartbeat_response = None;
+        broker.shutting_down = None;
     }
 
     broker.evenly_late_heartbeats = evenly_late_heartbeats(facts, request, broker, &state.capture.pdus).map(Box::new);
@@ -305,14 +287,14 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     }
 
     if request.wants_shutdown {
-        on_shutdown_request(cluster, id, facts.pdu_ref(), state);
+        on_shutdown_request(node, facts.pdu_ref(), state);
     }
     *state.cluster.timeouts.entry(node.cluster) = bounds;
 
     let cluster_id = state.known_cluster_id(cluster);
     if let Some(process) = state
         .cluster
-        .processes
+        .brokers
         .record_heartbeat(node, cluster_id, request.epoch, facts.id)
     {
         set_requester(facts, node, process, state);
@@ -320,24 +302,17 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
 }
 
 /// Applies a heartbeat that requests a controlled shutdown.
-fn on_shutdown_request(cluster: Name, id: i32, at: PduRef, state: &mut State) {
-    let broker = state.cluster.brokers.entry((cluster, id));
+fn on_shutdown_request(node: NodeId, at: PduRef, state: &mut State) {
+    let broker = state.cluster.brokers.all.entry(node);
+    if !broker.announced_status().is_stopping() {
+        state
+            .timeline
+            .changes
+            .record(at.pdu, Change::Broker(node.id, BrokerChange::ShutdownRequested));
+    }
     broker.fenced = None;
     broker.shutting_down.get_or_insert((at.pdu, at.time));
-    if broker.status != BrokerStatus::Gone {
-        if let Some(change) = broker.set_status(BrokerStatus::ShuttingDown) {
-            state.timeline.changes.record(at.pdu, Change::Broker(id, change));
-        }
-    }
-    // The record that fences the broker may come before the response.
-    state.update_life_cycle(cluster, id, at, |life| {
-        if life.is_just_unfenced(at) {
-            life.on_status(BrokerStatus::ShuttingDown, at)
-        } else {
-            life.on_shutdown_request(at);
-            None
-        }
-    });
+    state.apply_broker_event(node, BrokerEvent::ShutdownRequested, at);
 }
 
 /// The series of evenly late heartbeats that ends with this one. Returns `None` unless the broker was running after its
@@ -377,22 +352,20 @@ pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse,
         return;
     }
 
-    // A flag that was not captured is neither true nor false.
-    let is_fenced = matches!(response.is_fenced, Some((true, _)));
-    let is_unfenced = matches!(response.is_fenced, Some((false, _)));
-    let should_shut_down = matches!(response.should_shut_down, Some((true, _)));
+    let node = state.node_in(request.cluster, request.broker);
+    let status = status_in(request, response);
+    let broker = state.cluster.brokers.all.entry(node);
+    if let Some(change) = change_to(status, request.epoch, broker) {
+        state.timeline.changes.record(facts.id, Change::Broker(node.id, change));
+    }
 
-    let broker = state.cluster.brokers.entry((request.cluster, request.broker));
     if let Some(heartbeat) = &mut broker.heartbeat {
-        heartbeat.history.record_response(facts.now, is_unfenced);
+        heartbeat
+            .history
+            .record_response(facts.now, matches!(response.is_fenced, Some((false, _))));
     }
     broker.last_heartbeat_response = Some((facts.id, facts.now));
-    let is_of_last_start = broker.accepted.is_some_and(|accepted| accepted.epoch == request.epoch);
-    if let (true, Some(starts)) = (is_of_last_start, &mut broker.starts) {
-        starts.record_heartbeat(request, response, facts.now);
-    }
-
-    if !is_fenced || request.wants_shutdown {
+    if !status.is_fenced() {
         broker.fenced = None;
     } else if broker.fenced.is_none_or(|period| period.epoch != request.epoch) {
         broker.fenced = Some(FencedPeriod {
@@ -402,31 +375,51 @@ pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse,
             offset: request.offset,
         });
     }
-
-    let status = if should_shut_down {
-        broker.shutting_down = None;
-        broker.shutdown_granted = Some((request.epoch, facts.id));
-        BrokerStatus::Gone
-    } else if request.wants_shutdown {
-        BrokerStatus::ShuttingDown
-    } else if !is_fenced {
-        broker.running_at = Some(facts.now);
-        BrokerStatus::Running
-    } else if response.is_caught_up {
-        BrokerStatus::Fenced
-    } else {
-        BrokerStatus::CatchingUp
-    };
-    if let Some(change) = broker.set_status(status) {
-        state
-            .timeline
-            .changes
-            .record(facts.id, Change::Broker(request.broker, change));
+    match status {
+        BrokerStatus::Unknown => return,
+        BrokerStatus::Running => broker.running_at = Some(facts.now),
+        BrokerStatus::Gone => {
+            broker.shutting_down = None;
+            broker.shutdown_granted = Some((request.epoch, facts.id));
+        }
+        _ => {}
     }
-    if response.is_fenced.is_some() || status.is_stopping() {
-        state.update_life_cycle(request.cluster, request.broker, facts.pdu_ref(), |life| {
-            life.reached_offset = request.offset;
-            life.on_status(status, facts.pdu_ref())
-        });
+
+    state.apply_broker_event(node, BrokerEvent::Status(status), facts.pdu_ref());
+    if let Some(process) = state.cluster.brokers.heartbeating_mut(node) {
+        process.advance(status, request.wants_fence, facts.now);
+    }
+}
+
+/// The status that a successful heartbeat shows. It is unknown if the flags of the response were not captured.
+fn status_in(request: &HeartbeatRequest, response: &HeartbeatResponse) -> BrokerStatus {
+    match (response.should_shut_down, response.is_fenced) {
+        (Some((true, _)), _) => BrokerStatus::Gone,
+        _ if request.wants_shutdown => BrokerStatus::ShuttingDown,
+        (_, None) => BrokerStatus::Unknown,
+        (_, Some((false, _))) => BrokerStatus::Running,
+        _ if response.is_caught_up => BrokerStatus::Fenced,
+        _ => BrokerStatus::CatchingUp,
+    }
+}
+
+/// The change for the timeline, if a heartbeat response for this broker `epoch` shows a new status.
+fn change_to(status: BrokerStatus, epoch: i64, broker: &Broker) -> Option<BrokerChange> {
+    // The timeline begins with the status of each process that was running before.
+    let is_first = broker.accepted.is_none() && broker.last_heartbeat_response.is_none();
+    let previous = if is_first {
+        BrokerStatus::Unknown
+    } else {
+        broker.announced_status()
+    };
+    let was_granted = broker.shutdown_granted.is_some_and(|(granted, _)| granted == epoch);
+    match status {
+        BrokerStatus::Gone if !was_granted => Some(BrokerChange::ShutdownGranted),
+        BrokerStatus::Gone | BrokerStatus::ShuttingDown | BrokerStatus::Unknown => None,
+        _ if status == previous => None,
+        BrokerStatus::Running => Some(BrokerChange::Unfenced),
+        _ if previous == BrokerStatus::Running => Some(BrokerChange::Fenced),
+        BrokerStatus::CatchingUp => Some(BrokerChange::CatchingUp),
+        BrokerStatus::Fenced => Some(BrokerChange::StillFenced),
     }
 }

@@ -7,7 +7,9 @@ use kraft_protocol::schema::messages::{FETCH_RESPONSE, PARTITION_CHANGE_RECORD};
 use kraft_protocol::util::{Name, Timestamp};
 use kraft_protocol::views::{PartitionChangeRecord, View};
 
-use super::broker::BrokerStatus;
+use super::broker::{BrokerStatus, LoggedRegistration};
+use super::key::NodeId;
+use super::life_cycle::BrokerEvent;
 use crate::State;
 use crate::facts::log::decode_record;
 use crate::facts::{Facts, IsrUpdate, LogEntry, LogRecord, admin};
@@ -49,7 +51,7 @@ fn apply_records(facts: &Facts, live_from: i64, state: &mut State) {
             update_broker_status(facts, entry, cluster, live_from, state);
         }
 
-        update_process(facts, entry, cluster, state);
+        update_process(facts, entry, cluster, is_new, state);
         state
             .cluster
             .logs
@@ -117,27 +119,12 @@ fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_fro
         _ => BrokerStatus::Running,
     };
 
-    if offset >= live_from {
-        let at = facts.pdu_ref();
-        state.update_life_cycle(cluster, id, at, |life| match entry.record {
-            // A node may fetch a record late, when heartbeats have already shown a later status.
-            _ if offset <= life.reached_offset => None,
-            LogRecord::Registered { incarnation, .. } => life.on_registration(incarnation, at),
-            LogRecord::Fenced { fenced: true, .. } => life.on_fencing_record(at),
-            _ => life.on_status(status, at),
-        });
-        if matches!(status, BrokerStatus::ShuttingDown | BrokerStatus::Running) {
-            state.cluster.logs.entry(cluster).has_shutdown = status == BrokerStatus::ShuttingDown;
-        }
+    if offset >= live_from && matches!(status, BrokerStatus::ShuttingDown | BrokerStatus::Running) {
+        state.cluster.logs.entry(cluster).has_shutdown = status == BrokerStatus::ShuttingDown;
     }
 
-    let broker = state
-        .broker_key_for_log(cluster, id)
-        .and_then(|key| state.cluster.brokers.get_mut(&key));
-    let has_changed = match broker {
-        Some(broker) => broker.set_status_from_log(status, offset),
-        None => true,
-    };
+    let node = state.node_in(cluster, id);
+    let has_changed = apply_status(node, entry, status, offset >= live_from, facts, state);
     if state.is_replayed(entry, facts) {
         return;
     }
@@ -151,10 +138,43 @@ fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_fro
     }
 }
 
-/// Makes sure that the broker in a record has a process, and applies a registration record to that process.
-fn update_process(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut State) {
+/// Applies the `status` in a record, which `is_live` if it was written after the log was first seen. Returns whether the
+/// broker's own messages have not shown it yet.
+fn apply_status(
+    node: NodeId,
+    entry: &LogEntry,
+    status: BrokerStatus,
+    is_live: bool,
+    facts: &Facts,
+    state: &mut State,
+) -> bool {
+    let broker = state.cluster.brokers.all.entry(node);
+    if broker.is_newer_than_record(entry.offset) {
+        return false;
+    }
+    let event = match entry.record {
+        LogRecord::Registered { incarnation, .. } => BrokerEvent::Registered(incarnation),
+        LogRecord::Fenced { fenced: true, .. } => BrokerEvent::FencedInLog,
+        _ => BrokerEvent::Status(status),
+    };
+    let previous = broker.announced_status();
+    let ends_shutdown = previous.is_stopping() && matches!(event, BrokerEvent::FencedInLog);
+    let has_requests = broker.heartbeat.is_some() || broker.last_attempt.is_some();
+
+    if !is_live && broker.seen.is_none() {
+        broker.status = if ends_shutdown { BrokerStatus::Gone } else { status };
+    } else if !entry.in_snapshot {
+        state.apply_broker_event(node, event, facts.pdu_ref());
+    }
+    !has_requests || (previous != status && !ends_shutdown)
+}
+
+/// Makes sure that the broker in a record has a process, and keeps its registration. A record that is not new only fills in
+/// what is still unknown.
+fn update_process(facts: &Facts, entry: &LogEntry, cluster: Name, is_new: bool, state: &mut State) {
     let key = state.cluster_key(cluster);
     let cluster = state.known_cluster_id(cluster);
+    let brokers = &mut state.cluster.brokers;
     match entry.record {
         LogRecord::Registered {
             broker,
@@ -163,20 +183,23 @@ fn update_process(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut St
             listener,
             ..
         } => {
-            state.cluster.processes.record_logged_registration(
-                key.node(broker),
-                cluster,
+            let logged = LoggedRegistration {
                 incarnation,
                 epoch,
                 listener,
-                facts.id,
-            );
+                pdu: facts.id,
+            };
+            brokers.record_logged_registration(key.node(broker), cluster, logged);
+            let broker = brokers.all.entry(key.node(broker));
+            if is_new || (broker.logged.is_none() && broker.status != BrokerStatus::Gone) {
+                broker.logged = Some(logged);
+            }
         }
         LogRecord::Fenced { broker, .. } | LogRecord::ShuttingDown { broker } | LogRecord::Unregistered { broker } => {
-            state
-                .cluster
-                .processes
-                .newest_or_add(key.node(broker), cluster, facts.id);
+            brokers.newest_or_add(key.node(broker), cluster, facts.id);
+            if is_new && matches!(entry.record, LogRecord::Unregistered { .. }) {
+                brokers.all.entry(key.node(broker)).logged = None;
+            }
         }
         _ => {}
     }
@@ -194,12 +217,10 @@ fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: Name, state: 
     if entry.in_snapshot {
         return;
     }
-    let Some(key) = state.broker_key_for_log(cluster, id) else {
-        return;
-    };
+    let node = state.node_in(cluster, id);
 
     let mut bounds = state.timeout_bounds(cluster);
-    let Some(broker) = state.cluster.brokers.get_mut(&key) else {
+    let Some(broker) = state.cluster.brokers.all.get_mut(&node) else {
         return;
     };
     let Some(heartbeat) = &mut broker.heartbeat else { return };

@@ -232,7 +232,7 @@ impl QuorumUpdater<'_> {
             let cluster = self.state.known_cluster_id(self.cluster);
             self.state
                 .cluster
-                .processes
+                .brokers
                 .record_rejected_fetch(node_in_own, cluster, server, self.facts.id);
         }
     }

@@ -137,13 +137,7 @@ fn broker_hosts(state: &State) -> HashSet<Name> {
         .filter(|(_, server)| server.is_broker);
     hosts.extend(serving.map(|(address, _)| address.host));
     hosts.extend(state.endpoints.advertised.all().map(|(address, _)| address.host));
-    hosts.extend(
-        state
-            .cluster
-            .processes
-            .newest()
-            .map(|(_, process)| process.listener.host),
-    );
+    hosts.extend(state.cluster.brokers.newest().map(|(_, process)| process.listener.host));
     for connection in state.connections() {
         let Some(client) = connection.client else { continue };
         if connection.is_from_node() {

@@ -7,9 +7,7 @@ use kraft_protocol::schema::messages::FETCH_REQUEST;
 use kraft_protocol::util::{Endpoint, PduId, PduRef};
 use kraft_state::facts::{HeartbeatRequest, MessageContent};
 use kraft_state::thresholds::{PATIENCE, REPEATED};
-use kraft_state::{
-    Awaited, BrokerStatus, LastHeartbeat, LifeCycle, NodeId, ProcessStatus, SessionEnd, State, Unfencing,
-};
+use kraft_state::{Awaited, Broker, BrokerStatus, LastHeartbeat, NodeId, ProcessStatus, SessionEnd, State, Unfencing};
 
 use super::heartbeat::{answer, beat, broker_id};
 use super::response::timeout;
@@ -47,9 +45,9 @@ pub(super) fn on_unfenced(node: NodeId, unfencing: Unfencing, out: &mut Recorder
 
 /// Adds the brokers that are silent or fenced at the end.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for (node, life) in state.cluster.life_cycles.iter() {
+    for (node, record) in state.cluster.brokers.observed() {
         // Without the broker's heartbeats, nothing follows its unfencing.
-        if let Some(start) = life.fresh_start {
+        if let Some(start) = record.fresh_start {
             on_unfenced(node, start, out);
         }
     }
@@ -60,17 +58,17 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             episode.inherit(broker.as_node(), Detail::Whole, any_of(&[&HEARTBEAT_GAP]));
         }
     }
-    for (node, life) in state.cluster.life_cycles.iter() {
+    for (node, record) in state.cluster.brokers.observed() {
         let id = node.id;
         let broker = Component::Broker(node);
-        if life.status != BrokerStatus::Fenced || out.current(broker, &HEARTBEATS_STOPPED).is_some() {
+        if !record.status.is_fenced() || out.current(broker, &HEARTBEATS_STOPPED).is_some() {
             continue;
         }
-        if life.is_down {
-            let failure = fenced(id, life.confirmed).lasting(Persistence::Held);
-            add_causes(&mut out.failure(broker, failure.since(life.since)));
+        if let (true, Some(seen)) = (record.is_down, record.seen) {
+            let failure = fenced(id, seen.last).lasting(Persistence::Held);
+            add_causes(&mut out.failure(broker, failure.since(seen.first)));
         } else {
-            not_unfenced(node, life, out);
+            not_unfenced(node, record, out);
         }
     }
     rare_heartbeats(state, out);
@@ -80,15 +78,16 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 pub(super) fn follow_start(context: &Context, out: &mut Recorder) {
     let Some((cluster, id)) = context.subject else { return };
     let node = context.state.node_in(cluster, id);
-    let Some(life) = context.state.cluster.life_cycles.get(&node) else {
+    let Some(record) = context.state.cluster.brokers.all.get(&node) else {
         return;
     };
-    if life.status == BrokerStatus::Fenced && !life.is_down && life.shutdown_at.is_none() {
-        not_unfenced(node, life, out);
+    if record.status.is_fenced() && !record.is_down && record.shutdown_at.is_none() {
+        not_unfenced(node, record, out);
     }
 }
 
-fn not_unfenced(node: NodeId, life: &LifeCycle, out: &mut Recorder) {
+fn not_unfenced(node: NodeId, record: &Broker, out: &mut Recorder) {
+    let Some(seen) = record.seen else { return };
     let text = say!(
         "Broker {id} has registered, but has not been unfenced {long}",
         id = node.id,
@@ -97,9 +96,9 @@ fn not_unfenced(node: NodeId, life: &LifeCycle, out: &mut Recorder) {
     let remedy = "Check its log for what it is waiting on, such as log recovery or the metadata log";
 
     // How long a start takes depends on the broker's partitions.
-    let failure = Failure::new(&BROKER_NOT_UNFENCED, life.confirmed)
+    let failure = Failure::new(&BROKER_NOT_UNFENCED, seen.last)
         .saying(text, remedy)
-        .since(life.since)
+        .since(seen.first)
         .normal_for(PATIENCE);
     if let Some(mut episode) = out.stall(Component::Broker(node), failure) {
         add_causes(&mut episode);
@@ -127,7 +126,7 @@ fn has_run_since(episode: &Episode, state: &State) -> bool {
     broker_of(episode, state).is_some_and(|broker| {
         broker.running_at >= Some(episode.last.at.time)
             || matches!(
-                broker.status,
+                broker.announced_status(),
                 BrokerStatus::Running | BrokerStatus::ShuttingDown | BrokerStatus::Gone
             )
     })
@@ -135,8 +134,8 @@ fn has_run_since(episode: &Episode, state: &State) -> bool {
 
 /// The brokers whose session has ended although they have not asked to shut down.
 fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
-    state.cluster.processes.newest().filter_map(|(id, process)| {
-        let broker = state.broker(state.stored_cluster(process)?, process.node.id)?;
+    state.cluster.brokers.newest().filter_map(|(id, process)| {
+        let broker = state.cluster.brokers.all.get(&process.node)?;
         let ProcessStatus::SessionEnded(heartbeat, end) = state.process_status(id) else {
             return None;
         };
@@ -319,7 +318,7 @@ fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static 
 ///
 /// A broker that pauses or loses its link is late, too. But its gaps differ, and it has normal ones in between.
 fn rare_heartbeats(state: &State, out: &mut Recorder) {
-    for ((cluster, id), broker) in state.cluster.brokers.iter() {
+    for (node @ NodeId { id, .. }, broker) in state.cluster.brokers.observed() {
         let Some(heartbeats) = broker.evenly_late_heartbeats.as_deref() else {
             continue;
         };
@@ -333,7 +332,7 @@ fn rare_heartbeats(state: &State, out: &mut Recorder) {
             seconds = Argument::Measure(interval.round() as i64)
         );
         let remedy = "Lower its broker.heartbeat.interval.ms (2 s by default) to well below the controllers' broker.session.timeout.ms (9 s)";
-        let broker = Component::Broker(state.node_in(cluster, id));
+        let broker = Component::Broker(node);
         let cause = out.conclude(broker, *heartbeats, HEARTBEAT_INTERVAL_TOO_LONG.says(cause, remedy));
         out.explain(broker, cause, |episode| {
             [&BROKER_WAS_FENCED, &HEARTBEATS_STOPPED].contains(&episode.symptom)

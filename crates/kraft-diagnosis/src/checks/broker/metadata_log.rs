@@ -46,11 +46,7 @@ fn fenced(context: &Context, out: &mut Recorder) {
         let LogRecord::Fenced { broker, fenced: true } = entry.record else {
             continue;
         };
-        let known = context
-            .state
-            .cluster_of(context.connection)
-            .and_then(|cluster| context.state.broker_key_for_log(cluster, broker));
-        let known = known.and_then(|(cluster, broker)| context.state.broker(cluster, broker));
+        let known = context.state.cluster.brokers.all.get(&context.cluster().node(broker));
         let beat = known.and_then(|known| known.heartbeat);
         let seen = beat.map(|beat| beat.request);
         // A record that comes later ends the session of a broker that was starting, or had shut down.

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use kraft_state::facts::{NO_LEADER, TopicPartition};
 use kraft_state::thresholds::{BRIEF, METADATA_AGE, PATIENCE, WINDOW};
-use kraft_state::{
-    ClusterKey, IsrSource, MAX_LIFE_CYCLES, NodeId, OutOfSyncReplica, PartitionChange, ShrunkIsr, State,
-};
+use kraft_state::{ClusterKey, IsrSource, MAX_BROKERS, NodeId, OutOfSyncReplica, PartitionChange, ShrunkIsr, State};
 
 use crate::checks::context::Context;
 use crate::checks::words::counted;
@@ -182,7 +180,7 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (NodeId, Failure)>
         };
         for &replica in &partition.out_of_sync {
             let node = cluster.node(replica.broker);
-            if brokers.len() == MAX_LIFE_CYCLES && !brokers.contains_key(&node) {
+            if brokers.len() == MAX_BROKERS && !brokers.contains_key(&node) {
                 continue;
             }
             let absences = brokers.entry(node).or_insert(Absences {
@@ -242,8 +240,8 @@ fn has_dropped_out(node: NodeId, replica: &OutOfSyncReplica, state: &State) -> b
         IsrSource::Metadata => seen.duration() >= PATIENCE && state.now - seen.last.time <= METADATA_AGE,
     };
     // After a planned restart, a broker has to copy all that it has missed.
-    let life = state.cluster.life_cycles.get(&node);
-    let mut restarts = life.into_iter().flat_map(|life| &life.restarts);
+    let record = state.cluster.brokers.all.get(&node);
+    let mut restarts = record.into_iter().flat_map(|record| &record.restarts);
     let is_catching_up = restarts.any(|restart| seen.first.time <= restart.ended && state.now - restart.ended < WINDOW);
     replica.is_lost && is_lasting && !is_catching_up
 }

@@ -7,12 +7,12 @@
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes;
 use kraft_protocol::schema::messages::BROKER_HEARTBEAT_REQUEST;
-use kraft_protocol::util::{Name, PduId, TimeDelta};
+use kraft_protocol::util::{Endpoint, Name, PduId, TimeDelta};
 use kraft_protocol::views::BrokerRegistrationResponse;
 use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
 use kraft_state::facts::{Registration, RegistrationOrigin, RequestInfo};
 use kraft_state::thresholds::{LONG, RESPONSE_TIMEOUT};
-use kraft_state::{Broker, DEFAULT_SESSION_TIMEOUT, MAX_LIFE_CYCLES, Senders, State};
+use kraft_state::{Broker, BrokerStatus, DEFAULT_SESSION_TIMEOUT, Senders, State};
 
 use super::duplicates::for_duplicates;
 use super::features::{inverted_ranges, lacks_metadata_version, unsupported_levels};
@@ -78,8 +78,8 @@ fn cause(context: &Context) -> Option<Finding> {
 
 /// Adds the brokers that are still registering, and judges each change of an epoch by the heartbeats after it.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    for ((cluster, id), _) in state.cluster.brokers.iter().rev().take(MAX_LIFE_CYCLES) {
-        check_registered(cluster, id, state, out);
+    for (node, _) in state.cluster.brokers.all.iter().rev() {
+        check_registered(state.cluster_name(node.cluster), node.id, state, out);
     }
     // A broker that has retried its registration gets an epoch for each request, and normally goes on with the last one.
     out.qualify(&[&EPOCH_CHANGED], Circumstance::Inconclusive, |episode, engine| {
@@ -96,7 +96,7 @@ fn check_registered(cluster: Name, id: i32, state: &State, out: &mut Recorder) {
 
 /// The failure of a broker that has requested its registration, and has been neither accepted nor rejected.
 fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
-    if !state.cluster.processes.is_registering(state.node_in(cluster, id)) {
+    if !state.cluster.brokers.is_registering(state.node_in(cluster, id)) {
         return None;
     }
     let broker = state.broker(cluster, id)?;
@@ -150,8 +150,9 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
 fn time_without_retry(cluster: Name, id: i32, state: &State) -> Option<TimeDelta> {
     let broker = state.broker(cluster, id)?;
     let attempt = broker.last_attempt?;
-    let logged = state.log(cluster).and_then(|log| log.brokers.get(&id));
-    let is_in_log = logged.is_some_and(|logged| logged.incarnation == attempt.incarnation);
+    let is_in_log = broker
+        .logged
+        .is_some_and(|logged| logged.incarnation == attempt.incarnation);
     let has_heartbeat = broker
         .heartbeat
         .is_some_and(|heartbeat| heartbeat.request > attempt.request);
@@ -243,23 +244,24 @@ fn unsupported(context: &Context) -> Finding {
 /// The process that is registered with the broker id, or else the last one that tried: where it came from, and the message that
 /// says so.
 fn holder(context: &Context, waiting: &Registration) -> Option<(RegistrationOrigin, PduId)> {
-    let accepted = context.broker.and_then(|broker| broker.accepted);
-    // The refused broker may have read in the metadata log who has its id.
-    let logged = || context.state.log(waiting.cluster)?.brokers.get(&waiting.broker);
-    let logged = || logged().filter(|logged| logged.incarnation != waiting.incarnation && !logged.fenced);
-    let earlier = || {
-        context
-            .broker?
-            .previous_incarnation
-            .filter(|earlier| earlier.incarnation != waiting.incarnation)
-    };
-    match accepted {
-        Some(accepted) if accepted.incarnation != waiting.incarnation => Some((accepted.origin, accepted.request)),
-        Some(_) => None,
-        None => logged()
-            .map(|logged| logged.registered)
-            .or_else(|| earlier().map(|earlier| (earlier.origin, earlier.request))),
+    let broker = context.broker?;
+    if let Some(accepted) = broker.accepted {
+        return (accepted.incarnation != waiting.incarnation).then_some((accepted.origin, accepted.request));
     }
+    // The refused broker may have read in the metadata log who has its id.
+    let is_unfenced = matches!(broker.status, BrokerStatus::Running | BrokerStatus::ShuttingDown);
+    if let Some(logged) = broker
+        .logged
+        .filter(|logged| is_unfenced && logged.incarnation != waiting.incarnation)
+    {
+        let origin = RegistrationOrigin {
+            listener: logged.listener,
+            sender: Endpoint::UNKNOWN,
+        };
+        return Some((origin, logged.pdu));
+    }
+    let earlier = broker.previous_incarnation?;
+    (earlier.incarnation != waiting.incarnation).then_some((earlier.origin, earlier.request))
 }
 
 fn duplicate(context: &Context) -> Finding {

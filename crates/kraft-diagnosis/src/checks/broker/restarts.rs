@@ -1,8 +1,9 @@
 //! A broker starts again and again, or stops right after its start.
 
 use kraft_protocol::bytes::Severity;
+use kraft_protocol::util::PduRef;
 use kraft_state::thresholds::{FAILED_START, REPEATED};
-use kraft_state::{LifeCycleSteps, NodeId, StartSeries, StartStage, State};
+use kraft_state::{LifeCycleSteps, NodeId, Occurrences, Stage, State};
 
 use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
 use crate::{
@@ -60,95 +61,113 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let Component::Broker(node) = episode.component else {
             return false;
         };
-        let start = state.cluster.life_cycles.get(&node).and_then(|life| life.fresh_start);
+        let start = state
+            .cluster
+            .brokers
+            .all
+            .get(&node)
+            .and_then(|record| record.fresh_start);
         start.is_some_and(|start| state.now - start.at.time >= FAILED_START)
     });
 
-    for ((cluster, id), broker) in state.cluster.brokers.iter() {
-        let Some(starts) = broker.starts.as_deref() else {
-            continue;
-        };
-        if starts.has_ended(state.now) || !is_loop(starts) {
-            continue;
+    for (node, broker) in state.cluster.brokers.observed() {
+        if let Some(starts) = broker.starts {
+            explain_loop(node, starts, state, out);
         }
-        let cause = say!(
-            "Broker {id} has started {times} times, and {stages}",
-            id,
-            times = Argument::Measure(starts.registrations.count.into()),
-            stages = describe_stages(starts)
-        );
-        // The last start may still be under way.
-        let last_finished = starts.stages[starts.stages.len() - 2];
-        let broker = Component::Broker(state.node_in(cluster, id));
-        let registrations = Citation::of_all(
-            starts.last_registrations.iter().copied(),
-            "A new process of the broker registers",
-        );
-        let finding = BROKER_RESTART_LOOP
-            .says(cause, remedy(last_finished))
-            .shown_by(registrations);
-        let cause = out.conclude(broker, starts.registrations, finding);
-        let symptoms = [
-            &BROKER_RESTARTS,
-            &BROKER_STOPS_AFTER_START,
-            &BROKER_WAS_FENCED,
-            &BROKER_NOT_UNFENCED,
-        ];
-        // An outage that was over before the first of these starts had another cause.
-        out.explain(broker, cause, |episode| {
-            symptoms.contains(&episode.symptom) && episode.last.at.frame >= starts.registrations.first.frame
-        });
     }
+}
+
+/// Explains the failures of a broker with its series of `starts`, if that is a restart loop.
+fn explain_loop(node: NodeId, starts: Occurrences<PduRef>, state: &State, out: &mut Recorder) {
+    /// The number of starts whose stages are told.
+    const MAX_STAGES: u32 = 4;
+
+    let count = starts.count.min(MAX_STAGES) as usize;
+    let mut processes: Vec<_> = state.cluster.brokers.accepted(node).take(count).collect();
+    processes.reverse();
+    // The last start may still be under way.
+    let [.., last_finished, last] = processes[..] else {
+        return;
+    };
+    let stages: Vec<Stage> = processes.iter().map(|process| process.stage).collect();
+    if last.has_done_its_work(state.now) || !is_loop(&stages, starts.count) {
+        return;
+    }
+
+    let cause = say!(
+        "Broker {id} has started {times} times, and {stages}",
+        id = node.id,
+        times = Argument::Measure(starts.count.into()),
+        stages = describe_stages(&stages, starts.count)
+    );
+    let accepted = processes.iter().filter_map(|process| process.accepted);
+    let registrations = Citation::of_all(
+        accepted.map(|(response, _)| response),
+        "A new process of the broker registers",
+    );
+    let finding = BROKER_RESTART_LOOP
+        .says(cause, remedy(last_finished.stage))
+        .shown_by(registrations);
+    let broker = Component::Broker(node);
+    let cause = out.conclude(broker, starts, finding);
+    let symptoms = [
+        &BROKER_RESTARTS,
+        &BROKER_STOPS_AFTER_START,
+        &BROKER_WAS_FENCED,
+        &BROKER_NOT_UNFENCED,
+    ];
+    // An outage that was over before the first of these starts had another cause.
+    out.explain(broker, cause, |episode| {
+        symptoms.contains(&episode.symptom) && episode.last.at.frame >= starts.first.frame
+    });
 }
 
 /// Whether the starts are more than one crash and its restart.
-fn is_loop(starts: &StartSeries) -> bool {
+fn is_loop(stages: &[Stage], starts: u32) -> bool {
     // The heartbeats may go to a controller whose traffic is not captured.
-    let finished = &starts.stages[..starts.stages.len() - 1];
-    if finished.iter().all(|stage| *stage == StartStage::Registered) {
+    let finished = &stages[..stages.len() - 1];
+    if finished.iter().all(|stage| *stage == Stage::Registered) {
         return false;
     }
-    starts.registrations.count >= REPEATED || !starts.stages.contains(&StartStage::Running)
+    starts >= REPEATED || !stages.contains(&Stage::Running)
 }
 
 /// `each time it was last seen catching up with the metadata log`, or the stages one by one if they differ.
-fn describe_stages(starts: &StartSeries) -> Sentence {
-    let first = starts.stages[0];
-    let are_all_stored = starts.registrations.count as usize == starts.stages.len();
-    if starts.stages.iter().all(|stage| *stage == first) {
+fn describe_stages(stages: &[Stage], starts: u32) -> Sentence {
+    let first = stages[0];
+    let are_all_stored = starts as usize == stages.len();
+    if stages.iter().all(|stage| *stage == first) {
         let when = if are_all_stored { "each time" } else { "lately" };
         return say!("{when} it was last seen {stage}", when, stage = words(first));
     }
 
     let mut list = say!("{stage}", stage = words(first));
-    for stage in &starts.stages[1..] {
+    for stage in &stages[1..] {
         list = say!("{list}; then {next}", list, next = words(*stage));
     }
     let which = if are_all_stored { "these" } else { "its latest" };
     say!("in {which} starts it was last seen {list}", which, list)
 }
 
-const fn words(stage: StartStage) -> &'static str {
+const fn words(stage: Stage) -> &'static str {
     match stage {
-        StartStage::Registered => "registering",
-        StartStage::CatchingUp => "catching up with the metadata log",
-        StartStage::Recovering => "in log recovery, sending heartbeats that ask to stay fenced",
-        StartStage::Running => "running",
-        StartStage::StoppedAtOnce => "requesting a shutdown right after it was unfenced",
-        StartStage::Stopped => "shutting down",
+        Stage::NotCaptured | Stage::Registering | Stage::Rejected | Stage::Registered => "registering",
+        Stage::CatchingUp => "catching up with the metadata log",
+        Stage::Recovering => "in log recovery, sending heartbeats that ask to stay fenced",
+        Stage::Running => "running",
+        Stage::StoppedAtOnce => "requesting a shutdown right after it was unfenced",
+        Stage::Stopped => "shutting down",
     }
 }
 
-const fn remedy(stage: StartStage) -> &'static str {
+const fn remedy(stage: Stage) -> &'static str {
     match stage {
-        StartStage::Recovering => {
+        Stage::Recovering => {
             "Check the last log lines before each restart. If they show no error, find out what kills it, such as a startup probe"
         }
-        StartStage::StoppedAtOnce => {
+        Stage::StoppedAtOnce => {
             "A broker opens its listeners at this point. Check the last log lines before each restart"
         }
-        StartStage::Registered | StartStage::CatchingUp | StartStage::Running | StartStage::Stopped => {
-            "Check the last log lines before each restart, and look for OOM kills and failed liveness probes"
-        }
+        _ => "Check the last log lines before each restart, and look for OOM kills and failed liveness probes",
     }
 }

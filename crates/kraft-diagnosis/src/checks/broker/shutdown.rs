@@ -19,9 +19,10 @@ rules! {
 /// Adds the brokers that are shutting down, or have done so.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&SHUTDOWN_TAKES_LONG], has_shut_down);
-    for (node, life) in state.cluster.life_cycles.iter() {
+    for (node, record) in state.cluster.brokers.observed() {
         let broker = Component::Broker(node);
-        if life.status == BrokerStatus::ShuttingDown && out.current(broker, &HEARTBEATS_STOPPED).is_none() {
+        let Some(seen) = record.seen else { continue };
+        if record.status == BrokerStatus::ShuttingDown && out.current(broker, &HEARTBEATS_STOPPED).is_none() {
             let text = say!(
                 "Broker {id} has been waiting {long} for the controller to let it shut down",
                 id = node.id,
@@ -29,12 +30,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             );
             let remedy = "The controller waits until all running brokers have seen its leaderships move. Compare their metadata offsets (--table brokers)";
 
-            let failure = Failure::new(&SHUTDOWN_PENDING, life.confirmed).saying(text, remedy);
+            let failure = Failure::new(&SHUTDOWN_PENDING, seen.last).saying(text, remedy);
             // How long a shutdown takes depends on the broker's partitions.
-            out.failure(broker, failure.since(life.since).normal_for(PATIENCE));
+            out.failure(broker, failure.since(seen.first).normal_for(PATIENCE));
         }
     }
-    for (number, _) in state.cluster.processes.newest() {
+    for (number, _) in state.cluster.brokers.newest() {
         completed(number, state, out);
     }
 }
@@ -67,13 +68,12 @@ fn has_shut_down(episode: &Episode, state: &State) -> bool {
 
 /// Notes a broker whose last process has completed a controlled shutdown.
 fn completed(number: ProcessId, state: &State, out: &mut Recorder) -> Option<FindingId> {
-    let process = state.cluster.processes.get(number)?;
+    let process = state.cluster.brokers.process(number)?;
     if state.process_status(number) != ProcessStatus::Known(BrokerStatus::Gone) {
         return None;
     }
     let id = process.node.id;
-    let cluster = state.stored_cluster(process)?;
-    let (_, response) = state.broker(cluster, id)?.shutdown_granted?;
+    let (_, response) = state.cluster.brokers.all.get(&process.node)?.shutdown_granted?;
     let seen = Occurrences::once(state.capture.pdus.pdu_ref(response)?);
     let cause = say!("Broker {id} completed a controlled shutdown", id);
     let broker = Component::Broker(process.node);

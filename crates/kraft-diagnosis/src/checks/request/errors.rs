@@ -203,14 +203,14 @@ fn on_forwarded_successes(context: &Context, out: &mut Recorder) {
     const MAX_BROKERS: usize = 200;
 
     let state = context.state;
-    for ((cluster, _), broker) in state.cluster.brokers.iter().rev().take(MAX_BROKERS) {
+    for (node, broker) in state.cluster.brokers.all.iter().rev().take(MAX_BROKERS) {
         let Some(ClientKey { host, .. }) = broker.client else {
             continue;
         };
         let client = ClientKey { host, ..context.client };
         let requests = Component::Client(client, Some(context.kind.key));
         let has_failed = out.has_open_target(requests) || !out.open_episodes(requests, context.api()).is_empty();
-        if has_failed && state.cluster_key(cluster) == context.cluster() {
+        if has_failed && node.cluster == context.cluster() {
             let facts = &Facts {
                 client,
                 ..*context.facts

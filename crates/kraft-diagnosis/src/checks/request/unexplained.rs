@@ -133,9 +133,9 @@ fn absent_broker(context: &Context, rejection: &ResponseError) -> Option<i32> {
         return None;
     }
     let cluster = context.cluster();
-    let mut brokers = context.state.cluster.life_cycles.iter();
-    let (node, _) = brokers.find(|(node, life)| {
-        node.cluster == cluster && matches!(life.status, BrokerStatus::ShuttingDown | BrokerStatus::Gone)
+    let mut brokers = context.state.cluster.brokers.observed();
+    let (node, _) = brokers.find(|(node, record)| {
+        node.cluster == cluster && matches!(record.status, BrokerStatus::ShuttingDown | BrokerStatus::Gone)
     })?;
     Some(node.id)
 }
