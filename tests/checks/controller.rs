@@ -87,8 +87,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Controller [::]:9093 belongs to another cluster: it has the id AAAAAAAAQACAAAAAAAAAAQ, not \
-               3iGUV1m1HTdSD1vw6s_3qA. Compare cluster.id in meta.properties on both, and check the controller's \
-               address",
+               3iGUV1m1HTdSD1vw6s_3qA. Check its address, or empty a new node and format it with the controller's id",
     },
     Pair {
         rule: "wrong_cluster",
@@ -104,8 +103,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_registration(scenario, &registration(2), &accepted(104)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster: it rejects the id 3iGUV1m1HTdSD1vw6s_3qA. Compare \
-               cluster.id in meta.properties on both, and check the controller's address",
+        text: "Controller [::]:9093 belongs to another cluster: it rejects the id 3iGUV1m1HTdSD1vw6s_3qA. Check its \
+               address, or empty a new node and format it with the cluster.id in the controller's meta.properties",
     },
     Pair {
         rule: "wrong_cluster",
@@ -113,8 +112,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_truncated(scenario, 0, "ClusterId"),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster. Compare cluster.id in meta.properties on both, and \
-               check the controller's address",
+        text: "Controller [::]:9093 belongs to another cluster. Check its address, or empty a new node and format it \
+               with the cluster.id in the controller's meta.properties",
     },
     Pair {
         rule: "controller_rejected",
@@ -181,8 +180,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Controller [::]:9093 belongs to another cluster: it has the id 3iGUV1m1HTdSD1vw6s_3qA, not \
-               AAAAAAAAQACAAAAAAAAAAQ. Compare cluster.id in meta.properties on both, and check the controller's \
-               address",
+               AAAAAAAAQACAAAAAAAAAAQ. Check its address, or empty a new node and format it with the controller's id",
     },
     Pair {
         rule: "wrong_cluster",
@@ -211,8 +209,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster: it rejects the id AAAAAAAAQACAAAAAAAAAAQ. Compare \
-               cluster.id in meta.properties on both, and check the controller's address",
+        text: "Controller [::]:9093 belongs to another cluster: it rejects the id AAAAAAAAQACAAAAAAAAAAQ. Check its \
+               address, or empty a new node and format it with the cluster.id in the controller's meta.properties",
     },
     Pair {
         rule: "wrong_cluster",
@@ -220,8 +218,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log_truncated(scenario, &top_level_error(31)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster. Compare cluster.id in meta.properties on both, and \
-               check the controller's address",
+        text: "Controller [::]:9093 belongs to another cluster. Check its address, or empty a new node and format it \
+               with the cluster.id in the controller's meta.properties",
     },
     Pair {
         // A timeout is not a rejection.
@@ -272,8 +270,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Controller [::]:9093 belongs to another cluster: it has the id 3iGUV1m1HTdSD1vw6s_3qA, not \
-               AAAAAAAAQACAAAAAAAAAAQ. Compare cluster.id in meta.properties on both, and check the controller's \
-               address",
+               AAAAAAAAQACAAAAAAAAAAQ. Check its address, or empty a new node and format it with the controller's id",
     },
     Pair {
         rule: "wrong_cluster",
@@ -281,8 +278,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster. Compare cluster.id in meta.properties on both, and \
-               check the controller's address",
+        text: "Controller [::]:9093 belongs to another cluster. Check its address, or empty a new node and format it \
+               with the cluster.id in the controller's meta.properties",
     },
     Pair {
         rule: "controller_rejected",

@@ -87,7 +87,7 @@ const REGISTRATION_ERRORS: &[RegistrationError] = &[
         capture: "problem-no-directories.pcap",
         log: "No directories specified in request",
         rule: "invalid_registration",
-        text_part: "The broker has no log directories.",
+        text_part: "requires log directories, which registration v1 cannot list.",
         evidence_info: Some("BrokerRegistration v1 Request, broker 2, "),
         // It is too old as well, but the controller looks at the directories first.
         predicted_by: &["no_log_dirs", "level_not_supported"],

@@ -9,6 +9,7 @@ mod endpoint;
 pub mod example;
 mod grid;
 mod group;
+mod joining;
 mod latency;
 mod operations;
 pub mod pair;

@@ -215,9 +215,13 @@ fn what_goes_on_comes_before_what_is_over() {
 fn a_later_outage_leaves_the_times_of_an_earlier_one_as_they_are() {
     let frames = |seconds| {
         let report = report_until("two-outages", seconds);
-        assert_eq!(report.warnings[0].rule, "controller_unresponsive", "{report}");
-        assert_eq!(report.warnings[0].state, kraft::EntryState::Ended);
-        [report.warnings[0].first_frame, report.warnings[0].last_frame]
+        let earlier = report
+            .warnings
+            .iter()
+            .find(|entry| entry.rule == "controller_unresponsive");
+        let earlier = earlier.expect("the frozen controller should be a warning");
+        assert_eq!(earlier.state, kraft::EntryState::Ended);
+        [earlier.first_frame, earlier.last_frame]
     };
     assert_eq!([60, 180].map(frames), [[103, 306]; 2]);
 }

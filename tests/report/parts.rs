@@ -140,7 +140,9 @@ fn each_endpoint_whose_connections_fail_has_a_row_even_without_a_cause() {
         "no_first_response",
         "unknown_host",
     ];
-    let without_cause = crate::support::corpus::in_parallel(&crate::support::corpus::all_captures(), |capture| {
+    let mut captures = crate::support::corpus::all_captures();
+    captures.push(crate::support::corpus::bundled("registration-never-answered.pcap"));
+    let without_cause = crate::support::corpus::in_parallel(&captures, |capture| {
         let report = kraft::report(capture).expect("the capture should be readable");
         let entries = report.problems.iter().chain(&report.warnings);
         let mut without_cause = 0;

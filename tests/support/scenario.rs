@@ -172,7 +172,6 @@ impl Scenario {
             client,
             addresses: endpoints(connection.client, connection.server),
             translated_server: None,
-            is_controller_port: false,
             is_tls: false,
             has_proxy_header: false,
             sent: [Some(100); 2],

@@ -122,10 +122,6 @@ fn on_tcp_event(
     let endpoints = frame.addresses.map(|address| state.names.endpoint(address));
     let network_event = NetworkEvent::Tcp(event);
     let mut context = event_context(&network_event, at, endpoints, client_side, id, state);
-    let frame = &TcpFrame {
-        is_controller_port: frame.is_controller_port && !state.is_broker_address(context.server),
-        ..*frame
-    };
     context.tcp = Some(frame);
 
     // If only one direction was captured, every connection seems to fail.
@@ -167,6 +163,9 @@ fn on_tcp_event(
 
     if let Some(id) = id {
         encrypted::on_tcp_event(event, frame, id, state);
+        if event == TcpEvent::Closed {
+            state.record_broker_disconnect(id, frame.sender == client_side, at);
+        }
     }
 }
 
@@ -225,6 +224,9 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
         state.record_gap(id, tls.frame);
     }
 
+    if responses_before == 0 {
+        state.record_sni(id);
+    }
     if let Some((client_side, event)) = event {
         on_tls_event(event, client_side, id, tls.frame, state, engine);
     }

@@ -161,6 +161,7 @@ impl Analysis {
         if self.recent_dns.is_duplicate(bytes, receiver, at.time) {
             return;
         }
+        self.state.endpoints.host_names.record_answers(&message, receiver);
         if matches!(message.kind, DnsKind::Resolved | DnsKind::NxDomain) {
             events::on_dns_response(&message, hosts, at, &mut self.state, &mut self.engine);
         }

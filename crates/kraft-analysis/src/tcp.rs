@@ -124,7 +124,7 @@ impl Analysis {
             state.endpoints.survey.on_dissected(segment.tracked.stream, stream);
         }
         let has_proxy_header = stream.is_some_and(TcpStream::has_proxy_header);
-        let sent = stream.map(|stream| stream.to_frame(&segment.tracked, &state.capture.ports).sent);
+        let sent = stream.map(|stream| stream.to_frame(&segment.tracked).sent);
         let total_sent: u64 = sent.into_iter().flatten().flatten().map(u64::from).sum();
 
         let connection = state.connection_mut(connection);
@@ -185,7 +185,7 @@ impl Analysis {
         }
 
         let connection = stream.connection;
-        let frame = stream.to_frame(tracked, &self.state.capture.ports);
+        let frame = stream.to_frame(tracked);
         if stream.is_copy() && connection.is_none() {
             return;
         }

@@ -18,6 +18,7 @@ use super::circumstance::{Circumstance, Circumstances, Effect};
 use super::component::{Component, ComponentKind, Involved};
 use super::finding::{Citation, FindingKey, Location, add_client, hash_of};
 use super::frames::FrameSet;
+use super::joining::JoinStep;
 use super::period::Period;
 use super::repeat::Repeat;
 use super::rule::Rule;
@@ -91,6 +92,8 @@ pub struct Failure {
     pub(crate) peak: TimeDelta,
     /// The things that the latest failure involves.
     pub involved: Involved,
+    /// The step of joining that fails, in case the component is a node.
+    pub(crate) step: Option<JoinStep>,
     /// For a connection that fails, how it ends: `refused`.
     pub outcome: Option<&'static str>,
     /// After a longer time without a failure, the next one starts a new episode.
@@ -137,6 +140,7 @@ impl Failure {
             words: None,
             peak: TimeDelta::ZERO,
             involved: Involved::default(),
+            step: symptom.step,
             outcome: None,
             max_gap: EPISODE_GAP,
             max_pause: EPISODE_GAP,

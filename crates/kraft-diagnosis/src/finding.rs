@@ -15,6 +15,7 @@ use super::frames::FrameSet;
 use super::period::Period;
 use super::rule::Rule;
 use super::sentence::{Certainty, Sentence};
+use super::settings::Audience;
 
 /// The place in the capture that shows something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -231,6 +232,15 @@ impl Occasion {
         }
     }
 
+    /// The kind of program that is affected.
+    pub(crate) fn audience(&self, state: &State) -> Audience {
+        match self.affected().client() {
+            Some(client) => Audience::of(client, self.involved.server, state),
+            None if self.component.node().is_some() => Audience::Node,
+            None => Audience::DEFAULT,
+        }
+    }
+
     /// The one who is affected: the client if there is one, and otherwise the component.
     pub fn affected(&self) -> Component {
         let client = self.involved.client.or(self.component.client());
@@ -272,13 +282,11 @@ impl AsRef<Rule> for LoggedFinding {
 }
 
 impl LoggedFinding {
-    /// The first occurrence of a finding. Its settings get the names that the library of the affected client has for them.
+    /// The first occurrence of a finding. Its settings get the names that the affected program has for them.
     pub(crate) fn new(id: FindingId, mut finding: Finding, occasion: Occasion, state: &State) -> LoggedFinding {
-        if let Some(client) = occasion.affected().client() {
-            let library = state.library_of(client);
-            finding.text = finding.text.for_library(library);
-            finding.remedy = finding.remedy.for_library(library);
-        }
+        let audience = occasion.audience(state);
+        finding.text = finding.text.for_audience(audience);
+        finding.remedy = finding.remedy.for_audience(audience);
         let mut clients = Vec::new();
         add_client(&mut clients, occasion.involved.client);
         let at = occasion.location.at;

@@ -34,7 +34,15 @@ impl<'a> EntryGroup<'a> {
             let minutes = member.is_over.then(|| member.period.length().as_secs_f64() as u64 / 60);
             let weight = Reverse((member.episode.peak, minutes));
             let began = (member.headline.occurrences.first.frame, member.headline.id);
-            (member.status.section(), member.is_over, order(member), weight, began)
+            let has_stopped = member.state != EntryState::Ongoing;
+            (
+                member.status.section(),
+                member.is_over,
+                order(member),
+                has_stopped,
+                weight,
+                began,
+            )
         });
         let periods = members.iter().flat_map(|member| member.periods()).collect();
         let mut group = EntryGroup {

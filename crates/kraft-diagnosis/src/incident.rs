@@ -234,13 +234,20 @@ impl<'a> Incident<'a> {
 
     /// Whether two incidents are not known to be in different clusters.
     fn may_share_cluster(&self, other: &Incident, state: &State) -> bool {
-        let cluster_of = |incident: &Incident| incident.group.main().cluster(state);
-        let (Some(own), Some(others)) = (cluster_of(self), cluster_of(other)) else {
+        let Some(own) = self.group.main().cluster(state) else {
             return true;
         };
         // Voters with different cluster ids are in one incident.
-        let mut victims = other.victims.iter().take(MAX_CULPRITS);
-        own == others || victims.any(|victim| cluster_of(victim) == Some(own))
+        let members = other.group.members.iter().copied().take(MAX_CULPRITS);
+        let victims = other
+            .victims
+            .iter()
+            .take(MAX_CULPRITS)
+            .map(|victim| victim.group.main());
+        other.group.main().cluster(state).is_none()
+            || members
+                .chain(victims)
+                .any(|problem| problem.cluster(state) == Some(own))
     }
 
     /// Folds a piece under this incident. Another view of the outage extends it.

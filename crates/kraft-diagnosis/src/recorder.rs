@@ -17,6 +17,7 @@ use super::episode::{Detail, Episode, Failure, Persistence};
 use super::finding::{Finding, FindingKey, LoggedFinding, Occasion, add_client, hash_of};
 use super::log::ExpertItem;
 use super::rule::{Rule, RuleRole};
+use super::sentence::Sentence;
 
 /// The number of expert items in a PDU beyond which each rule only gets its first one. All are counted.
 const MAX_ITEMS: usize = 100;
@@ -365,6 +366,15 @@ impl<'a> Recorder<'a> {
             .log
             .findings
             .retain(|_, finding| finding.rule != rule || !is_refuted(finding));
+    }
+
+    /// At the end of the capture, gives a cause the words for what it shows together with others. Its expert items stay.
+    pub(crate) fn reword(&mut self, cause: FindingId, text: Sentence, remedy: &'static str) {
+        if let Some(logged) = self.engine.log.findings.get_mut(&cause) {
+            let finding = &mut Rc::make_mut(logged).finding;
+            finding.text = text;
+            finding.remedy = remedy.into();
+        }
     }
 
     /// At the end of the capture, adds a cause to the open and past episodes of a component that it explains.

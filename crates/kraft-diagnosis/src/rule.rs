@@ -5,6 +5,7 @@ use std::ops::Deref;
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
 
 use super::component::Status;
+use super::joining::JoinStep;
 use super::sentence::Certainty;
 
 /// The relation between a message and the earlier one that a finding cites.
@@ -91,6 +92,7 @@ pub struct Rule {
     pub restated: Option<&'static str>,
     /// Whether the proof needs several exchanges in a row, because no single message shows the symptom.
     pub is_pattern: bool,
+    pub(super) step: Option<JoinStep>,
     pub(super) is_state: bool,
     pub(super) can_end: bool,
     pub(super) blames_endpoint: bool,
@@ -129,6 +131,7 @@ impl Rule {
             needs_reaction: false,
             restated: None,
             is_pattern: false,
+            step: None,
             is_state: false,
             can_end: false,
             blames_endpoint: false,
@@ -253,6 +256,12 @@ impl Rule {
     /// Says that a node is down or cannot be reached. The waits and timeouts at that node are folded under it.
     pub(crate) const fn outage(mut self) -> Rule {
         self.is_outage = true;
+        self
+    }
+
+    /// Says that a node with this symptom or cause does not get past a step of joining its cluster.
+    pub(crate) const fn stuck_at(mut self, step: JoinStep) -> Rule {
+        self.step = Some(step);
         self
     }
 

@@ -15,10 +15,11 @@ use kraft_protocol::schema::values::{self, ValueNames};
 use kraft_protocol::schema::{self};
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, TextSink, TimeDelta, Timestamp};
-use kraft_state::facts::{ClientKey, Library, TopicPartition};
+use kraft_state::State;
+use kraft_state::facts::{ClientKey, TopicPartition};
 use smallvec::SmallVec;
 
-use super::settings;
+use super::settings::{self, Audience};
 
 /// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id, host = listener)`. The compiler checks that all values are listed.
 #[macro_export]
@@ -92,6 +93,8 @@ pub enum Argument {
     Time(TimeDelta),
     /// A number of bytes that was measured: `77 kB`.
     Size(i64),
+    /// A time of day in UTC that was measured: `12:04:10`.
+    Clock(Timestamp),
     /// A day in UTC: `2026-01-01`.
     Day(Timestamp),
     /// A fault in the bytes of a message. The cause is the same if its numbers are other ones next time.
@@ -109,6 +112,8 @@ pub enum Extent {
     HowOften,
     /// `for 25 s`, or `3 times in 61 s, for up to 6 s`.
     HowLong,
+    /// `from 12:04:10 to 12:05:12 UTC`, or for several episodes or days, the same as [`Extent::HowLong`].
+    FromTo,
     /// `, each time after a Fetch request`, if the repeats of a loop have something in common.
     InCommon,
     /// The length of the episode in seconds.
@@ -148,7 +153,7 @@ impl Argument {
             Argument::Uuid(id) => return out.write_name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id))),
             Argument::Process(id) => return out.write_name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id)[..6])),
             Argument::Part(part) => return part.write(names, out),
-            Argument::Term(term) => return settings::write(term, Library::default(), out.text()),
+            Argument::Term(term) => return settings::write(term, Audience::DEFAULT, out.text()),
             Argument::Target(TopicPartition { topic, partition }) => {
                 names.write(*topic, out);
                 partition.map_or(Ok(()), |partition| write!(out.text(), "-{partition}"))
@@ -179,6 +184,10 @@ impl Argument {
             },
             Argument::Extent(_) => write!(out.text(), "unknown"),
             Argument::Fault(fault) => write!(out.text(), "{fault}"),
+            Argument::Clock(time) => {
+                let (hour, minute, second) = time.date_time().to_hms();
+                write!(out.text(), "{hour:02}:{minute:02}:{second:02}")
+            }
             Argument::Day(time) => write!(out.text(), "{}", time.date_time().date()),
         };
     }
@@ -214,6 +223,7 @@ impl Hash for Argument {
             | Argument::Measure(_)
             | Argument::Time(_)
             | Argument::Size(_)
+            | Argument::Clock(_)
             | Argument::Hedge
             | Argument::Extent(_) => {}
             Argument::Part(part) if part.is_example => {}
@@ -279,8 +289,8 @@ pub struct Sentence {
     template: &'static Template,
     values: SmallVec<[Argument; 3]>,
     certainty: Certainty,
-    /// The library whose names of settings it uses.
-    library: Library,
+    /// The program whose names of settings it uses.
+    audience: Audience,
     /// Whether it is left out of the hash of the sentence that it is a part of.
     is_example: bool,
 }
@@ -293,7 +303,7 @@ impl Sentence {
             template,
             values,
             certainty: Certainty::Proven,
-            library: Library::Java,
+            audience: Audience::DEFAULT,
             is_example: false,
         }
     }
@@ -310,9 +320,9 @@ impl Sentence {
         self
     }
 
-    /// Says that it is for the user of a library.
-    pub(crate) const fn for_library(mut self, library: Library) -> Sentence {
-        self.library = library;
+    /// Says whose names of settings it uses.
+    pub(crate) const fn for_audience(mut self, audience: Audience) -> Sentence {
+        self.audience = audience;
         self
     }
 
@@ -385,6 +395,21 @@ impl Sentence {
         self
     }
 
+    /// Puts the host name before each address whose name the capture has, as Kafka's logs do: `kafka-1/10.0.0.1:9093`.
+    pub fn name_hosts(&mut self, state: &State) {
+        for value in &mut self.values {
+            match value {
+                Argument::Machine(address) => {
+                    if let Some(name) = state.host_name_of(*address) {
+                        *value = say!("{name}/{address}", name, address = *address).into();
+                    }
+                }
+                Argument::Part(part) => Rc::make_mut(part).name_hosts(state),
+                _ => {}
+            }
+        }
+    }
+
     /// Replaces the topic ids that have got a name.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         for value in &mut self.values {
@@ -439,32 +464,32 @@ impl Sentence {
         if self.certainty() == Certainty::Likely && self.find(&|value| matches!(value, Argument::Hedge)).is_none() {
             out.text().push_str("Likely: ");
         }
-        self.write_words(self.library, true, names, out);
+        self.write_words(self.audience, true, names, out);
     }
 
     /// Writes it for a place whose label says how certain it is.
     pub fn write_unhedged(&self, names: &NameTable, out: &mut impl TextSink) {
-        self.write_words(self.library, false, names, out);
+        self.write_words(self.audience, false, names, out);
     }
 
-    /// Writes it with the names that settings have in a `library`.
-    fn write_words(&self, library: Library, is_hedged: bool, names: &NameTable, out: &mut impl TextSink) {
+    /// Writes it with the names that settings have for an `audience`.
+    fn write_words(&self, audience: Audience, is_hedged: bool, names: &NameTable, out: &mut impl TextSink) {
         let mut rest = self.template.text;
         while let Some((before, (name, behind))) = rest
             .split_once('{')
             .and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
         {
-            settings::write(before, library, out.text());
+            settings::write(before, audience, out.text());
             match self.value(name) {
-                Some(Argument::Term(term)) => settings::write(term, library, out.text()),
-                Some(Argument::Part(part)) => part.write_words(library, is_hedged, names, out),
+                Some(Argument::Term(term)) => settings::write(term, audience, out.text()),
+                Some(Argument::Part(part)) => part.write_words(audience, is_hedged, names, out),
                 Some(Argument::Hedge) if !is_hedged => {}
                 Some(value) => value.write(names, out),
                 None => {}
             }
             rest = behind;
         }
-        settings::write(rest, library, out.text());
+        settings::write(rest, audience, out.text());
     }
 
     /// Writes it behind another sentence. One without words adds nothing.

@@ -1,8 +1,10 @@
-//! The settings of clients, as each library calls them.
+//! The settings of clients, as each library calls them, and those that a node has in their place.
 //!
 //! A text has a setting of the client in backticks, with its name in Java. The reader gets the name in the client's own library.
 
-use kraft_state::facts::Library;
+use kraft_protocol::util::Endpoint;
+use kraft_state::facts::{ClientKey, Library};
+use kraft_state::{ClientRole, ServerKind, State};
 
 /// The name in Java, and those in the other [libraries](Library), in their order. Where there is none, it is that of Java.
 #[rustfmt::skip]
@@ -57,10 +59,71 @@ const SETTINGS: [(&str, [&str; Library::Java as usize]); 24] = [
         ["", "transaction_timeout_ms", "transactionTimeout", "Producer.Transaction.Timeout", "TransactionTimeout", "", ""]),
 ];
 
-/// Writes a text of the plugin for the user of a library.
-pub(crate) fn write(text: &str, library: Library, out: &mut String) {
+/// The name in a Java client, and what a node has for its connections to controllers, and to other brokers.
+#[rustfmt::skip]
+const NODE_SETTINGS: [[&str; 3]; 4] = [
+    ["bootstrap.servers", "controller.quorum.voters or controller.quorum.bootstrap.servers", "advertised.listeners"],
+    ["sasl.jaas.config", "listener.name.<listener>.<mechanism>.sasl.jaas.config", "listener.name.<listener>.<mechanism>.sasl.jaas.config"],
+    ["sasl.mechanism", "sasl.mechanism.controller.protocol", "sasl.mechanism.inter.broker.protocol"],
+    ["security.protocol", "the controller listener in listener.security.protocol.map", "the inter-broker listener in listener.security.protocol.map"],
+];
+
+/// The kind of program whose settings a text names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Audience {
+    /// An application with this library.
+    Client(Library),
+    /// A node that connects to a controller.
+    Node,
+    /// A node that connects to a broker.
+    InterBroker,
+    /// A program without a readable request, at a server that may be a controller.
+    ClientOrNode,
+}
+
+impl Audience {
+    /// The names of the Java client are the best known.
+    pub(crate) const DEFAULT: Audience = Audience::Client(Library::Java);
+
+    /// The audience for a failure of a client, at a server if it involves one.
+    pub(crate) fn of(client: ClientKey, server: Option<Endpoint>, state: &State) -> Audience {
+        let is_broker = server.is_some_and(|server| state.is_broker_address(server));
+        let may_be_controller = !is_broker
+            && server.is_some_and(|server| match state.server_kind(client.host, server) {
+                Some(ServerKind::UsualPort) => !state.capture.ports.is_tls_only_port(server.port),
+                kind => kind.is_some(),
+            });
+        match state.role_of(client) {
+            ClientRole::Application if client.id.is_none() && may_be_controller => Audience::ClientOrNode,
+            ClientRole::Application => Audience::Client(state.library_of(client)),
+            // Without a client id, this may be any program on the host of a node.
+            ClientRole::Node if client.id.is_none() && !may_be_controller => Audience::DEFAULT,
+            ClientRole::Node if !is_broker => Audience::Node,
+            ClientRole::Node | ClientRole::Follower | ClientRole::Controller => Audience::InterBroker,
+        }
+    }
+}
+
+/// Writes a text of the plugin with the names that its audience knows.
+pub(crate) fn write(text: &str, audience: Audience, out: &mut String) {
     for (place, part) in text.split('`').enumerate() {
-        out.push_str(if place % 2 == 0 { part } else { name(part, library) });
+        if place % 2 == 0 {
+            out.push_str(part);
+        } else {
+            write_name(part, audience, out);
+        }
+    }
+}
+
+fn write_name(in_java: &str, audience: Audience, out: &mut String) {
+    let of_node = NODE_SETTINGS.into_iter().find(|[known, ..]| *known == in_java);
+    match (audience, of_node) {
+        (Audience::Client(library), _) => out.push_str(name(in_java, library)),
+        (_, None) => out.push_str(in_java),
+        (Audience::Node, Some([_, name, _])) | (Audience::InterBroker, Some([_, _, name])) => out.push_str(name),
+        (Audience::ClientOrNode, Some([_, name, _])) => {
+            out.extend([in_java, " or, on a Kafka node, ", name]);
+        }
     }
 }
 

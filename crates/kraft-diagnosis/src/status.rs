@@ -41,6 +41,7 @@ impl Judgment {
         let span = seconds(self.episode.seen().duration());
         let length = seconds(self.length);
         let episodes = self.episode.past.as_ref().map_or(1, |past| past.count);
+        let [first, last] = [self.episode.first, self.episode.last].map(|end| end.at.time);
         match extent {
             Extent::HowOften if attempts == 1 => say!("once").into(),
             Extent::HowOften if matches!(span, Argument::Measure(0)) => {
@@ -59,7 +60,7 @@ impl Judgment {
                 seconds = span
             )
             .into(),
-            Extent::HowLong if episodes > 1 => say!(
+            Extent::HowLong | Extent::FromTo if episodes > 1 => say!(
                 "{times} times in {seconds} s, for up to {longest} s",
                 times = measured(episodes),
                 seconds = span,
@@ -68,6 +69,13 @@ impl Judgment {
             .into(),
             Extent::HowLong if self.is_ongoing => say!("for the last {seconds} s", seconds = length).into(),
             Extent::HowLong => say!("for {seconds} s", seconds = length).into(),
+            Extent::FromTo if first.date_time().date() != last.date_time().date() => self.extent(Extent::HowLong),
+            Extent::FromTo => say!(
+                "from {start} to {end} UTC",
+                start = Argument::Clock(first),
+                end = Argument::Clock(last)
+            )
+            .into(),
             Extent::InCommon => self.episode.repeat.as_deref().and_then(Repeat::describe_common).into(),
             Extent::Seconds => length,
             Extent::Span => span,

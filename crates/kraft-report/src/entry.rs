@@ -60,7 +60,8 @@ pub struct Entry {
     pub remedy: RedactableText,
     /// All affected clients, brokers and nodes.
     pub who: Vec<RedactableText>,
-    /// The first few affected parties and partitions, and their cluster. Empty if the other texts leave no doubt.
+    /// The first few affected parties and partitions, and their cluster. Empty if the other texts leave no doubt. For a
+    /// node that cannot join, it has the step at which the node is stuck.
     pub affected: RedactableText,
     /// The number of clients in those related entries that only show a wait or a retry.
     pub waiting_clients: u64,
@@ -368,7 +369,8 @@ impl<'a> EntryBuilder<'a> {
             RedactableText::default()
         };
         let mut statement = headline.clone();
-        let words = tally.words_of(&main.headline);
+        let mut words = tally.words_of(&main.headline);
+        words.name_hosts(self.state);
         words.write(names, &mut headline);
         let Some(symptom) = main.explained_symptom() else {
             return (headline.compact(), None);
@@ -380,7 +382,9 @@ impl<'a> EntryBuilder<'a> {
             certainty: main.headline.certainty(),
         };
         let mut text = label_of(symptom);
-        tally.words_of(symptom).write(names, &mut text);
+        let mut seen = tally.words_of(symptom);
+        seen.name_hosts(self.state);
+        seen.write(names, &mut text);
         (text.compact(), Some(cause))
     }
 
@@ -421,7 +425,10 @@ impl<'a> EntryBuilder<'a> {
             }
             _ => true,
         };
-        if is_ambiguous {
+        if let Some(stuck) = group.stuck_nodes(self.state) {
+            write_list("", &stuck.nodes, &mut text, |node, out| node.write(names, out));
+            let _ = write!(text.text, ", stuck at {}", stuck.step);
+        } else if is_ambiguous {
             write_list("", parties, &mut text, |who, out| write_who(*who, names, out));
         }
         write_targets(group, names, &mut text);
@@ -438,11 +445,14 @@ fn affected_parties(group: &EntryGroup) -> Vec<Component> {
     let distinct = headlines.filter(|headline| findings.insert(headline.id));
     let mut known = HashSet::default();
     let mut known_nodes = HashSet::default();
+    let mut has_quorum = false;
     let mut parties = Vec::new();
     for who in distinct.flat_map(|headline| headline.affected()) {
         // A broker is one party, also as a node and as the replica of many partitions.
         let is_new = match who.node_id() {
             Some(id) => known_nodes.insert(id),
+            // Voters that claim different cluster ids still make one quorum.
+            None if matches!(who, Component::Quorum(_)) => !std::mem::replace(&mut has_quorum, true),
             None => known.insert(who),
         };
         if is_new {

@@ -46,11 +46,14 @@ pub use capture::coverage::{
 pub use capture::gaps::Senders;
 pub use client::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName, is_like_broker};
 pub use client::{Client, Membership};
-pub use cluster::broker::{AcceptedRegistration, Broker, BrokerStatus, LastHeartbeat, RegistrationAttempt};
+pub use cluster::broker::{
+    AcceptedRegistration, Broker, BrokerStatus, LastHeartbeat, PlannedRestart, ProcessId, RegistrationAttempt,
+    Unfencing,
+};
 pub use cluster::heartbeat::SessionEnd;
 pub use cluster::key::{ClusterKey, NodeId};
-pub use cluster::life_cycle::{LifeCycleSteps, PlannedRestart, Unfencing};
-pub use cluster::process::{BrokerProcess, MAX_PROCESSES, ProcessId, Stage};
+pub use cluster::life_cycle::LifeCycleSteps;
+pub use cluster::process::{BrokerProcess, MAX_PROCESSES, Stage};
 pub use cluster::quorum::{
     ControllerRegistrations, Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum, QuorumRole, Quorums,
     Resignation, SnapshotFetch,
@@ -78,7 +81,7 @@ pub use endpoint::lookups::LookupSeries;
 pub use endpoint::server::{Server, ServerKind, is_ipv6};
 pub use endpoint::survey::{ClientAndServer, FailedHandshakes, SurveyedSegment};
 pub use endpoint::unidentified::{
-    TlsHint, UnidentifiedTls, has_assumed_port, may_be_sought, may_be_sought_name, tls_servers,
+    TlsHint, UnidentifiedTls, has_assumed_port, may_be_peer_name, may_be_sought, may_be_sought_name, tls_servers,
 };
 pub use group::offsets::CurrentOffsets;
 pub use group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};

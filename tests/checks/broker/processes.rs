@@ -56,7 +56,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_process_around_heartbeat(scenario, 1),
         field: "IncarnationId",
         evidence_frame: Some(1),
-        text: "Two brokers have node.id 1. Give one of the two brokers another node.id",
+        text: "Two brokers have node.id 1. Give the new broker another node.id, then empty and format its log \
+               directories",
     },
     Pair {
         rule: "second_process",
@@ -64,7 +65,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_second_process(scenario, "broker-2"),
         field: "IncarnationId",
         evidence_frame: Some(1),
-        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give one of the two brokers another node.id",
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give the new broker another node.id, then \
+               empty and format its log directories",
     },
     Pair {
         rule: "unclean_shutdown",
@@ -98,7 +100,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_in_turn(scenario, [1, 2, 2]),
         field: "IncarnationId",
         evidence_frame: Some(2),
-        text: "Two brokers have node.id 1. Give one of the two brokers another node.id",
+        text: "Two brokers have node.id 1. Give the new broker another node.id, then empty and format its log \
+               directories",
     },
     Pair {
         rule: "two_processes",
@@ -114,7 +117,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "IncarnationId",
         evidence_frame: Some(2),
-        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give one of the two brokers another node.id",
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give the new broker another node.id, then \
+               empty and format its log directories",
     },
     Pair {
         rule: "two_addresses",

@@ -110,7 +110,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, Some(7), Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
-        text: "Two brokers have node.id 1. Give one of the two brokers another node.id",
+        text: "Two brokers have node.id 1. Give the new broker another node.id, then empty and format its log \
+               directories",
     },
     Pair {
         // A heartbeat with another epoch is not from the registered process.
@@ -128,7 +129,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_as_one_of_two(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(19),
-        text: "Two brokers have node.id 1. Give one of the two brokers another node.id",
+        text: "Two brokers have node.id 1. Give the new broker another node.id, then empty and format its log \
+               directories",
     },
     Pair {
         rule: "duplicate_registration",
@@ -136,7 +138,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_hosts(scenario, Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
-        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give one of the two brokers another node.id",
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give the new broker another node.id, then \
+               empty and format its log directories",
     },
     Pair {
         rule: "duplicate_registration",
@@ -144,7 +147,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_hosts(scenario, None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Two brokers likely have node.id 1: broker-1:9092 and broker-2:9092. Change one of them. If one broker has moved, it is accepted when its old session times out (default 9 s)",
+        text: "Two brokers likely have node.id 1: broker-1:9092 and broker-2:9092. Give a new broker another id, then \
+               empty and format it. One that has moved must wait out its old session (default 9 s)",
     },
     Pair {
         // Only the rejected broker's machine is in the capture. The metadata log that it fetched shows who has its id.
@@ -153,7 +157,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_after_reading_log(scenario, 2, 0),
         field: "ErrorCode",
         evidence_frame: Some(2),
-        text: "Two brokers likely have node.id 1: broker-9:9092 and broker-1:9092. Change one of them. If one broker has moved, it is accepted when its old session times out (default 9 s)",
+        text: "Two brokers likely have node.id 1: broker-9:9092 and broker-1:9092. Give a new broker another id, then \
+               empty and format it. One that has moved must wait out its old session (default 9 s)",
     },
     Pair {
         // The log names the process itself.
@@ -202,7 +207,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "The broker is migrating from ZooKeeper, but the controller is not in migration",
+        text: "The broker is migrating from ZooKeeper, but the controller is not in migration. Start empty, newly \
+               formatted controllers (3.4 to 3.9) with zookeeper.metadata.migration.enable=true and zookeeper.connect",
     },
     Pair {
         rule: "id_not_registered",
@@ -210,8 +216,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(102)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 to \
-               3.9)",
+        text: "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 \
+               to 3.9). Complete the migration first, or check its zookeeper.metadata.migration.enable",
     },
     Pair {
         rule: "id_not_registered",
@@ -219,8 +225,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_truncated(scenario, 0, "IncarnationId"),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 to \
-               3.9)",
+        text: "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 \
+               to 3.9). Complete the migration first, or check its zookeeper.metadata.migration.enable",
     },
     Pair {
         rule: "invalid_registration",
@@ -228,7 +234,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_directories(scenario, &[], 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "The broker has no log directories. Check its release and its log: metadata.version 3.7-IV2 and later requires log directories, which brokers send from 3.7 on",
+        text: "The registration lists no log directories. Check the broker's log for failed directories",
     },
     Pair {
         // Up to v1 a registration has no place for log directories.
@@ -237,7 +243,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_in_v1(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "The broker has no log directories. Check its release and its log: metadata.version 3.7-IV2 and later requires log directories, which brokers send from 3.7 on",
+        text: "The broker is likely too old: metadata.version 3.7-IV2 and later requires log directories, which \
+               registration v1 cannot list. Upgrade this broker",
     },
     Pair {
         rule: "invalid_registration",

@@ -15,7 +15,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: None,
-        text: "[::]:9093 speaks TLS, but the client speaks plaintext. Check security.protocol and listener.security.protocol.map",
+        text: "[::]:9093 speaks TLS, but the client speaks plaintext. Configure the controller listener in \
+               listener.security.protocol.map for SSL (with SASL: SASL_SSL), with a truststore and perhaps a keystore",
     },
     Pair {
         rule: "http_response",
@@ -29,7 +30,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: None,
-        text: "[::]:9093 is a web server, not Kafka. Check the address: bootstrap.servers, controller.quorum.voters or controller.quorum.bootstrap.servers",
+        text: "[::]:9093 is a web server, not Kafka. Check the address: controller.quorum.voters or \
+               controller.quorum.bootstrap.servers",
     },
 ];
 

@@ -227,7 +227,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "Nodes 1 and 2 are both leaders in the same epoch. Compare the metadata logs and controller.quorum.voters on both",
+        text: "Nodes 1 and 2 are both leaders in the same epoch. Compare controller.quorum.voters. \
+               In a new cluster, keep one --standalone, and empty, format (--no-initial-controllers) and add the other nodes",
     },
     Pair {
         rule: "metadata_lost",

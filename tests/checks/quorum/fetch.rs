@@ -6,7 +6,7 @@ use crate::support::recordings::{cause_of, only_alarm, report_of_recording};
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 use crate::support::scenes::broker::register_broker;
 use crate::support::scenes::messages::{CLUSTER, registration};
-use crate::support::scenes::quorum::{log_fetch_request, log_fetch_response};
+use crate::support::scenes::quorum::{count_findings, log_fetch_request, log_fetch_response};
 use crate::support::scenes::quorum_errors::{
     FETCH_VERSION, exchange_vote, fetch_log_on, fetch_request, partition_error, partition_error_with_leader,
 };
@@ -46,7 +46,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_with_long_log(scenario, 600),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "The controllers have lost the metadata log of node 1, or never had it: it is in epoch 2, their leader in 1. Keep the node's copy, and check when the controllers were formatted",
+        text: "The controllers have lost the metadata log of node 1, or never had it: it is in epoch 2, their leader \
+               in 1. Back up the brokers' metadata logs, and check when the controllers were formatted",
     },
     Pair {
         rule: "controllers_lost_log",
@@ -54,8 +55,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_from_older_epoch_for(scenario, 10_000),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "The controllers have likely lost the metadata log of node 1, or never had it: it is in epoch 2, their leader in 1. \
-               Keep the node's copy, and check when the controllers were formatted",
+        text: "The controllers have likely lost the metadata log of node 1, or never had it: it is in epoch 2, their \
+               leader in 1. Back up the brokers' metadata logs, and check when the controllers were formatted",
     },
 ];
 
@@ -130,4 +131,21 @@ fn register_with_long_log(scenario: &mut Scenario, broker_epoch: i64) {
     fetch_from_older_epoch(scenario, connection);
     register_broker(scenario, &registration(1), broker_epoch);
     fetch_from_older_epoch(scenario, connection);
+}
+
+#[test]
+fn only_a_cut_in_the_epoch_of_the_leader_is_a_loss() {
+    for (epoch, expected) in [(7, 1), (6, 0)] {
+        let mut scenario = Scenario::new();
+        let connection = scenario.connect(HOST_1);
+        let mut request = log_fetch_request(9, 30);
+        request.topics[0].partitions[0].current_leader_epoch = 7;
+        scenario.request(connection, 12, &request);
+        let mut response = log_fetch_response(0, (1, 7), 20, Vec::new());
+        let diverging = &mut response.responses[0].partitions[0].diverging_epoch;
+        diverging.epoch = epoch;
+        diverging.end_offset = 20;
+        scenario.respond(connection, &response);
+        assert_eq!(count_findings(&scenario, "controllers_lost_log"), expected);
+    }
 }

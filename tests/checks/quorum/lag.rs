@@ -98,8 +98,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| redirect_to_leader(scenario, 2),
         field: "",
         evidence_frame: None,
-        text: "Node 9 stops each time it learns that node 2 is the leader. Is 2 missing from its \
-               controller.quorum.voters? See the log of node 9",
+        text: "Node 9 stops each time it learns that node 2 is the leader. See its log. If it has \
+               controller.quorum.voters, the ids there must include the leader's node.id",
     },
     Pair {
         rule: "snapshot_fetch_loop",

@@ -29,7 +29,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "No leader, because no candidate wins an election. See the controller logs",
+        text: "No leader, because no candidate wins an election. Check that most voters are running, and their \
+               addresses in controller.quorum.voters or advertised.listeners. Otherwise see their logs",
     },
     Pair {
         rule: "no_leader",
@@ -50,7 +51,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(2),
-        text: "No leader. See the controller logs",
+        text: "No leader. Check that most voters are running, and their addresses in controller.quorum.voters or \
+               advertised.listeners. Otherwise see their logs",
     },
 ];
 

@@ -16,6 +16,6 @@ pub const PAIRS: &[Pair] = &[Pair {
     },
     field: "",
     evidence_frame: None,
-    text: "raft-client-2 is connected to a broker ([::]:9093), not a controller. Check controller.quorum.voters or \
-               controller.quorum.bootstrap.servers",
+    text: "raft-client-2 is connected to a broker ([::]:9093), not a controller. Use the port of the controller \
+               listener in controller.quorum.voters or controller.quorum.bootstrap.servers",
 }];

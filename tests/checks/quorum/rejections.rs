@@ -23,8 +23,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_from_listener(scenario, &CONTROLLER_APIS, 6),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(2),
-        text: "Node 2 is connected to a broker ([::]:9093), not a controller. Check controller.quorum.voters or \
-               controller.quorum.bootstrap.servers",
+        text: "Node 2 is connected to a broker ([::]:9093), not a controller. Use the port of the controller listener \
+               in controller.quorum.voters or controller.quorum.bootstrap.servers",
     },
     Pair {
         rule: "wrong_listener",
@@ -32,8 +32,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(6)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Node 2 is likely connected to a broker ([::]:9093), not a controller. Check controller.quorum.voters or \
-               controller.quorum.bootstrap.servers",
+        text: "Node 2 is likely connected to a broker ([::]:9093), not a controller. Use the port of the controller \
+               listener in controller.quorum.voters or controller.quorum.bootstrap.servers",
     },
     Pair {
         // Other topics come and go.
@@ -46,8 +46,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "The client is likely connected to a broker ([::]:9093), not a controller. Check controller.quorum.voters or \
-               controller.quorum.bootstrap.servers",
+        text: "The client is likely connected to a broker ([::]:9093), not a controller. Use the port of the \
+               controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers",
     },
     Pair {
         rule: "quorum_voter_set",
@@ -72,9 +72,9 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_vote(scenario, 1, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 is not voter 3002 with directory id AAAAAA0eAAAAAAAAAAAAAg. Compare directory.id in its \
-               meta.properties with the voter's. Run \
-               kafka-metadata-quorum.sh describe --replication",
+        text: "Controller [::]:9093 is not voter 3002 with directory id AAAAAA0eAAAAAAAAAAAAAg. If it was \
+               reformatted, run kafka-metadata-quorum.sh remove-controller with this directory id, then \
+               add-controller",
     },
     Pair {
         rule: "quorum_voter_key",
@@ -165,8 +165,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 likely cannot authorize requests before there is a leader. Add the controllers to super.users on all \
-               of them: without SASL or mutual TLS, that is User:ANONYMOUS",
+        text: "The controllers likely cannot authorize requests before there is a leader. Add the principal (without \
+               SASL or mutual TLS: User:ANONYMOUS) to super.users on all controllers",
     },
 ];
 
@@ -191,11 +191,11 @@ fn the_errors_of_a_controller_are_not_blamed_on_others() {
     assert!(!verbose(&report).contains("Broker 3001"), "{report}");
     let entries = report.problems.iter().flat_map(Entry::with_related);
     let of_controllers: Vec<&Entry> = entries.filter(|entry| entry.rule == "authorizer_not_ready").collect();
-    assert_eq!(of_controllers.len(), 3, "{report}");
-    for entry in of_controllers {
-        let server = entry.values["server"].to_string();
-        assert!(entry.text.contains(&server), "{report}");
-    }
+    assert_eq!(of_controllers.len(), 1, "{report}");
+    assert_eq!(
+        of_controllers[0].text,
+        "The controllers likely cannot authorize requests before there is a leader"
+    );
 }
 
 fn fetch_from_listener(scenario: &mut Scenario, keys: &[i16], code: i16) {

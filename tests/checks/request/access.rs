@@ -29,8 +29,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(31)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Check the controller's ACLs and \
-               super.users, and the sender's SASL or TLS identity",
+        text: "The sender is not authorized for ClusterAction on the cluster. Add the principal (without SASL or \
+               mutual TLS: User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
     },
     Pair {
         rule: "access_denied",
@@ -44,8 +44,8 @@ pub const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Check the controller's \
-               ACLs and super.users, and the sender's SASL or TLS identity",
+        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Add User:alice to \
+               super.users on the controllers, or give it an ACL",
     },
     Pair {
         rule: "access_denied",
@@ -53,8 +53,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(0)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Check the controller's ACLs and \
-               super.users, and the sender's SASL or TLS identity",
+        text: "The sender is not authorized for ClusterAction on the cluster. Add the principal (without SASL or \
+               mutual TLS: User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
     },
     Pair {
         rule: "access_denied",
@@ -62,8 +62,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log_truncated(scenario, &top_level_error(104)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Check the controller's ACLs and \
-               super.users, and the sender's SASL or TLS identity",
+        text: "The sender is not authorized for ClusterAction on the cluster. Add the principal (without SASL or \
+               mutual TLS: User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
     },
     Pair {
         rule: "access_denied",
@@ -71,8 +71,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_as_alice(scenario, 7),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Check the controller's \
-               ACLs and super.users, and the sender's SASL or TLS identity",
+        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Add User:alice to \
+               super.users on the controllers, or give it an ACL",
     },
     Pair {
         rule: "access_denied",
@@ -80,8 +80,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter_as_alice(scenario, 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender (user alice) is not authorized for Alter on the cluster. Check the controller's \
-               ACLs and super.users, and the sender's SASL or TLS identity",
+        text: "The sender (user alice) is not authorized for Alter on the cluster. Add User:alice to super.users on \
+               the controllers, or give it an ACL",
     },
     Pair {
         rule: "access_denied",
@@ -89,8 +89,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for Alter on the cluster. Check the controller's ACLs and super.users, \
-               and the sender's SASL or TLS identity",
+        text: "The sender is not authorized for Alter on the cluster. Add the principal (without SASL or mutual TLS: \
+               User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
     },
     Pair {
         rule: "access_denied",
@@ -98,8 +98,8 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_controller(scenario, true, 7),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Check the controller's ACLs and \
-               super.users, and the sender's SASL or TLS identity",
+        text: "The sender is not authorized for ClusterAction on the cluster. Add the principal (without SASL or \
+               mutual TLS: User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
     },
     Pair {
         rule: "access_denied",

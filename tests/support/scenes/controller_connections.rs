@@ -99,7 +99,6 @@ impl OneClient {
                 sender,
                 client: Some(CLIENT_SIDE),
                 addresses: endpoints,
-                is_controller_port: endpoints[0].port() == 9093,
                 is_tls: self.is_tls,
                 has_proxy_header: false,
                 sent: self.sent.unwrap_or([0, 100]).map(Some),

@@ -3,18 +3,21 @@
 use std::ops::Deref;
 
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
-use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, Timestamp};
+use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, Facts, RequestInfo, raft_node_id};
-use kraft_state::net::ports::is_common_broker_port;
+use kraft_state::net::ports::{is_common_broker_port, is_variant_of, may_be_typo_of};
 use kraft_state::net::tls::TlsEvent;
 use kraft_state::net::{Exchange, ForeignProtocol, Side, TcpEvent, TcpFrame};
-use kraft_state::thresholds::{EPISODE_GAP, PATIENCE, REPEATED};
+use kraft_state::thresholds::{EPISODE_GAP, LATE_RESPONSE, NODE_RETRY_INTERVAL, PATIENCE, REPEATED, WRONG_ADDRESS};
 use kraft_state::{
     Broker, Client, ClientRole, ClusterKey, Connection, HostFacts, Occurrences, PendingRequest, SaslTurn, Server,
-    Session, State,
+    ServerKind, Session, State,
 };
 
 use crate::{Argument, Component, Detail, Episode, Failure, Involved, Occasion, Persistence, Rule, say};
+
+/// The minimum number of unanswered SYNs for a controller to count as unreachable. TCP doubles its intervals.
+pub(super) const SYNS: u32 = 4;
 
 /// A message and what was known before it: the input of a check.
 #[derive(Clone, Copy, Debug)]
@@ -249,10 +252,14 @@ impl<'a> EventContext<'a> {
         Some(self.client)
     }
 
+    /// Whether the server has [the port of controllers](State::is_controller_port).
+    pub(crate) fn has_controller_port(&self) -> bool {
+        self.state.is_controller_port(self.client.host, self.server)
+    }
+
     /// Whether the server is a controller: it has responded as one, or has their port among hosts that have others.
     pub(crate) fn is_at_controller(&self) -> bool {
-        let has_their_port =
-            self.tcp.is_some_and(|tcp| tcp.is_controller_port) && !is_common_broker_port(self.server.port);
+        let has_their_port = self.has_controller_port() && !is_common_broker_port(self.server.port);
         self.known_server().is_controller || (has_their_port && self.hosts().has_controllers())
     }
 
@@ -335,6 +342,35 @@ impl<'a> EventContext<'a> {
 /// Whether a client is a broker or a controller.
 pub(super) fn is_node(client: ClientKey, state: &State) -> bool {
     state.role_of(client) != ClientRole::Application
+}
+
+/// Whether the attempts of a host look like those of a node that tries to reach a controller.
+pub(super) fn is_like_node(
+    client_host: Name,
+    server: Endpoint,
+    is_answered: bool,
+    attempts: &Occurrences,
+    state: &State,
+) -> bool {
+    let duration = attempts.duration();
+    let is_repeated = attempts.count >= 2 * REPEATED && duration >= LATE_RESPONSE;
+    let has_pace = |interval: TimeDelta| is_repeated && duration <= interval * i64::from(attempts.count);
+    match state.server_kind(client_host, server) {
+        None => false,
+        Some(ServerKind::Controller) if state.endpoints.servers.has_node(client_host) => is_repeated,
+        Some(ServerKind::ConfiguredPort) if state.seeks_leader(client_host) => is_repeated,
+        // TCP sets the pace of the SYNs, and any program lets it send several.
+        Some(ServerKind::NearControllerPort(port)) if !is_answered => {
+            may_be_typo_of(server.port, port) && duration >= WRONG_ADDRESS
+        }
+        Some(ServerKind::ConfiguredPort) if !is_answered => attempts.count >= 2 * SYNS,
+        // Without any sign of a node, only its pace tells it from other programs. A likely mix-up of ports
+        // leaves room for a slow machine.
+        Some(ServerKind::NearControllerPort(port)) if is_variant_of(server.port, port) => {
+            has_pace(NODE_RETRY_INTERVAL * 2)
+        }
+        Some(_) => has_pace(NODE_RETRY_INTERVAL),
+    }
 }
 
 /// Whether failures have gone on for too long to pass by themselves.

@@ -18,10 +18,10 @@ use kraft_state::{Leader, NodeId};
 
 use super::context::Context;
 use super::request::access::ACCESS_DENIED;
-use super::words::the_client;
+use super::words::{principal, the_client};
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, LIKELY, Occasion, Persistence, Recorder,
-    api_name, rules, say,
+    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, JoinStep, LIKELY, Occasion, Persistence,
+    Recorder, api_name, rules, say,
 };
 
 rules! {
@@ -97,6 +97,7 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
     let mut failure = failure(context, component, code);
     failure.involved.cluster = involved.cluster;
     failure.involved.error = Some(code);
+    failure.step = JoinStep::of_api(context.kind.key);
     // What other voters respond says nothing about a request that has reached the wrong one.
     failure.detail = match voter {
         Some(voter) if code == INVALID_VOTER_KEY => voter,
@@ -200,12 +201,16 @@ fn access_denied(context: &Context, range: ByteRange) -> Finding {
         user = Argument::User(context.user),
         right
     );
-    let remedy = "Check the controller's ACLs and super.users, and the sender's SASL or TLS identity";
+    let remedy = say!(
+        "Add {principal} to super.users on the controllers, or give it an ACL",
+        principal = principal(context)
+    );
     ACCESS_DENIED.at(range, cause, remedy)
 }
 
 fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
-    const COMPARE: &str = "Compare cluster.id in meta.properties on both, and check the controller's address";
+    const REFORMAT: &str =
+        "Check its address, or empty a new node and format it with the cluster.id in the controller's meta.properties";
     let server = context.server;
     let requested = match context.request_info {
         RequestInfo::Registration(registration) => Some(registration.cluster),
@@ -229,7 +234,7 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
                 known,
                 cluster
             ),
-            COMPARE,
+            "Check its address, or empty a new node and format it with the controller's id",
         ),
         (Some(cluster), None) => (
             say!(
@@ -237,9 +242,9 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
                 server,
                 cluster
             ),
-            COMPARE,
+            REFORMAT,
         ),
-        (None, _) => (say!("Controller {server} belongs to another cluster", server), COMPARE),
+        (None, _) => (say!("Controller {server} belongs to another cluster", server), REFORMAT),
     };
     WRONG_CLUSTER
         .at(range, cause, remedy)

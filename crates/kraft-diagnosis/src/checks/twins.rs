@@ -6,7 +6,7 @@ use kraft_state::facts::RegistrationOrigin;
 use crate::{Sentence, say};
 
 /// The remedy for two brokers with one id.
-pub(crate) const CHANGE_ONE: &str = "Give one of the two brokers another node.id";
+pub(crate) const CHANGE_ONE: &str = "Give the new broker another node.id, then empty and format its log directories";
 
 /// Two brokers with one id, at these addresses if the capture tells them apart.
 pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {

@@ -19,11 +19,39 @@ pub(crate) fn sender_with_user(context: &Context) -> Sentence {
     )
 }
 
+/// The principal of a request, as super.users and ACLs name it.
+pub(super) fn principal(context: &Context) -> Sentence {
+    match context.user {
+        Some(user) => say!("User:{user}", user),
+        None => say!("the principal (without SASL or mutual TLS: User:ANONYMOUS)"),
+    }
+}
+
+/// `a`, `a and b`, or `a, b and c`.
+pub(super) fn listed(items: &[Sentence]) -> Sentence {
+    const MAX_LISTED: usize = 5;
+
+    let mut list = say!("");
+    for (index, item) in items.iter().enumerate().take(MAX_LISTED) {
+        let separator = match index {
+            0 => "",
+            _ if index + 1 == items.len() => " and ",
+            _ => ", ",
+        };
+        list = say!("{list}{separator}{item}", list, separator, item = item.clone());
+    }
+    if items.len() > MAX_LISTED {
+        return say!("{list} and {more} more", list, more = items.len() - MAX_LISTED);
+    }
+    list
+}
+
 /// A sender by its role: `Client shop`, `Follower broker-2-fetcher-0`, `Controller 2`.
 pub(crate) fn sender(client: ClientKey, state: &State) -> Sentence {
     match state.role_of(client) {
         ClientRole::Application => the_client(client),
         ClientRole::Follower => say!("Follower {client}", client),
+        ClientRole::Node if client.id.is_none() => say!("A node on {client}", client),
         ClientRole::Node => say!("Node {client}", client),
         ClientRole::Controller => say!("Controller {client}", client),
     }

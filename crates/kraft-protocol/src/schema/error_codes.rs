@@ -257,7 +257,7 @@ pub static ERROR_CODES: [ErrorCode; 138] = [
     row("INCONSISTENT_VOTER_SET", Fatal, "the controllers disagree on who the voters are",
         "Compare controller.quorum.voters on all nodes"),
     row("INVALID_UPDATE_VERSION", Fatal, "the requested version cannot be set now",
-        "Upgrade or unregister the nodes that do not support it"),
+        "See the active controller log"),
     row("FEATURE_UPDATE_FAILED", Fatal, "the controller could not change the feature",
         "See the active controller log"),
     row("PRINCIPAL_DESERIALIZATION_FAILURE", Fatal, "the controller cannot read the principal of a forwarded request",

@@ -400,6 +400,9 @@ impl State {
     /// The role of a client. Its client id only decides until a request on any of its connections proves one.
     pub fn role_of(&self, key: ClientKey) -> ClientRole {
         let client = self.clients.get(key);
+        if client.is_none() && key.id.is_none() && self.endpoints.servers.sasl_nodes.get(&key.host).is_some() {
+            return ClientRole::Node;
+        }
         if client.is_none() && self.clients.all.evictions() == 0 {
             // The client has no connection of its own: a broker has forwarded its request.
             return ClientRole::Application;

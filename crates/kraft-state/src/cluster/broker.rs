@@ -4,10 +4,32 @@ use kraft_protocol::util::{ConnectionId, Endpoint, PduId, PduRef, TimeDelta, Tim
 use smallvec::SmallVec;
 
 use super::heartbeat::HeartbeatHistory;
-use super::life_cycle::{PlannedRestart, Unfencing};
-use super::process::ProcessId;
 use crate::facts::{ClientKey, Directories, RegistrationOrigin};
 use crate::occurrences::Occurrences;
+
+/// Identifies a broker process. Ids are assigned in the order in which processes appear in the capture.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ProcessId(pub(super) u32);
+
+/// A controlled shutdown after which the broker has come back.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct PlannedRestart {
+    /// The start of the shutdown, at which the broker hands its partitions over.
+    pub began: Timestamp,
+    /// The unfencing of the next process.
+    pub ended: Timestamp,
+}
+
+/// The unfencing of a broker.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Unfencing {
+    /// The PDU that shows it.
+    pub at: PduRef,
+    /// The start of the outage that it ends; `None` unless the broker was fenced while it was running.
+    pub down_since: Option<PduRef>,
+    /// The end of the previous process, if that has disconnected without a controlled shutdown.
+    pub crashed_at: Option<PduRef>,
+}
 
 /// A BrokerRegistration request that the controller has accepted.
 #[derive(Clone, Copy, Debug)]
@@ -101,6 +123,8 @@ pub struct Broker {
     pub fresh_start: Option<Unfencing>,
     /// The start of a controlled shutdown, until the broker is unfenced again.
     pub shutdown_at: Option<Timestamp>,
+    /// The end of the connection of a running process, with its last heartbeat, unless that process was seen again.
+    pub(super) disconnected: Option<PduRef>,
     /// The latest planned restarts, oldest first.
     pub restarts: Vec<PlannedRestart>,
     /// The accepted registrations of the processes since the last one that has done its work.

@@ -1,8 +1,8 @@
 //! The transitions between the statuses of a broker. Its own messages and the metadata log both lead here.
 
-use kraft_protocol::util::{PduRef, Timestamp};
+use kraft_protocol::util::PduRef;
 
-use super::broker::{Broker, BrokerStatus};
+use super::broker::{Broker, BrokerStatus, PlannedRestart, Unfencing};
 use crate::occurrences::Occurrences;
 use crate::thresholds::FAILED_START;
 
@@ -20,24 +20,6 @@ pub(super) enum BrokerEvent {
     FencedInLog,
     /// A heartbeat response or another record shows this status.
     Status(BrokerStatus),
-}
-
-/// The unfencing of a broker.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Unfencing {
-    /// The PDU that shows it.
-    pub at: PduRef,
-    /// The start of the outage that it ends; `None` unless the broker was fenced while it was running.
-    pub down_since: Option<PduRef>,
-}
-
-/// A controlled shutdown after which the broker has come back.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct PlannedRestart {
-    /// The start of the shutdown, at which the broker hands its partitions over.
-    pub began: Timestamp,
-    /// The unfencing of the next process.
-    pub ended: Timestamp,
 }
 
 /// The steps of a life cycle that one message or record shows.
@@ -129,7 +111,14 @@ impl Broker {
         } else {
             None
         };
-        let unfencing = Some(Unfencing { at, down_since });
+        let disconnected = self.disconnected.take();
+        let is_unplanned = self.is_starting && self.shutdown_at.is_none();
+        let crashed_at = if is_unplanned { disconnected } else { None };
+        let unfencing = Some(Unfencing {
+            at,
+            down_since,
+            crashed_at,
+        });
         let mut steps = self.enter(BrokerStatus::Running, at);
         self.shutting_down = None;
         let shutdown_at = self.shutdown_at.take();

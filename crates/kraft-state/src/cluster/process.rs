@@ -5,7 +5,7 @@ use kraft_protocol::schema::error_codes;
 use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, Timestamp};
 
 use super::MAX_BROKERS;
-use super::broker::{Broker, BrokerStatus, LoggedRegistration};
+use super::broker::{Broker, BrokerStatus, LoggedRegistration, ProcessId};
 use super::key::NodeId;
 use crate::occurrences::Occurrences;
 use crate::thresholds::WINDOW;
@@ -14,10 +14,6 @@ use crate::thresholds::WINDOW;
 pub const MAX_PROCESSES: usize = 5_000;
 /// The number of recent processes per broker id that a lookup considers.
 const MAX_CANDIDATES: usize = 64;
-
-/// Identifies a broker process. Ids are assigned in the order in which processes appear in the capture.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ProcessId(u32);
 
 /// How far a broker process has got. In Kafka's `BrokerServer.startup`, it registers, catches up with the metadata log,
 /// loads its logs while it asks to stay fenced, is unfenced, and only then opens its listeners.

@@ -131,7 +131,7 @@ pub struct LogFetch {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LastLogFetches {
     /// The last request.
-    pub(super) last: Option<LogFetch>,
+    pub last: Option<LogFetch>,
     /// The last request on another connection than that of `last`.
     on_previous_connection: Option<LogFetch>,
     /// The number of times that the two connections proved to belong to two processes.
@@ -258,7 +258,7 @@ pub struct NodeState {
     /// The last Fetch requests.
     pub fetches: LastLogFetches,
     /// The leader that the node was last redirected to, and has not fetched from since.
-    pub(crate) redirected_to: Option<i32>,
+    pub redirected_to: Option<i32>,
     /// The leader that the node was redirected to just before its process ended.
     pub stopped_after_redirect_to: Option<i32>,
     /// The epoch and the request of the node's last candidacy. Pre-votes do not count.
@@ -531,13 +531,17 @@ impl Quorum {
             || self.leader().is_some_and(|leader| leader.node == node)
     }
 
-    /// The number of voters. If the capture does not list them, the number of nodes that were seen to lead or to vote.
-    pub(crate) fn count_controllers(&self) -> usize {
+    /// The ids of the voters. If the capture does not list them, the number of nodes that were seen to lead or to vote.
+    pub(crate) fn controllers(&self) -> Vec<i32> {
         if !self.voters.is_empty() {
-            return self.voters.len();
+            return self.voters.to_vec();
         }
         let other_leader = self.leader().filter(|leader| !self.electors.contains(&leader.node));
-        self.electors.len() + usize::from(other_leader.is_some())
+        self.electors
+            .iter()
+            .copied()
+            .chain(other_leader.map(|leader| leader.node))
+            .collect()
     }
 
     /// Whether no voters are known and no node has taken part in an election.
@@ -666,6 +670,11 @@ impl Quorums {
             .filter_map(|(_, quorum)| Some(quorum.leaderless()?.since));
         let rejected = self.nodes.values().filter_map(|node| Some(node.rejected_votes?.since));
         leaderless.chain(rejected)
+    }
+
+    /// All nodes with their clusters and ids.
+    pub fn nodes(&self) -> impl Iterator<Item = ((Name, i32), &NodeState)> {
+        self.nodes.iter()
     }
 
     /// All quorums with their clusters, in no particular order.

@@ -6,10 +6,10 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{Name, PduId, Timestamp};
 
-use super::broker::{Broker, BrokerStatus};
+use super::broker::{Broker, BrokerStatus, ProcessId};
 use super::heartbeat::SessionEnd;
 use super::key::{ClusterKey, NodeId};
-use super::process::{BrokerProcess, ProcessId, Stage};
+use super::process::{BrokerProcess, Stage};
 use super::quorum::{NodeState, QuorumRole};
 use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
 use crate::State;
@@ -190,12 +190,21 @@ impl State {
 
     /// The number of controllers: those of each quorum, or else the hosts that have responded as controllers.
     pub fn count_controllers(&self) -> usize {
-        let voters = self
+        let mut voters = 0;
+        let mut counted = HashSet::default();
+        let (working, others): (Vec<_>, Vec<_>) = self
             .cluster
             .quorums
             .clusters()
-            .map(|(_, quorum)| quorum.count_controllers())
-            .sum();
+            .partition(|(_, quorum)| quorum.leader().is_some());
+        for (cluster, quorum) in working.into_iter().chain(others) {
+            let hosts = self.host_in(self.cluster_key(cluster)).map(|host| self.host_set(host));
+            for id in quorum.controllers() {
+                // A cluster that never had a leader may only be the wrong id of a node, whose peers are counted already.
+                let is_new = counted.insert((hosts, id));
+                voters += usize::from(is_new || quorum.leader().is_some());
+            }
+        }
         let hosts: HashSet<Name> = self
             .endpoints
             .servers

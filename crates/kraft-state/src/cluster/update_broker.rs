@@ -1,13 +1,15 @@
 //! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::util::{Endpoint, Name, PduId, PduRef, TimeDelta};
+use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef, TimeDelta};
 use kraft_protocol::views::{AnyMessage, BrokerRegistrationResponse, View};
 
-use super::broker::{AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, RegistrationAttempt};
+use super::broker::{
+    AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, ProcessId, RegistrationAttempt,
+};
 use super::heartbeat::{Heartbeat, HeartbeatHistory};
 use super::life_cycle::BrokerEvent;
-use super::process::{ProcessId, is_final_error};
+use super::process::{BrokerProcess, is_final_error};
 use crate::State;
 use crate::cluster::key::NodeId;
 use crate::connection::parties::Requester;
@@ -265,6 +267,9 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
         broker.shutting_down = None;
     }
 
+    if !broker.is_starting {
+        broker.disconnected = None;
+    }
     broker.evenly_late_heartbeats = evenly_late_heartbeats(facts, request, broker, &state.capture.pdus).map(Box::new);
 
     let heartbeat = Heartbeat {
@@ -298,6 +303,37 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
         .record_heartbeat(node, cluster_id, request.epoch, facts.id)
     {
         set_requester(facts, node, process, state);
+    }
+}
+
+impl State {
+    /// Records the end of a connection, if it may be the end of a running broker. A broker only closes the connection of its
+    /// heartbeats if one fails, or if it exits.
+    pub fn record_broker_disconnect(&mut self, id: ConnectionId, is_by_client: bool, at: FrameRef) -> Option<()> {
+        let connection = self.connections.get(id);
+        let Requester::Broker(process) = connection.parties.requesters.last()? else {
+            return None;
+        };
+        let BrokerProcess { node, epoch, .. } = *self.cluster.brokers.process(process)?;
+        // A combined node closes both ends in any order. Unlike a broker beside a controller, it does not fetch as an observer.
+        let is_observer = self
+            .cluster
+            .quorums
+            .node(self.cluster_name(node.cluster), node.id)
+            .is_some()
+            && !self
+                .quorum_of(node.cluster)
+                .is_some_and(|quorum| quorum.is_controller(node.id));
+        let is_by_broker = is_by_client || (connection.is_local && !is_observer);
+
+        let broker = self.cluster.brokers.all.get_mut(&node)?;
+        let LastHeartbeat { request, history } = broker.heartbeat?;
+        let last = history.last;
+        let was_running = epoch == Some(last.epoch) && broker.running_at >= Some(last.time) && !last.is_leaving;
+        if is_by_broker && was_running && connection.is_complete_since(last.time) {
+            broker.disconnected = Some(PduRef::new(request, at));
+        }
+        Some(())
     }
 }
 

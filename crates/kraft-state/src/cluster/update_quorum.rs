@@ -17,6 +17,7 @@ use crate::facts::{
     ChangeSubject, ChangeValue, Facts, LogRecord, PendingQuorumRequest, QuorumContent, QuorumMessage, RequestInfo,
     VoterChange,
 };
+use crate::thresholds::SAME_EVENT;
 use crate::timeline::changes::Change;
 use crate::timeline::cluster_changes::Author;
 
@@ -428,6 +429,7 @@ impl QuorumUpdater<'_> {
     fn on_fetch_request(&mut self, replica: i32, offset: i64, epoch: i32) {
         let facts = self.facts;
         self.check_redirect(replica);
+        self.refute_exit(replica);
 
         let change =
             self.state
@@ -444,6 +446,17 @@ impl QuorumUpdater<'_> {
                 .cluster
                 .quorums
                 .record_fetch_connection(self.cluster, replica, fetch);
+        }
+    }
+
+    /// A broker that goes on fetching on an older connection has not exited when that of its heartbeats ended.
+    fn refute_exit(&mut self, replica: i32) {
+        let opened_at = self.state.connection(self.facts.connection).usage.first_request_at;
+        let node = self.state.node_in(self.cluster, replica);
+        if let Some(broker) = self.state.cluster.brokers.all.peek_mut(&node) {
+            broker
+                .disconnected
+                .take_if(|end| opened_at < Some(end.time) && self.facts.now - end.time > SAME_EVENT);
         }
     }
 

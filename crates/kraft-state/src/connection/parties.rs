@@ -6,7 +6,7 @@
 use kraft_protocol::util::{Name, NameKind, NameTable, PduId};
 use smallvec::SmallVec;
 
-use crate::cluster::process::ProcessId;
+use crate::cluster::broker::ProcessId;
 use crate::cluster::quorum_node::QuorumNodeId;
 use crate::facts::{ClientKey, intern_client_id, is_node_client_id, is_replica_fetcher};
 

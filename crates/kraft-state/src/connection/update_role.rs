@@ -9,6 +9,7 @@ use kraft_protocol::views::View;
 use crate::State;
 use crate::connection::parties::ClientRole;
 use crate::connection::usage::is_regular_api;
+use crate::facts::Facts;
 use crate::facts::fetch::read_replica_id;
 use crate::facts::quorum;
 use crate::net::Side;
@@ -113,5 +114,19 @@ pub fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut State) 
         if role != ClientRole::Application || client.role.is_none() {
             client.role = Some(role);
         }
+    }
+}
+
+/// Recognizes a node that begins its SASL authentication at a controller. Kafka's `SaslClientAuthenticator` sends ApiVersions
+/// v0 with the `client.id` of its configuration. Only that of a node has none: an admin client's is at least empty.
+pub(super) fn on_controller_found(response: &Facts, state: &mut State) {
+    let has_client_id = state
+        .connection(response.connection)
+        .parties
+        .client_ids
+        .last()
+        .is_some();
+    if response.version == 0 && !has_client_id {
+        state.endpoints.servers.sasl_nodes.insert(response.client.host, ());
     }
 }

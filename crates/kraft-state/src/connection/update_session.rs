@@ -1,8 +1,9 @@
 //! Updates the session of a connection from ApiVersions and SASL authentication.
 
 use super::session::SaslTurn;
+use super::update_role;
 use crate::State;
-use crate::facts::{ApiVersions, Facts, Library, SaslStep, versions};
+use crate::facts::{ApiVersions, Facts, Library, SaslStep, raft_node_id, versions};
 use crate::occurrences::Occurrences;
 use kraft_protocol::views::{ApiVersionsRequest, View};
 
@@ -12,6 +13,10 @@ pub(crate) fn on_api_versions_request(facts: &Facts, request: ApiVersionsRequest
     let software_name = software.map(|software| state.names.bytes(software.name));
     let client_id = facts.client.id.map(|id| state.names.bytes(id)).unwrap_or_default();
     let library = Library::detect(software_name.as_deref(), &client_id);
+
+    if let Some(node) = raft_node_id(&client_id) {
+        state.record_follower(facts.client.host, node);
+    }
 
     // For an old server, a client repeats the request in a version that has no software name.
     let is_fallback = software.is_none() && state.connection(facts.connection).session.has_sent_api_versions;
@@ -46,10 +51,19 @@ pub(crate) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions
     session.api_versions = Some(api_versions.clone());
     state.endpoints.servers.all.entry(facts.server).is_kafka_4 = api_versions.is_kafka_4;
 
+    if api_versions.is_controller_listener() {
+        on_controller_found(facts, state);
+    }
+}
+
+/// Applies an ApiVersions response that lists the APIs of a controller.
+fn on_controller_found(facts: &Facts, state: &mut State) {
+    state.record_controller(facts.server, facts.now);
+    update_role::on_controller_found(facts, state);
     let Some(client) = state.clients.all.get_mut(&facts.client) else {
         return;
     };
-    if api_versions.is_controller_listener() && !client.is_served {
+    if !client.is_served {
         let earlier = client.controller_contact.as_deref().map(|(_, responses)| *responses);
         let responses = Occurrences::after(earlier, facts.pdu_ref());
         client.controller_contact = Some(Box::new((facts.server, responses)));

@@ -36,11 +36,13 @@ pub struct HostFacts {
     pub has_bootstrapped: bool,
     /// Whether a Metadata or AlterPartition response has reported the ISR of a partition with several replicas.
     pub(crate) knows_replicas: bool,
-    /// The number of hosts that fetch as followers.
+    /// The number of hosts that fetch as followers, or have a Raft client.
     pub follower_hosts: u32,
-    /// The time of the first response to an API that only controllers support.
+    /// The time at which a server first responded as a controller.
     pub controllers_since: Option<Timestamp>,
-    /// The last two servers that sent such a response, newest first, each with the time. Two are enough to know when any
+    /// The port of that server.
+    pub(super) controller_port: Option<u16>,
+    /// The last two servers that served a controller API, newest first, each with the time. Two are enough to know when any
     /// server other than a given one has last responded.
     recent_controllers: [Option<(Endpoint, Timestamp)>; 2],
     /// The last time that a connection to a controller failed while no other controller responded.
@@ -72,7 +74,6 @@ impl HostFacts {
 
     /// Records a response to an API that only controllers support.
     pub(super) fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
-        self.controllers_since.get_or_insert(now);
         if self.recent_controllers[0].is_some_and(|(newest, _)| newest != address) {
             self.recent_controllers[1] = self.recent_controllers[0];
         }
@@ -96,6 +97,7 @@ impl HostFacts {
             knows_replicas: self.knows_replicas || other.knows_replicas,
             follower_hosts: self.follower_hosts + other.follower_hosts,
             controllers_since: self.controllers_since.into_iter().chain(other.controllers_since).min(),
+            controller_port: self.controller_port.or(other.controller_port),
             recent_controllers: [controllers[3], controllers[2]],
             cut_off_at: self.cut_off_at.max(other.cut_off_at),
             last_quorum_response_at: self.last_quorum_response_at.max(other.last_quorum_response_at),

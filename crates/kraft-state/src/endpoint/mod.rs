@@ -2,6 +2,7 @@
 
 pub(crate) mod advertised;
 pub(crate) mod clusters;
+mod host_names;
 pub(crate) mod hosts;
 pub(crate) mod lookups;
 pub(crate) mod server;
@@ -31,6 +32,8 @@ pub struct EndpointState {
     pub advertised: AdvertisedListeners,
     /// The clusters to which the servers belong.
     pub(crate) clusters: ClusterViews,
+    /// The host names of addresses.
+    pub host_names: host_names::HostNames,
     /// The sets of related hosts, and what each has achieved.
     pub hosts: RelatedHosts,
     /// The connections on which no Kafka message was read.

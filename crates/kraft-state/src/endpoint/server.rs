@@ -4,7 +4,7 @@ use kraft_protocol::util::{BoundedMap, Cache, Endpoint, FrameRef, Name, NameTabl
 
 use crate::State;
 use crate::cluster::quorum_node::QuorumNodeId;
-use crate::net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
+use crate::net::ports::{is_common_broker_port, is_common_controller_port, is_variant_of, may_be_typo_of};
 use crate::thresholds::BRIEF;
 
 /// The maximum number of servers that are stored.
@@ -33,7 +33,7 @@ pub struct Server {
     failing_since: Option<Timestamp>,
     /// Whether the server has responded to a Kafka request.
     pub is_kafka: bool,
-    /// Whether the server has sent a controller response.
+    /// Whether the server has sent a controller response, or has listed the APIs of a controller.
     pub is_controller: bool,
     /// Whether the server has responded to a request that only brokers support.
     pub is_broker: bool,
@@ -71,9 +71,9 @@ impl Server {
 /// The evidence that a server may be a controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServerKind {
-    /// The server has sent a controller response.
+    /// The server has responded as a controller.
     Controller,
-    /// The user has configured the port as a controller port.
+    /// The port is [that of controllers](State::is_controller_port).
     ConfiguredPort,
     /// A controller on the same host listens on this other port.
     NearControllerPort(u16),
@@ -114,10 +114,14 @@ pub fn is_ipv6(address: Endpoint, names: &NameTable) -> bool {
 pub struct Servers {
     /// The servers, by address.
     pub all: BoundedMap<Endpoint, Server, MAX_SERVERS>,
-    /// For each host, the first port that has sent a controller response.
+    /// For each host, the first port that has responded as a controller.
     controller_ports: BoundedMap<Name, u16, MAX_SERVERS>,
-    /// For each host that fetches as a follower, its broker id; `None` if it has used several.
+    /// The ports of all controllers.
+    any_controller_ports: Cache<u16, (), { 1 << 16 }>,
+    /// For each host that fetches as a follower or has a Raft client, its node id; `None` if it has used several.
     followers: BoundedMap<Name, Option<i32>, MAX_SERVERS>,
+    /// The hosts on which a node has begun a SASL authentication, during which it has no client id.
+    pub(crate) sasl_nodes: Cache<Name, (), MAX_SERVERS>,
     /// For each port, the latest connection attempts over IPv4.
     over_ipv4: Cache<DualStackPort, Ipv4Attempts, { 1 << 16 }>,
 }
@@ -136,6 +140,13 @@ impl Servers {
     /// The id with which `host` fetches as a follower. Returns `None` unless it has used exactly one.
     pub fn only_follower_on(&self, host: Name) -> Option<i32> {
         *self.followers.get(&host)?
+    }
+
+    /// Whether a broker or a controller runs on a host.
+    pub fn has_node(&self, host: Name) -> bool {
+        self.followers.get(&host).is_some()
+            || self.controller_ports.get(&host).is_some()
+            || self.sasl_nodes.get(&host).is_some()
     }
 
     /// Records that a server has accepted a TCP connection.
@@ -201,7 +212,7 @@ impl Servers {
                 return Some(ServerKind::NearControllerPort(controller_port));
             }
         }
-        if is_common_controller_port(port) {
+        if is_common_controller_port(port) || self.any_controller_ports.get(&port).is_some() {
             return Some(ServerKind::UsualPort);
         }
         None
@@ -218,22 +229,54 @@ impl State {
         self.host_facts_mut(address.host).has_responses = true;
     }
 
+    /// Whether a host has a node whose quorum has no leader. Such a node keeps trying all controllers.
+    pub fn seeks_leader(&self, host: Name) -> bool {
+        let quorum = || self.quorum_of(self.cluster_at(Endpoint::host_only(host)));
+        self.endpoints.servers.has_node(host) && quorum().is_some_and(|quorum| quorum.leaderless().is_some())
+    }
+
+    /// Whether a host that connects to a server must expect a controller there: the user has configured the port, or the host
+    /// seeks a leader, and a controller of its cluster has such a port.
+    pub fn is_controller_port(&self, client_host: Name, server: Endpoint) -> bool {
+        let of_cluster = self.host_facts(client_host).controller_port;
+        let is_of_peer =
+            of_cluster.is_some_and(|port| is_variant_of(server.port, port)) && self.seeks_leader(client_host);
+        (is_of_peer || self.capture.ports.is_controller_port(server.port)) && !self.is_broker_address(server)
+    }
+
+    /// The evidence that a host looks for a controller at a server, or `None` if there is none.
+    pub fn server_kind(&self, client_host: Name, server: Endpoint) -> Option<ServerKind> {
+        self.endpoints.servers.kind(
+            Some(server.host),
+            server.port,
+            self.is_controller_port(client_host, server),
+        )
+    }
+
+    /// Records that a server is a controller.
+    pub(crate) fn record_controller(&mut self, address: Endpoint, now: Timestamp) {
+        let servers = &mut self.endpoints.servers;
+        if std::mem::replace(&mut servers.all.entry(address).is_controller, true) {
+            return;
+        }
+        servers
+            .controller_ports
+            .get_or_insert_with(address.host, || address.port);
+        servers.any_controller_ports.insert(address.port, ());
+        let hosts = self.host_facts_mut(address.host);
+        hosts.controllers_since.get_or_insert(now);
+        hosts.controller_port.get_or_insert(address.port);
+    }
+
     /// Records a response to an API that only controllers support.
     pub fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
-        let servers = &mut self.endpoints.servers;
-        let server = servers.all.entry(address);
-        server.failing_since = None;
-        if !server.is_controller {
-            server.is_controller = true;
-            servers
-                .controller_ports
-                .get_or_insert_with(address.host, || address.port);
-        }
+        self.record_controller(address, now);
+        self.endpoints.servers.all.entry(address).failing_since = None;
         self.host_facts_mut(address.host)
             .record_controller_response(address, now);
     }
 
-    /// Records that `host` has sent a Fetch request with this replica id.
+    /// Records that `host` has used this node id, in a Fetch request or in the id of its Raft client.
     pub fn record_follower(&mut self, host: Name, id: i32) {
         if let Some(known) = self.endpoints.servers.followers.get_mut(&host) {
             known.take_if(|known| *known != id);

@@ -7,7 +7,7 @@ use foldhash::HashSet;
 use kraft_protocol::util::{Endpoint, Name, NameKind};
 
 use crate::State;
-use crate::client::encrypted::is_like_broker;
+use crate::client::encrypted::{first_label, is_like_broker};
 use crate::connection::parties::ClientRole;
 use crate::endpoint::hosts::HostSet;
 use crate::endpoint::survey::{ClientAndServer, TlsServer};
@@ -77,7 +77,18 @@ pub fn may_be_sought(ends @ (_, server): ClientAndServer, state: &State) -> bool
 
 /// Whether a host may look for Kafka under a name. If other hosts have readable requests, the name must suggest that.
 pub fn may_be_sought_name(host: IpAddr, name: &[u8], state: &State) -> bool {
-    !state.capture.coverage.has_requests || (is_like_broker(name) && !state.may_have_requests(host))
+    !state.capture.coverage.has_requests
+        || (is_like_broker(name) && !state.may_have_requests(host))
+        || state
+            .names
+            .known_host(host)
+            .is_some_and(|host| may_be_peer_name(host, name, state))
+}
+
+/// Whether a host that has a node looks up a name that suggests another node, such as `kafka-2` or `controller0`.
+pub fn may_be_peer_name(host: Name, name: &[u8], state: &State) -> bool {
+    let is_numbered = first_label(name).last().is_some_and(u8::is_ascii_digit);
+    state.endpoints.servers.has_node(host) && is_numbered && (is_like_broker(name) || name.starts_with(b"controller"))
 }
 
 /// The servers whose TLS may carry Kafka, starting with the one that has the most connections.

@@ -18,6 +18,11 @@ impl<'a> PartitionEntry<'a> {
         self.view.cast()
     }
 
+    /// The epoch that ends at the [diverging offset](PartitionEntry::diverging_offset) in the leader's log.
+    pub fn diverging_epoch(&self) -> Option<i32> {
+        self.in_fetch_response()?.diverging_epoch()?.epoch()
+    }
+
     /// The offset from which the log of a follower differs from the leader's, according to a response. Returns `None` if
     /// it does not.
     pub fn diverging_offset(&self) -> Option<i64> {

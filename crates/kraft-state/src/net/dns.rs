@@ -1,4 +1,4 @@
-//! Parses DNS queries and responses, to learn whether a host name resolves (RFC 1035, section 4.1).
+//! Parses DNS queries and responses, to learn whether and to what a host name resolves (RFC 1035, section 4.1).
 
 use std::net::IpAddr;
 
@@ -45,6 +45,8 @@ pub struct DnsMessage {
     pub name: Vec<u8>,
     /// The meaning of the message.
     pub kind: DnsKind,
+    /// The addresses in a response, as far as it was captured.
+    pub addresses: Vec<IpAddr>,
 }
 
 impl DnsMessage {
@@ -82,8 +84,38 @@ impl DnsMessage {
             NXDOMAIN => DnsKind::NxDomain,
             _ => DnsKind::ServerError,
         };
-        Some(DnsMessage { name, kind })
+
+        let mut addresses = Vec::new();
+        // The type and the class end the question.
+        let mut answers = rest.get(4..).unwrap_or_default();
+        for _ in 0..u16::from_be_bytes([header[6], header[7]]) {
+            match next_record(&mut answers) {
+                Some((TYPE_A, data)) => addresses.extend(<[u8; 4]>::try_from(data).map(IpAddr::from)),
+                Some((TYPE_AAAA, data)) => addresses.extend(<[u8; 16]>::try_from(data).map(IpAddr::from)),
+                Some(_) => {}
+                None => break,
+            }
+        }
+        Some(DnsMessage { name, kind, addresses })
     }
+}
+
+/// Takes the type and the data of the next resource record. Returns `None` if it is cut off.
+fn next_record<'a>(bytes: &mut &'a [u8]) -> Option<([u8; 2], &'a [u8])> {
+    // A name ends with an empty label, or with a pointer of two bytes.
+    let mut offset = 0;
+    let name_length = loop {
+        match *bytes.get(offset)? {
+            0 => break offset + 1,
+            0xc0.. => break offset + 2,
+            length => offset += 1 + usize::from(length),
+        }
+    };
+    let (&[type_high, type_low, .., length_high, length_low], rest) =
+        bytes.get(name_length..)?.split_first_chunk::<10>()?;
+    let (data, rest) = rest.split_at_checked(u16::from_be_bytes([length_high, length_low]).into())?;
+    *bytes = rest;
+    Some(([type_high, type_low], data))
 }
 
 /// A queried name, and then each name that it may be with a search domain: `a.b.c`, `a.b` and `a`.
@@ -125,11 +157,24 @@ mod tests {
     }
 
     #[test]
+    fn reads_the_address_behind_an_alias_unless_it_is_cut_off() {
+        let mut response = message([0x81, 0x80], NAME);
+        response[7] = 2;
+        response.extend(b"\xc0\x0c\0\x05\0\x01\0\0\0\x1e\0\x03\x01a\0");
+        response.extend(b"\x01a\0\0\x01\0\x01\0\0\0\x1e\0\x04\x0a\0\0\x07");
+        let addresses =
+            |end: usize| DnsMessage::parse(&response[..end]).map_or(Vec::new(), |message| message.addresses);
+        assert_eq!(addresses(response.len()), [IpAddr::from([10, 0, 0, 7])]);
+        assert!((0..response.len()).all(|end| addresses(end).is_empty()));
+    }
+
+    #[test]
     fn parses_only_complete_address_queries_and_their_responses() {
         let expected = |kind| {
             Some(DnsMessage {
                 name: b"kafka-1.internal".to_vec(),
                 kind,
+                addresses: Vec::new(),
             })
         };
         let nxdomain = message([0x81, 0x83], NAME);

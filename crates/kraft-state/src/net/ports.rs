@@ -89,6 +89,11 @@ pub const fn resembles_default_port(port: u16) -> bool {
     matches!(port % 10_000, 9092..=9094) || (port / 1000 == 9 && matches!(port % 100, 92..=94))
 }
 
+/// Whether two ports differ at most in a leading digit, as 9093 and 29093 do. Nodes on one machine are often numbered so.
+pub const fn is_variant_of(port: u16, other: u16) -> bool {
+    port % 10_000 == other % 10_000
+}
+
 /// Whether `port` may be a typo for `controller_port`.
 pub fn may_be_typo_of(port: u16, controller_port: u16) -> bool {
     const MAX_DISTANCE: u16 = 10;

@@ -173,8 +173,7 @@ impl TcpStream {
     }
 
     /// The state of the connection after a segment.
-    pub fn to_frame(&self, segment: &TrackedSegment, ports: &Ports) -> TcpFrame {
-        let route = self.route(segment.sender);
+    pub fn to_frame(&self, segment: &TrackedSegment) -> TcpFrame {
         let halves = self.tcp.halves.each_ref();
         TcpFrame {
             event: segment.analysis.event,
@@ -188,7 +187,6 @@ impl TcpStream {
                 NatLeg::Original { server } => Some(server),
                 NatLeg::Only | NatLeg::Copy { .. } => None,
             },
-            is_controller_port: route.server_port.is_some_and(|port| ports.is_controller_port(port)),
             is_tls: self.tcp.is_tls,
             has_proxy_header: self.tcp.has_proxy_header,
             sent: halves.map(|half| half.bytes_sent()),

@@ -169,8 +169,6 @@ pub struct TcpFrame {
     pub addresses: [SocketAddr; 2],
     /// The server's address behind a NAT, if the connection was also captured there.
     pub translated_server: Option<SocketAddr>,
-    /// Whether the server's port is configured as a controller port. For the checks, it is not if a broker has it.
-    pub is_controller_port: bool,
     /// Whether the client's first data was TLS.
     pub is_tls: bool,
     /// Whether the client's first data was a PROXY protocol header.

@@ -7,7 +7,7 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{BoundedMap, Cache, Name, PduId, SearchCursor, TimeDelta};
 
-use crate::cluster::process::ProcessId;
+use crate::cluster::broker::ProcessId;
 use crate::facts::{ClientKey, Vote, VoterChange};
 
 /// The maximum number of distinct changes that are stored.

@@ -14,14 +14,14 @@ use super::response::timeout;
 use crate::checks::context::{Context, broker_of};
 use crate::checks::quorum::fetch::CONTROLLERS_LOST_LOG;
 use crate::{
-    Argument, Component, Detail, Episode, Extent, Failure, LIKELY, OpenEpisode, Persistence, Recorder, Sentence,
-    any_of, rules, say,
+    Argument, Component, Detail, Episode, Extent, Failure, JoinStep, LIKELY, OpenEpisode, Persistence, Recorder,
+    Sentence, any_of, rules, say,
 };
 
 rules! {
     symptom HEARTBEATS_STOPPED = "heartbeats_stopped", "Broker has stopped sending heartbeats", state, outage;
-    symptom BROKER_WAS_FENCED = "broker_was_fenced", "Running broker was fenced", state, outage;
-    symptom BROKER_NOT_UNFENCED = "broker_not_unfenced", "Broker has registered but is not unfenced", state;
+    symptom BROKER_WAS_FENCED = "broker_was_fenced", "Running broker was fenced, or has crashed", state, outage;
+    symptom BROKER_NOT_UNFENCED = "broker_not_unfenced", "Broker has registered but is not unfenced", state, stuck_at(JoinStep::Unfencing);
     note HEARTBEAT_GAP = "heartbeat_gap", Warn, Sequence, "No heartbeat for longer than the session timeout", can_end;
     note STILL_FENCED = "still_fenced", Warn, Sequence, "Broker stays fenced", can_end;
     note HEARTBEAT_INTERVAL_TOO_LONG = "heartbeat_interval_too_long",
@@ -33,7 +33,9 @@ const SILENCE_REMEDY: &str = "Check whether its process was down or paused, or c
 
 /// Records that a broker is unfenced. If it was running before, that ends an outage.
 pub(super) fn on_unfenced(node: NodeId, unfencing: Unfencing, out: &mut Recorder) {
-    if let Some(since) = unfencing.down_since {
+    if let Some(since) = unfencing.crashed_at {
+        out.episode(Component::Broker(node), crashed(node.id, since, unfencing.at));
+    } else if let Some(since) = unfencing.down_since {
         add_causes(&mut out.episode(Component::Broker(node), fenced(node.id, unfencing.at).since(since)));
     }
     out.recovery(
@@ -109,6 +111,27 @@ fn fenced(id: i32, at: PduRef) -> Failure {
     let text = say!("Broker {id} was fenced {long}", id, long = Extent::HowLong);
     let remedy = "Check whether it was down, whether it or the controller was paused, and the network between them";
     Failure::new(&BROKER_WAS_FENCED, at).saying(text, remedy).setback()
+}
+
+/// The outage from the end of one process to the unfencing of the next one.
+fn crashed(id: i32, since: PduRef, until: PduRef) -> Failure {
+    let text = say!(
+        "Broker {id} was down {period}, without a controlled shutdown",
+        id,
+        period = Extent::FromTo
+    );
+    let remedy =
+        "Check the last lines of its log before the restart, and look for OOM kills and failed liveness probes";
+    Failure::new(&BROKER_WAS_FENCED, until)
+        .shown_by(until, "A new process of the broker is unfenced")
+        .shown_by(
+            since.frame_ref(),
+            "The connection of its heartbeats ends without a request to shut down",
+        )
+        .saying(text, remedy)
+        .since(since)
+        .separate_for("crash")
+        .setback()
 }
 
 /// Adds what the heartbeats and the Fetch requests of a fenced broker have shown.

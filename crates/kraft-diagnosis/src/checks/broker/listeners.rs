@@ -7,12 +7,12 @@ use kraft_state::facts::unknown_security_protocols;
 
 use super::duplicates::{COMPARED, for_duplicates};
 use crate::checks::context::Context;
-use crate::{Recorder, Sentence, rules, say};
+use crate::{Detail, Recorder, Sentence, any_of, rules, say};
 
 rules! {
     note UNKNOWN_SECURITY_PROTOCOL = "unknown_security_protocol", Error, Request,
         "Security protocol does not exist", can_end;
-    symptom UNUSABLE_HOST = "unusable_host", Warn, Request, "Listener address that other machines cannot reach";
+    symptom UNUSABLE_HOST = "unusable_host", Warn, Request, "Listener address that other machines cannot reach", state, can_end;
     note LOCAL_LISTENER = "local_listener", Note, Request, "Listener for clients on the broker's own machine";
     symptom PORT_ZERO = "port_zero", Warn, Request, "Listener with port 0";
     symptom DUPLICATE_LISTENER = "duplicate_listener", Warn, Request, "Listener name is used twice";
@@ -70,9 +70,11 @@ fn is_reachable(request: BrokerRegistrationRequest) -> bool {
 fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     // If all nodes run on the same machine, loopback addresses work.
     let is_unreachable = !context.is_local && !is_reachable(request);
+    let mut is_usable = context.is_complete;
     for found in hosts(request) {
         let Some(host) = found.text() else { continue };
         let mut find = |cause: Sentence| {
+            is_usable = false;
             out.report(UNUSABLE_HOST.at(found.range(), cause, "Check advertised.listeners"));
         };
         let name = || context.name(NameKind::Host, host);
@@ -87,6 +89,13 @@ fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mu
             )),
             _ => {}
         }
+    }
+    if is_usable {
+        out.recovery(
+            out.occasion().component.as_node(),
+            Detail::Whole,
+            any_of(&[&UNUSABLE_HOST]),
+        );
     }
 }
 

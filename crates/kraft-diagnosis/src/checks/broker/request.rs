@@ -34,7 +34,7 @@ rules! {
 }
 
 /// The first version with log directories.
-const WITH_LOG_DIRS: i16 = 2;
+pub(super) const WITH_LOG_DIRS: i16 = 2;
 /// The first metadata.version with which the controller checks log directories (3.7-IV2, KIP-858).
 const DIRECTORY_ASSIGNMENT: i64 = 17;
 

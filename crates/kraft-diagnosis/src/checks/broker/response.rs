@@ -18,17 +18,17 @@ use super::duplicates::for_duplicates;
 use super::features::{inverted_ranges, lacks_metadata_version, unsupported_levels};
 use super::heartbeat::EPOCH_UNKNOWN;
 use super::listeners::unknown_protocol;
-use super::request::{COPIED, duplicate_directory, foreign_directory, reserved_directory};
+use super::request::{COPIED, WITH_LOG_DIRS, duplicate_directory, foreign_directory, reserved_directory};
 use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::checks::twins::{self, same_id};
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, LIKELY, Persistence, Recorder, Sentence,
-    rules, say, seconds,
+    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, JoinStep, LIKELY, Persistence, Recorder,
+    Sentence, rules, say, seconds,
 };
 
 rules! {
-    symptom CANNOT_REGISTER = "cannot_register", "Broker tries to register but is not accepted", state;
+    symptom CANNOT_REGISTER = "cannot_register", "Broker tries to register but is not accepted", state, stuck_at(JoinStep::Registering);
     cause UNSUPPORTED_FEATURE = "unsupported_feature", Error, Response,
         "Broker does not support a finalized feature level";
     cause DUPLICATE_REGISTRATION = "duplicate_registration", Error, Response, "Broker id is in use by another process";
@@ -308,7 +308,7 @@ fn restart_or_second_broker(id: i32, origins: [RegistrationOrigin; 2], timeout: 
                 other
             ),
             say!(
-                "Change one of them. If one broker has moved, it is accepted when its old session times out ({timeout})",
+                "Give a new broker another id, then empty and format it. One that has moved must wait out its old session ({timeout})",
                 timeout
             ),
         ),
@@ -351,7 +351,15 @@ fn migration(context: &Context) -> Finding {
         )
         .likely(),
     };
-    ID_NOT_REGISTERED.at(context.error_range(), cause, "").citing(migrating)
+    let remedy = match migrating {
+        Some(_) => {
+            "Start empty, newly formatted controllers (3.4 to 3.9) with zookeeper.metadata.migration.enable=true and zookeeper.connect"
+        }
+        None => "Complete the migration first, or check its zookeeper.metadata.migration.enable",
+    };
+    ID_NOT_REGISTERED
+        .at(context.error_range(), cause, remedy)
+        .citing(migrating)
 }
 
 /// The first log directory of a `request` that a controller rejects: the evidence, the cause and the remedy.
@@ -392,10 +400,19 @@ fn invalid(context: &Context) -> Finding {
         return find(None, cause.symptom(), "The request was not captured in full");
     };
 
-    // Requests up to v1 cannot contain log directories.
-    if registration.directories.is_empty() {
-        let remedy = "Check its release and its log: metadata.version 3.7-IV2 and later requires log directories, which brokers send from 3.7 on";
-        find(Some(request), say!("The broker has no log directories"), remedy)
+    if context.version < WITH_LOG_DIRS && !registration.is_migrating {
+        let cause = say!(
+            "The broker is {LIKELY}too old: metadata.version 3.7-IV2 and later requires log directories, which registration v{version} cannot list",
+            LIKELY,
+            version = context.version
+        );
+        find(Some(request), cause.likely(), "Upgrade this broker")
+    } else if context.version >= WITH_LOG_DIRS && registration.directories.is_empty() {
+        find(
+            Some(request),
+            say!("The registration lists no log directories"),
+            "Check the broker's log for failed directories",
+        )
     } else if registration.is_migrating {
         let cause = say!(
             "The migrating broker {LIKELY}lacks a listener with the controller's inter.broker.listener.name (Kafka 3.4 to 3.9)",

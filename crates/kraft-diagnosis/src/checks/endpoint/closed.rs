@@ -16,8 +16,8 @@ use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
 use crate::{
-    Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, Finding, LIKELY, Persistence,
-    Recorder, api_name, rules, say,
+    Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, Finding, JoinStep, LIKELY,
+    Persistence, Recorder, api_name, rules, say,
 };
 
 rules! {
@@ -28,7 +28,7 @@ rules! {
         "Client uses a version that Kafka 4 has dropped", of_connection;
     note REQUEST_TOO_LARGE = "request_too_large", Error, Sequence,
         "Broker closes connections on large requests", of_connection;
-    cause SASL_REQUIRED = "sasl_required", Error, Sequence, "Listener likely requires SASL", of_connection;
+    cause SASL_REQUIRED = "sasl_required", Error, Sequence, "Listener likely requires SASL", of_connection, stuck_at(JoinStep::Sasl);
     cause TLS_TO_PLAINTEXT_LISTENER = "tls_to_plaintext_listener", Error, Sequence,
         "TLS client on a plaintext listener", of_connection;
     cause CLOSED_WITHOUT_RESPONSE = "closed_without_response", Note, Sequence,
@@ -226,7 +226,7 @@ fn incomplete_login(context: &EventContext, out: &mut Recorder) -> Option<Findin
 fn proxy_header(context: &EventContext) -> Option<Finding> {
     let server = context.server;
     // The server may close the connection before the first request shows that it is meant for Kafka.
-    if is_for_kafka(context) || context.tcp?.is_controller_port || is_common_broker_port(server.port) {
+    if is_for_kafka(context) || context.has_controller_port() || is_common_broker_port(server.port) {
         let cause = say!(
             "{server} {LIKELY}does not expect the PROXY protocol header that {proxy} sends",
             LIKELY,
@@ -253,14 +253,12 @@ fn login_over_tls(context: &EventContext, streak: Occurrences) -> Option<Finding
     (is_delayed || streak.count >= REPEATED).then(|| SASL_FAILED.says(cause.likely(), remedy))
 }
 
-/// The connection, if a broker closes it before it has done anything for the client.
+/// The connection, if a server closes it before it has done anything for the client.
 fn refused<'a>(context: &EventContext<'a>) -> Option<&'a Connection> {
     if context.asks_controller_in_vain() {
         return None;
     }
-    context
-        .connection
-        .filter(|connection| !connection.has_worked() && !context.known_server().is_controller)
+    context.connection.filter(|connection| !connection.has_worked())
 }
 
 /// Whether the server is known to be Kafka 4: from ApiVersions on this connection, or else on another one.
@@ -358,12 +356,12 @@ fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         )
     } else {
         let connection = refused(context)?;
-        let waited = context.at.time - request_of_client(context)?.sent_at;
+        let waited = context.at.time - context.pending_request()?.sent_at;
         (
             connection.session.mechanism.is_none()
                 && !connection.usage.is_served
                 && is_closed_by_kafka(context, waited),
-            "Configure `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), `sasl.mechanism`, and credentials",
+            "Configure `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), and set `sasl.mechanism` and `sasl.jaas.config`",
         )
     };
     let cause = say!(
@@ -387,9 +385,9 @@ fn is_closed_by_kafka(context: &EventContext, waited: TimeDelta) -> bool {
 fn no_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let server = context.server;
     let known = context.known_server();
+    let remedy = "Check the port, or configure `security.protocol` for PLAINTEXT";
     if known.is_plaintext {
         let cause = say!("{server} speaks plaintext, but the client speaks TLS", server);
-        let remedy = "Check `security.protocol` and listener.security.protocol.map";
         return Some(TLS_TO_PLAINTEXT_LISTENER.says(cause, remedy));
     }
     let closes_all = resembles_default_port(server.port) && known.accepted <= streak.count;
@@ -398,7 +396,6 @@ fn no_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         LIKELY,
         server
     );
-    let remedy = "Use its TLS port, or set security.protocol=PLAINTEXT";
     (streak.count >= REPEATED && (is_for_kafka(context) || closes_all))
         .then(|| TLS_TO_PLAINTEXT_LISTENER.says(cause.likely(), remedy))
 }
@@ -433,7 +430,8 @@ fn describe_close(context: &EventContext, step: Step) -> Option<Finding> {
     }
     let cause = say!("{server} closed the connection {when}", server, when = step.when());
     let lacks_sasl = refused(context).is_some_and(|connection| connection.session.mechanism.is_none());
-    let remedy = if lacks_sasl && matches!(step, Step::Request(_)) {
+    // A controller that stops closes connections like this, too. If it requires SASL, the retries soon show that.
+    let remedy = if lacks_sasl && !context.known_server().is_controller && matches!(step, Step::Request(_)) {
         "See the server log. If the listener requires SASL, set `security.protocol` to match"
     } else {
         FailedStep::new(step, Ending::ByServer).remedy()

@@ -1,15 +1,13 @@
 //! The causes for a server that refuses connections, or does not respond to the SYN.
 
 use kraft_protocol::util::{Endpoint, Timestamp, is_loopback};
-use kraft_state::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, may_be_typo_of, resembles_default_port};
+use kraft_state::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use kraft_state::net::{LOSS_TIMEOUT, TcpEvent};
-use kraft_state::thresholds::{
-    BRIEF, LATE_RESPONSE, NODE_RETRY_INTERVAL, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS,
-};
+use kraft_state::thresholds::{BRIEF, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
 use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, is_ipv6};
 
 use super::step::CANNOT_CONNECT;
-use crate::checks::context::EventContext;
+use crate::checks::context::{EventContext, SYNS, is_like_node};
 use crate::{Episode, Failure, Finding, LIKELY, Recorder, Sentence, rules, say};
 
 rules! {
@@ -28,9 +26,8 @@ rules! {
 /// Where to look if nothing has ever responded at the address of a controller.
 const CHECK_ADDRESS: &str = "Check this address in controller.quorum.voters or controller.quorum.bootstrap.servers";
 
-/// The minimum number of attempts for a controller to count as unreachable. Kafka retries within a second; TCP doubles its intervals.
+/// The minimum number of refusals for a controller to count as unreachable. Kafka retries within a second.
 const REFUSALS: u32 = 8;
-const SYNS: u32 = 4;
 
 /// Sets how soon a failed connection attempt counts. Returns `None` if the server is a broker that has shut down in order.
 pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Recorder) -> Option<Failure> {
@@ -58,7 +55,7 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
         {
             failure.outcome = None;
         }
-    } else if known.is_controller || tcp.is_controller_port {
+    } else if known.is_controller || context.has_controller_port() {
         // Controllers start in any order, and a quorum goes on working while one of several restarts.
         let now = context.at.time;
         let is_replaced = context
@@ -67,9 +64,7 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
         failure = failure.normal_for(if known.is_up && !is_replaced { RESTART } else { PATIENCE });
     }
     // Nodes retry within a second, so a longer pause lies between two outages.
-    let may_be_controller = servers
-        .kind(Some(context.server.host), context.server.port, tcp.is_controller_port)
-        .is_some();
+    let may_be_controller = state.server_kind(context.client.host, context.server).is_some();
     if is_refused(context) && may_be_controller && context.hosts().has_controllers() && advertised.is_none() {
         failure.max_pause = BRIEF;
     }
@@ -227,9 +222,9 @@ fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
     let server = context.server;
     let streak = episode.streak;
     let is_refused = is_refused(context);
-    let servers = &context.state.endpoints.servers;
-    let kind = servers.kind(Some(server.host), server.port, context.tcp?.is_controller_port)?;
-    let is_node = !context.known_server().is_up && is_like_node(kind, server, is_refused, &streak);
+    let kind = context.state.server_kind(context.client.host, server)?;
+    let is_node =
+        !context.known_server().is_up && is_like_node(context.client.host, server, is_refused, &streak, context.state);
     let is_certain = context.is_at_controller();
 
     if (is_certain || is_node) && kind != ServerKind::UsualPort && is_down(context, &streak) {
@@ -243,26 +238,9 @@ fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
     let remedy = if is_certain {
         "Check whether this controller was running at the time"
     } else {
-        "Check that the server is running, and check its address in the quorum configuration or advertised.listeners"
+        "Is it up, with listeners not only on localhost? Check its address in controller.quorum.* or advertised.listeners"
     };
     Some(CONNECTION_REFUSED.says(cause, remedy))
-}
-
-/// Whether attempts look like those of a node. If only the port indicates a controller, this tells them from other programs.
-pub(super) fn is_like_node(kind: ServerKind, server: Endpoint, is_answered: bool, attempts: &Occurrences) -> bool {
-    let duration = attempts.duration();
-    match kind {
-        // TCP sets the pace of the SYNs, and any program lets it send several.
-        ServerKind::NearControllerPort(port) if !is_answered => {
-            may_be_typo_of(server.port, port) && duration >= WRONG_ADDRESS
-        }
-        ServerKind::ConfiguredPort if !is_answered => attempts.count >= 2 * SYNS,
-        _ => {
-            attempts.count >= 6
-                && duration >= LATE_RESPONSE
-                && duration <= NODE_RETRY_INTERVAL * i64::from(attempts.count)
-        }
-    }
 }
 
 /// Whether a controller has not accepted connections for longer than its start or restart would explain.
@@ -311,19 +289,19 @@ fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Times
         return CONTROLLER_UNREACHABLE.says(cause, CHECK_ADDRESS);
     }
     let remedy = if !is_refused {
-        say!("Check that the controller has this address, and that no firewall blocks it")
+        say!("Check that the server has this address, and that no firewall blocks this port")
     } else if !context.known_server().is_up {
         say!(
-            "Check that the controller is running. {address}",
+            "Check that it runs, with listeners not only on localhost. {address}",
             address = CHECK_ADDRESS
         )
     } else if context
         .hosts()
         .has_other_controller_responded(server, since, context.at.time)
     {
-        say!("Check whether it is down, and see its log. Another controller is the leader")
+        say!("Check whether it is down, and see its log. Another controller responds")
     } else {
-        say!("Check whether it is down, and see its log. No other controller responds")
+        say!("Check whether it is down, and see its log")
     };
     let cause = if is_refused && context.known_server().is_up {
         say!("Controller {server} {fails}", server, fails)
@@ -342,7 +320,7 @@ fn encrypted_contact(context: &EventContext) -> Option<BootstrapContact> {
     let has_broker_port = state.capture.ports.is_server_port(server.port)
         || state.capture.ports.is_tls_only_port(server.port)
         || resembles_default_port(server.port);
-    let may_be_broker = has_same_port || (has_broker_port && !context.tcp?.is_controller_port);
+    let may_be_broker = has_same_port || (has_broker_port && !context.has_controller_port());
     if context.known_server().is_kafka || !may_be_broker {
         return None;
     }

@@ -3,11 +3,11 @@
 use kraft_protocol::util::Endpoint;
 use kraft_state::net::ForeignProtocol;
 
-use crate::{Finding, rules, say};
+use crate::{Finding, JoinStep, rules, say};
 
 rules! {
     cause PLAINTEXT_TO_TLS_LISTENER = "plaintext_to_tls_listener", Error, Protocol,
-        "Plaintext client on a TLS listener";
+        "Plaintext client on a TLS listener", stuck_at(JoinStep::Tls);
     cause HTTP_RESPONSE = "http_response", Error, Protocol, "Kafka client is connected to a web server";
 }
 
@@ -16,11 +16,11 @@ pub(super) fn cause(protocol: ForeignProtocol, server: Endpoint) -> Finding {
     match protocol {
         ForeignProtocol::Tls => PLAINTEXT_TO_TLS_LISTENER.says(
             say!("{server} speaks TLS, but the client speaks plaintext", server),
-            "Check `security.protocol` and listener.security.protocol.map",
+            "Configure `security.protocol` for SSL (with SASL: SASL_SSL), with a truststore and perhaps a keystore",
         ),
         ForeignProtocol::Http => HTTP_RESPONSE.says(
             say!("{server} is a web server, not Kafka", server),
-            "Check the address: `bootstrap.servers`, controller.quorum.voters or controller.quorum.bootstrap.servers",
+            "Check the address: `bootstrap.servers`",
         ),
     }
 }

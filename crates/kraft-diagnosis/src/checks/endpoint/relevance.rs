@@ -8,7 +8,6 @@ use kraft_state::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resem
 use kraft_state::thresholds::{BRIEF, REPEATED};
 use kraft_state::{Occurrences, State};
 
-use super::connect::is_like_node;
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
 use super::step::{
     CANNOT_CONNECT, CLOSED_EARLY, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, HANDSHAKE_INCOMPLETE,
@@ -16,6 +15,7 @@ use super::step::{
 };
 use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
+use crate::checks::context::is_like_node;
 use crate::checks::giving_up::Achievements;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::{Circumstance, Component, Episode, Failure, Persistence, Recorder, Rule};
@@ -208,7 +208,7 @@ fn weigh_by_host(
 ) -> bool {
     let is_handshake = [&HANDSHAKE_FAILED, &FOREIGN_RESPONSE].contains(&episode.symptom);
     let has_kafka_client = has_kafka_client(episode, server, state);
-    let is_node = is_node_at_controller(episode, server, state);
+    let is_node = is_node_at_controller(episode, client_host, server, state);
     if is_host_served {
         // A list of bootstrap servers may have spare addresses.
         if !has_kafka_client && !is_node && !is_known_as_kafka(client_host, server, state) {
@@ -230,17 +230,12 @@ fn weigh_by_host(
 }
 
 /// Whether failed connections look like those of a node that tries to reach a controller.
-fn is_node_at_controller(episode: &Failure, server: Endpoint, state: &State) -> bool {
-    let is_controller_port = state.capture.ports.is_controller_port(server.port) && !state.is_broker_address(server);
-    let Some(kind) = state
-        .endpoints
-        .servers
-        .kind(Some(server.host), server.port, is_controller_port)
-    else {
-        return false;
-    };
+fn is_node_at_controller(episode: &Failure, client_host: Name, server: Endpoint, state: &State) -> bool {
+    if *episode.symptom == HANDSHAKE_INCOMPLETE {
+        return state.server_kind(client_host, server).is_some();
+    }
     let is_syn_unanswered = *episode.symptom == CANNOT_CONNECT && episode.outcome == Some(NO_RESPONSE_OUTCOME);
-    *episode.symptom == HANDSHAKE_INCOMPLETE || is_like_node(kind, server, !is_syn_unanswered, &episode.seen())
+    is_like_node(client_host, server, !is_syn_unanswered, &episode.seen(), state)
 }
 
 /// Whether a server has responded like Kafka, or a broker advertises its address.
@@ -253,7 +248,7 @@ fn is_known_as_kafka(client_host: Name, server: Endpoint, state: &State) -> bool
 /// Whether a server is known as Kafka, or has a port that the user has configured for Kafka in this capture.
 fn is_kafka(client_host: Name, server: Endpoint, state: &State) -> bool {
     let is_controller =
-        state.capture.ports.is_controller_port(server.port) && state.path_facts(client_host, server).has_controllers();
+        state.is_controller_port(client_host, server) && state.path_facts(client_host, server).has_controllers();
     is_known_as_kafka(client_host, server, state) || is_controller || state.capture.ports.brokers.contains(&server.port)
 }
 

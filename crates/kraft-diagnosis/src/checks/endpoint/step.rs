@@ -5,7 +5,7 @@ use kraft_state::net::DnsKind;
 use kraft_state::{LookupSeries, Occurrences};
 
 use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::{Argument, Component, Extent, Failure, Recorder, Rule, Sentence, api_name, rules, say};
+use crate::{Argument, Component, Extent, Failure, JoinStep, Recorder, Rule, Sentence, api_name, rules, say};
 
 rules! {
     symptom UNKNOWN_HOST = "unknown_host", "Broker's host name does not resolve";
@@ -51,6 +51,18 @@ pub(super) enum Step {
 }
 
 impl Step {
+    /// The step of joining to which this belongs, if the client is a node.
+    const fn of_node(self) -> Option<JoinStep> {
+        match self {
+            Step::Resolve { .. } => Some(JoinStep::Resolving),
+            Step::Connect | Step::ApiVersions => Some(JoinStep::Connecting),
+            Step::ClientHello | Step::TlsHandshake | Step::LateHandshake => Some(JoinStep::Tls),
+            Step::Sasl => Some(JoinStep::Sasl),
+            Step::Request(key) => JoinStep::of_api(key),
+            Step::EncryptedRequest | Step::EncryptedResponse | Step::OtherData => None,
+        }
+    }
+
     /// The point at which a connection ends in this step, such as `during SASL authentication`.
     pub(super) fn when(self) -> Sentence {
         match self {
@@ -138,9 +150,10 @@ impl FailedStep {
     /// One such attempt of a client on `host`. Each step has its own episode, so that the count in its words is true.
     pub(super) fn failure(self, host: Name, server: Endpoint, at: FrameRef) -> Failure {
         let (symptom, outcome) = self.symptom_and_outcome();
-        let failure = Failure::new(symptom, at)
+        let mut failure = Failure::new(symptom, at)
             .saying(self.observation(Argument::Party(host), server), self.remedy())
             .outcome(outcome);
+        failure.step = self.step.of_node();
         // A host that restarts is silent, and then refuses connections. That is one outage.
         if self.step == Step::Connect {
             failure

@@ -180,7 +180,7 @@ fn server_certificate(failure: &TlsFailure, context: &EventContext) -> (Sentence
         ),
         (_, None, _) => (
             refuses,
-            "Check its host names and validity dates, and the client's truststore".into(),
+            "Connect by a host name that the certificate has (SAN). Otherwise check its validity dates and the client's truststore".into(),
         ),
     }
 }

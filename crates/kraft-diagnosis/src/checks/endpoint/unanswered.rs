@@ -185,8 +185,7 @@ fn overdue_request(context: &EventContext) -> Option<FrameRef> {
 
 /// Whether the server is a controller, or gets a Kafka request on the port of one.
 fn is_for_controller(context: &EventContext) -> bool {
-    context.is_at_controller()
-        || (context.kafka_client().is_some() && context.tcp.is_some_and(|tcp| tcp.is_controller_port))
+    context.is_at_controller() || (context.kafka_client().is_some() && context.has_controller_port())
 }
 
 /// The cause for a request that has `waited` while TCP kept retransmitting.

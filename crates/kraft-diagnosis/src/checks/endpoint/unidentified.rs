@@ -11,7 +11,7 @@ use kraft_state::facts::ClientKey;
 use kraft_state::net::ports::PROMETHEUS;
 use kraft_state::net::tls::TlsEvent;
 use kraft_state::net::{DnsKind, Side};
-use kraft_state::thresholds::{BRIEF, REPEATED, SHORTEST_CONNECT_TIMEOUT};
+use kraft_state::thresholds::{BRIEF, PATIENCE, REPEATED, SHORTEST_CONNECT_TIMEOUT};
 use kraft_state::{
     ClientAndServer, FailedHandshakes, Frontend, LookupSeries, Occurrences, State, TlsHint, UnidentifiedTls,
     has_assumed_port, is_like_broker, may_be_sought, may_be_sought_name, tls_servers,
@@ -23,10 +23,13 @@ use crate::checks::context::{EventContext, NetworkEvent};
 use crate::{Circumstance, Component, Detail, Episode, Failure, Finding, Persistence, Recorder, Sentence, rules, say};
 
 rules! {
-    note NAME_UNRESOLVED = "name_unresolved", "Without readable Kafka: a host name does not resolve", state;
+    note NAME_UNRESOLVED = "name_unresolved", "Host name that may be Kafka's does not resolve", state;
     note UNKNOWN_TLS = "unknown_tls", "TLS on an unknown port may carry Kafka", state;
     note PORT_ASSUMED = "port_assumed", "Without readable Kafka: a port is assumed to be Kafka's", state;
 }
+
+/// Where to look if a name that suggests Kafka does not exist.
+const CHECK_SPELLING: &str = "Check its DNS record, and its spelling in bootstrap.servers, advertised.listeners, controller.quorum.voters or controller.quorum.bootstrap.servers";
 
 /// The maximum number of notes, and of warnings.
 const MAX_ENTRIES: usize = 5;
@@ -151,6 +154,14 @@ fn failed_attempts(state: &State) -> Vec<Observation<'_>> {
 fn failed_lookups<'a>(state: &'a State, out: &Recorder) -> Vec<Observation<'a>> {
     let mut failures = state.endpoints.lookups.failures();
     failures.retain(|(host, lookups)| may_be_sought_name(*host, &lookups.name, state));
+    // Kubernetes and Docker remove the name of a node while it restarts.
+    failures.retain(|(host, lookups)| {
+        let is_of_node = state
+            .names
+            .known_host(*host)
+            .is_some_and(|host| state.endpoints.servers.has_node(host));
+        !is_of_node || (lookups.messages.count >= REPEATED && state.now - lookups.messages.last.time <= PATIENCE)
+    });
     if out.episodes().any(|episode| *episode.symptom == UNKNOWN_HOST) {
         failures.retain(|(_, lookups)| lookups.kind == DnsKind::Query);
     }
@@ -197,6 +208,11 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
             let mut failure =
                 FailedStep::of_lookups(lookups, &state.names).failures(client_host, server, lookups.messages);
             failure.symptom = &NAME_UNRESOLVED;
+            if let Some((_, remedy)) = failure.words.as_deref_mut() {
+                if is_like_broker(&lookups.name) && lookups.kind != DnsKind::Query {
+                    *remedy = CHECK_SPELLING;
+                }
+            }
             out.failure(
                 Component::Endpoint { client_host, server },
                 observation.weigh(failure, state),

@@ -10,17 +10,19 @@ use kraft_state::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
 
 use super::context::{QuorumContext, quorum_of};
 use crate::checks::context::Context;
-use crate::{Argument, Component, Extent, Failure, LIKELY, Persistence, Recorder, Repeat, Sentence, rules, say};
+use crate::{
+    Argument, Component, Extent, Failure, JoinStep, LIKELY, Persistence, Recorder, Repeat, Sentence, rules, say,
+};
 
 rules! {
-    symptom CANDIDATE_REJECTED = "candidate_rejected", "Voters keep rejecting a candidate", state;
+    symptom CANDIDATE_REJECTED = "candidate_rejected", "Voters keep rejecting a candidate", state, stuck_at(JoinStep::FindingLeader);
     lint VOTE_GRANTED = "vote_granted", Chat, Response, "Vote was granted";
     event VOTE_REJECTED = "vote_rejected", Note, Response, "Vote was rejected";
     event LEADER_RESIGNED = "leader_resigned", Note, Request, "Leader resigns";
     lint LATE_RESIGNATION = "late_resignation", Chat, Request, "Leader resigns from an old epoch";
     event LEADER_CHANGED = "leader_changed", Note, Sequence, "Quorum has a new leader";
     symptom ELECTION_LOOP = "election_loop", "Quorum keeps electing leaders";
-    symptom METADATA_LOST = "metadata_lost", Error, Sequence, "New leader has a shorter metadata log";
+    symptom METADATA_LOST = "metadata_lost", Error, Sequence, "Leader lacks records of the metadata log";
     event LEADER_STEPPED_DOWN = "leader_stepped_down", Note, Response, "Leader has resigned";
     symptom TWO_LEADERS = "two_leaders", Warn, Sequence, "Two leaders in the same epoch";
 }
@@ -374,7 +376,7 @@ fn two_leaders(context: &Context, out: &mut Recorder) {
         let one = known.node.min(new.node);
         let other = known.node.max(new.node);
         let cause = say!("Nodes {one} and {other} are both leaders in the same epoch", one, other);
-        let remedy = "Compare the metadata logs and controller.quorum.voters on both";
+        let remedy = "Compare controller.quorum.voters. In a new cluster, keep one --standalone, and empty, format (--no-initial-controllers) and add the other nodes";
         let finding = TWO_LEADERS
             .says(cause, remedy)
             .citing(known.pdu)

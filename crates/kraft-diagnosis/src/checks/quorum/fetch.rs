@@ -10,25 +10,29 @@ use kraft_state::raft::fetches_from_itself;
 use kraft_state::thresholds::{EPISODE_GAP, PATIENCE, REGISTRATION, SAME_EVENT};
 
 use super::context::{QuorumContext, quorum_of};
-use super::election::CANDIDATE_REJECTED;
+use super::election::{CANDIDATE_REJECTED, METADATA_LOST};
 use super::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::context::{Context, has_lasted};
 use crate::checks::controller;
 use crate::{
-    Argument, Component, Detail, Extent, Failure, Finding, LIKELY, Persistence, Recorder, any_of, rules, say, seconds,
+    Argument, Component, Detail, Extent, Failure, Finding, JoinStep, LIKELY, Persistence, Recorder, any_of, rules, say,
+    seconds,
 };
 
 rules! {
-    symptom LOG_FETCH_FAILS = "log_fetch_fails", "Node gets errors instead of the metadata log";
+    symptom LOG_FETCH_FAILS = "log_fetch_fails", "Node gets errors instead of the metadata log", stuck_at(JoinStep::FetchingMetadata);
     symptom FETCHER_NAMED_AS_LEADER = "fetcher_named_as_leader",
         "Node fetches the metadata log and is told that it is the leader";
-    symptom NODE_NOT_REGISTERED = "node_not_registered", "Node fetches the metadata log but has not registered", state;
+    symptom NODE_NOT_REGISTERED = "node_not_registered", "Node fetches the metadata log but has not registered", state, stuck_at(JoinStep::Registering);
     note CONTROLLERS_LOST_LOG = "controllers_lost_log", Error, Response,
         "Controllers lack the metadata log that a node has", can_end;
     cause NODE_HAS_LEADER_ID = "node_has_leader_id", Error, Response, "Node likely has the id of the active controller";
     cause NEVER_REGISTERS = "never_registers", Note, Sequence,
         "Node fetches the metadata log but does not register", observation;
 }
+
+/// What to do if the controllers lack records that other nodes have.
+const KEEP_COPIES: &str = "Back up the brokers' metadata logs, and check when the controllers were formatted";
 
 /// Checks the response to a node that fetches the metadata log. Returns whether its error has got an expert item.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
@@ -58,18 +62,12 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
         out.recovery(quorum_of(context), Detail::Whole, any_of(&[&QUORUM_WITHOUT_LEADER]));
         out.recovery(fetcher, Detail::Whole, any_of(&[&CANDIDATE_REJECTED]));
         out.recovery(fetcher, process, |_| true);
+        cut_in_own_epoch(context, node, out);
         return false;
     }
 
     if node_named_as_leader(context).is_some() {
-        let text = say!(
-            "Node {node} at {host} has tried to fetch the metadata log, and was told that node {node} is the leader",
-            node,
-            host = context.client.host
-        );
-        let remedy = "See its log, and compare its node.id with the controller ids";
-
-        let mut failure = Failure::new(&FETCHER_NAMED_AS_LEADER, context.pdu_ref()).saying(text, remedy);
+        let mut failure = named_as_leader(context, node);
         failure.detail = process;
         out.failure(fetcher, failure.lasting(Persistence::Final))
             .because(has_leader_id(context, node, range));
@@ -96,6 +94,17 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
     out.failure(reader, failure.in_cluster(context.cluster()).normal_for(PATIENCE))
         .explained_by(cause);
     cause.is_some()
+}
+
+fn named_as_leader(context: &Context, node: i32) -> Failure {
+    let text = say!(
+        "Node {node} at {host} has tried to fetch the metadata log, and was told that node {node} is the leader",
+        node,
+        host = context.client.host
+    );
+    let remedy = "See its log, and compare its node.id with the controller ids";
+
+    Failure::new(&FETCHER_NAMED_AS_LEADER, context.pdu_ref()).saying(text, remedy)
 }
 
 /// Until a node registers, nothing says whether it is a broker or a controller.
@@ -180,10 +189,42 @@ fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
         epoch = i64::from(epoch),
         older = i64::from(leader.epoch)
     );
-    let remedy = "Keep the node's copy, and check when the controllers were formatted";
     let cause = if is_proven { cause } else { cause.likely() };
-    let finding = CONTROLLERS_LOST_LOG.at(quorum.quorum_message.range, cause, remedy);
+    let finding = CONTROLLERS_LOST_LOG.at(quorum.quorum_message.range, cause, KEEP_COPIES);
     episode.because(finding.once())
+}
+
+/// A leader has written all records of its epoch itself, so no node can have more of them. It is normal that it cuts back
+/// an earlier epoch (KIP-595).
+fn cut_in_own_epoch(context: &Context, node: i32, out: &mut Recorder) -> Option<FindingId> {
+    let partition = context.partitions.first()?;
+    let end = partition.diverging_offset()?;
+    let quorum = QuorumContext::of(context)?;
+    let QuorumContent::FetchRequest { offset, epoch, .. } = quorum.asked(context)? else {
+        return None;
+    };
+    // The leader only serves requests with its own epoch.
+    if partition.diverging_epoch() != Some(epoch) || end >= offset {
+        return None;
+    }
+
+    let seen = say!(
+        "The leader of epoch {epoch} cut the metadata log of node {node} in that epoch, from offset {offset} to {end}",
+        epoch = i64::from(epoch),
+        node,
+        offset,
+        end
+    );
+    let cause = say!(
+        "The controllers have lost the metadata log of node {node}, or never had it",
+        node
+    );
+    let failure = Failure::new(&METADATA_LOST, context.pdu_ref())
+        .saying(seen, KEEP_COPIES)
+        .separate_for(node)
+        .lasting(Persistence::Damage);
+    out.failure(quorum_of(context), failure)
+        .because(CONTROLLERS_LOST_LOG.says(cause, KEEP_COPIES).citing(context.request))
 }
 
 /// Whether the controllers have written the registration of a broker at an offset that the broker's own log already

@@ -6,13 +6,13 @@ use kraft_protocol::schema::messages::{
 use kraft_protocol::util::{Endpoint, PduId};
 use kraft_state::facts::QuorumContent;
 use kraft_state::raft::{fetches_from_itself, has_waited, is_duplicate_node, log_fetch, silent_voters};
-use kraft_state::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
+use kraft_state::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT, STALE};
 use kraft_state::{NodeState, Quorum, Senders, SnapshotFetch, State};
 
 use super::context::{QuorumContext, node_of, quorum_of, quorum_state_of};
 use crate::checks::context::Context;
 use crate::checks::twins;
-use crate::{Argument, Episode, Recorder, rules, say};
+use crate::{Argument, Circumstance, Component, Episode, Failure, JoinStep, Persistence, Recorder, rules, say};
 
 rules! {
     symptom DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
@@ -25,8 +25,8 @@ rules! {
     symptom MAJORITY_NOT_FETCHING = "majority_not_fetching", Warn, Sequence,
         "Most voters have stopped fetching", can_end;
     symptom EXITS_ON_LEADER_DISCOVERY = "exits_on_leader_discovery", Error, Sequence,
-        "Node stops when it learns who the leader is";
-    symptom SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Metadata snapshot never arrives", can_end;
+        "Node stops when it learns who the leader is", stuck_at(JoinStep::FindingLeader);
+    symptom SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Metadata snapshot never arrives", can_end, stuck_at(JoinStep::FetchingMetadata);
     note SNAPSHOT_SLOW = "snapshot_slow", Note, Response, "Snapshot transfer is slow", can_end;
 }
 
@@ -50,8 +50,8 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Ends the episodes of the nodes that get on in the log.
-pub(super) fn at_end(out: &mut Recorder) {
+/// Ends the episodes of the nodes that get on in the log, and adds those that have left without it.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&REPLICA_STALLED, &FETCH_GAP], |episode, state| {
         node_of(episode, state).is_some_and(|node| {
             node.stalled_for(state.now)
@@ -60,6 +60,37 @@ pub(super) fn at_end(out: &mut Recorder) {
     });
     out.resolve(&[&MAJORITY_NOT_FETCHING], has_majority);
     out.resolve(&[&SNAPSHOT_FETCH_LOOP, &SNAPSHOT_SLOW], has_snapshot);
+    for ((cluster, id), node) in state.cluster.quorums.nodes() {
+        if let Some(failure) = left_at_leader(id, node, state) {
+            out.absence(Component::Node(state.node_in(cluster, id)), failure);
+        }
+    }
+}
+
+/// Where to look if a node stops when it learns who the leader is.
+const CHECK_VOTER_IDS: &str =
+    "See its log. If it has controller.quorum.voters, the ids there must include the leader's node.id";
+
+/// The failure of a node that has once disconnected as soon as it was told the leader. A running node stays connected.
+fn left_at_leader(id: i32, node: &NodeState, state: &State) -> Option<Failure> {
+    let leader = node.redirected_to.filter(|leader| *leader != id)?;
+    if node.served.is_some() || node.stopped_after_redirect_to.is_some() {
+        return None;
+    }
+    let fetch = node.fetches.last?;
+    let connection = state.connection(fetch.connection);
+    let request = state.capture.pdus.pdu_ref(fetch.request)?;
+    let closed = state.last_frame_of(connection)?;
+    if !connection.is_closed_by_client() || closed.time - connection.usage.first_request_at? > STALE {
+        return None;
+    }
+    let text = say!(
+        "Node {id} disconnected when it learned that node {leader} is the leader, without having fetched the metadata log",
+        id,
+        leader
+    );
+    let failure = Failure::new(&EXITS_ON_LEADER_DISCOVERY, request).saying(text, CHECK_VOTER_IDS);
+    Some(failure.lasting(Persistence::Final).given(Circumstance::FewAttempts))
 }
 
 /// The node that sends a Fetch request: its id and offset, and what was known about it and its quorum.
@@ -164,14 +195,10 @@ fn stops_at_leader(context: &Context, out: &mut Recorder) {
             node,
             leader
         );
-        let remedy = say!(
-            "Is {leader} missing from its controller.quorum.voters? See the log of node {node}",
-            leader,
-            node
-        );
-        let finding = EXITS_ON_LEADER_DISCOVERY
-            .says(cause, remedy)
-            .once_per((quorum_case.cluster, node, leader));
+        let finding =
+            EXITS_ON_LEADER_DISCOVERY
+                .says(cause, CHECK_VOTER_IDS)
+                .once_per((quorum_case.cluster, node, leader));
         out.report(finding);
     }
 }

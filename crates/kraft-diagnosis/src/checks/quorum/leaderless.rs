@@ -1,18 +1,27 @@
 //! A quorum has no leader.
 
-use kraft_protocol::util::{Endpoint, PduId};
+use std::collections::BTreeSet;
+
+use foldhash::HashMap;
+use kraft_protocol::util::{Endpoint, Name, PduId};
 use kraft_state::facts::QuorumContent;
 use kraft_state::raft::lost_leader;
 use kraft_state::thresholds::{BRIEF, PATIENCE, VOTER_SILENCE};
-use kraft_state::{LeaderlessPeriod, LostLeader, Quorum, State};
+use kraft_state::{ClusterKey, LeaderlessPeriod, LostLeader, Quorum, State, may_be_peer_name};
 
 use super::context::self_addressed_node;
 use super::context::{QuorumContext, quorum_of, quorum_state_of};
-use crate::checks::context::Context;
-use crate::{Argument, Extent, Failure, Finding, LIKELY, Persistence, Recorder, Sentence, rules, say};
+use crate::checks::context::{Context, is_like_node};
+use crate::checks::endpoint::step::CANNOT_CONNECT;
+use crate::checks::endpoint::unidentified::NAME_UNRESOLVED;
+use crate::checks::words::{NO_RESPONSE_OUTCOME, listed};
+use crate::{
+    Argument, Certainty, Component, Engine, Episode, Extent, Failure, Finding, JoinStep, LIKELY, Persistence, Recorder,
+    Sentence, rules, say,
+};
 
 rules! {
-    symptom QUORUM_WITHOUT_LEADER = "quorum_without_leader", "Quorum has no leader", state;
+    symptom QUORUM_WITHOUT_LEADER = "quorum_without_leader", "Quorum has no leader", state, stuck_at(JoinStep::FindingLeader);
     cause NO_LEADER_ELECTED = "no_leader", Warn, Sequence, "Quorum has no leader";
 }
 
@@ -74,6 +83,74 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&QUORUM_WITHOUT_LEADER], |episode, state| {
         quorum_state_of(episode, state).is_some_and(|(_, quorum)| quorum.leaderless().is_none())
     });
+    blame_unreachable_controllers(state, out);
+}
+
+/// Leads with the controllers that the nodes cannot reach, unless another cause is known. Their entries are then related.
+fn blame_unreachable_controllers(state: &State, out: &mut Recorder) {
+    let unreachable = unreachable_controllers(state, out);
+    out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {
+        let mut causes = episode.causes.iter().filter_map(|id| engine.log.get(*id));
+        let is_unexplained = episode.is_open() && causes.all(|cause| cause.certainty() == Certainty::Symptom);
+        let servers = episode.involved.cluster.and_then(|cluster| unreachable.get(&cluster));
+        if let (true, Some(servers)) = (is_unexplained, servers) {
+            let named: Vec<_> = servers.iter().map(|server| describe_unreachable(*server)).collect();
+            let text = say!("{servers} cannot be reached, and the quorum had no leader {long}", servers = listed(&named), long = Extent::HowLong);
+            let remedy = "A majority of the voters must be running. Start those that are down, or correct their addresses in controller.quorum.voters or controller.quorum.bootstrap.servers";
+            episode.failure.words = Some(Box::new((text, remedy)));
+            episode.causes.clear();
+        }
+        true
+    });
+}
+
+fn describe_unreachable(server: Endpoint) -> Sentence {
+    // A DNS lookup has no port.
+    if server.port == 0 {
+        say!("{server} (does not resolve)", server)
+    } else {
+        say!("{server}", server)
+    }
+}
+
+/// For each cluster, the controllers that its nodes still fail to resolve or to connect to, unless most can be reached.
+fn unreachable_controllers(state: &State, engine: &Engine) -> HashMap<ClusterKey, BTreeSet<Endpoint>> {
+    let mut unreachable: HashMap<_, BTreeSet<_>> = HashMap::default();
+    for (host, server) in engine
+        .episodes()
+        .filter_map(|episode| path_to_controller(episode, state))
+    {
+        unreachable
+            .entry(state.cluster_at(Endpoint::host_only(host)))
+            .or_default()
+            .insert(server);
+    }
+
+    let mut reachable: HashMap<ClusterKey, usize> = HashMap::default();
+    for (address, server) in state.endpoints.servers.all.iter() {
+        if server.is_controller && server.unreachable_frame <= server.accepted_frame {
+            *reachable
+                .entry(state.cluster_at(Endpoint::host_only(address.host)))
+                .or_default() += 1;
+        }
+    }
+    unreachable.retain(|cluster, servers| Some(&servers.len()) >= reachable.get(cluster));
+    unreachable
+}
+
+/// The host and the server of an episode in which a node keeps failing to reach a controller.
+fn path_to_controller(episode: &Episode, state: &State) -> Option<(Name, Endpoint)> {
+    let Component::Endpoint { client_host, server } = episode.component else {
+        return None;
+    };
+    let is_answered = episode.outcome != Some(NO_RESPONSE_OUTCOME);
+    let is_unreachable =
+        *episode.symptom == CANNOT_CONNECT && is_like_node(client_host, server, is_answered, &episode.seen(), state);
+    let is_unresolved =
+        *episode.symptom == NAME_UNRESOLVED && may_be_peer_name(client_host, &state.names.bytes(server.host), state);
+    let is_current = episode.is_open() && state.now - episode.last.at.time <= PATIENCE;
+    ((is_unreachable || is_unresolved) && is_current && state.seeks_leader(client_host))
+        .then_some((client_host, server))
 }
 
 /// The cause, once for each period without a leader.
@@ -102,7 +179,7 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
         );
     }
     if let Some(failed) = quorum_case.quorum.and_then(|quorum| quorum.first_server_error) {
-        let cause = say!("No leader, because the controllers fail to respond to each other");
+        let cause = say!("No leader, because the controllers respond to each other with errors");
         return say(failed, cause, "See their logs. With an authorizer, check super.users");
     }
     let is_one_epoch = first_epoch == last_epoch.max(epoch_of(quorum_case));
@@ -129,7 +206,11 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
     } else {
         "No leader, because no candidate wins an election"
     };
-    say(since, Sentence::from(cause).symptom(), "See the controller logs")
+    say(
+        since,
+        Sentence::from(cause).symptom(),
+        "Check that most voters are running, and their addresses in controller.quorum.voters or advertised.listeners. Otherwise see their logs",
+    )
 }
 
 /// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
@@ -157,13 +238,13 @@ fn why_nobody_asks_for_votes(context: &Context) -> Option<(&'static str, &'stati
     Some(
         if last_at.is_some_and(|last_at| context.now - last_at >= VOTER_SILENCE) {
             (
-                "No leader, because no Vote requests are sent: the voters' host names likely do not resolve",
+                "No leader, because no Vote requests are sent: the voters' host names do not resolve",
                 "Check the names in --initial-controllers or controller.quorum.voters, and DNS",
             )
         } else {
             (
-                "No leader, because the cluster likely has no voters: the controllers wait for each other",
-                "Were all formatted with --no-initial-controllers? Format one of them with --standalone",
+                "No leader, because the cluster has no voters: the controllers wait for each other",
+                "If all had --no-initial-controllers, empty one and format it with --standalone. Run add-controller on the others",
             )
         },
     )

@@ -7,11 +7,11 @@ use kraft_state::facts::{MessageContent, raft_node_id};
 
 use super::context::node_of;
 use crate::checks::context::Context;
-use crate::{Episode, Recorder, rules, say};
+use crate::{Episode, JoinStep, Recorder, rules, say};
 
 rules! {
     symptom RAFT_AT_BROKER = "raft_at_broker", Warn, Sequence,
-        "Raft client is connected to a broker, not a controller", can_end, restates("wrong_listener");
+        "Raft client is connected to a broker, not a controller", can_end, restates("wrong_listener"), stuck_at(JoinStep::FindingLeader);
 }
 
 /// Ends the episodes of the nodes that have found a controller.
@@ -32,7 +32,7 @@ pub(super) fn raft_at_broker(context: &Context, out: &mut Recorder) {
             name,
             server
         );
-        let remedy = "Check controller.quorum.voters or controller.quorum.bootstrap.servers";
+        let remedy = "Use the port of the controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers";
         let finding = RAFT_AT_BROKER.says(cause, remedy).once_per((context.server, client));
         out.report(finding);
     }

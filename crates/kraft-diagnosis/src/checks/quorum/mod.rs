@@ -59,8 +59,8 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     leaderless::at_end(state, out);
     fetch::at_end(out);
-    rejections::at_end(out);
+    rejections::at_end(state, out);
     voter_errors::at_end(state, out);
-    lag::at_end(out);
+    lag::at_end(state, out);
     listener::at_end(out);
 }

@@ -4,23 +4,30 @@
 //! The reasons come from Kafka's `ControllerApis` and `KafkaRaftClient`. Some of these errors are normal while the leader
 //! changes.
 
+use std::collections::BTreeMap;
+
+use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes;
 use kraft_protocol::schema::messages::{
     BEGIN_QUORUM_EPOCH_RESPONSE as BEGIN, END_QUORUM_EPOCH_RESPONSE as END, FETCH_RESPONSE as FETCH,
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, PRODUCE_REQUEST, VOTE_RESPONSE as VOTE,
 };
-use kraft_protocol::util::{Endpoint, PduId, is_loopback};
+use kraft_protocol::util::{Endpoint, FindingId, PduId, is_loopback};
 use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
 use kraft_state::facts::{Facts, PendingQuorumRequest};
+use kraft_state::{HostSet, NodeId, State};
 
 use super::context::self_addressed_node;
 use super::context::{has_had_leader, quorum_of};
+use super::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::context::Context;
-use crate::{Argument, Finding, LIKELY, Recorder, rules, say};
+use crate::checks::controller::WRONG_CLUSTER;
+use crate::checks::words::{listed, principal};
+use crate::{Argument, Component, Finding, JoinStep, LIKELY, Recorder, rules, say};
 
 rules! {
-    cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller";
+    cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller", stuck_at(JoinStep::FindingLeader);
     cause QUORUM_VOTER_SET = "quorum_voter_set", Error, Response, "Node is not a voter for this controller";
     cause QUORUM_VOTER_KEY = "quorum_voter_key", Warn, Response, "Request was meant for another voter";
     note AUTHORIZER_NOT_READY = "authorizer_not_ready", Error, Response,
@@ -60,9 +67,71 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
     })
 }
 
-/// An authorizer is ready once there is a leader.
-pub(super) fn at_end(out: &mut Recorder) {
+/// Ends and explains the rejections by what else the capture shows.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    // An authorizer is ready once there is a leader.
     out.resolve(&[&AUTHORIZER_NOT_READY], has_had_leader);
+    different_cluster_ids(state, out);
+}
+
+/// Names all cluster ids in one sentence, if voters reject each other's.
+fn different_cluster_ids(state: &State, out: &mut Recorder) {
+    let mut by_hosts: HashMap<HostSet, BTreeMap<NodeId, Vec<FindingId>>> = HashMap::default();
+    let mut outsiders = HashSet::default();
+    let causes = out
+        .episodes()
+        .filter(|episode| episode.is_open())
+        .flat_map(|episode| &episode.causes);
+    for cause in causes
+        .filter_map(|id| out.log.get(*id))
+        .filter(|cause| *cause.rule == WRONG_CLUSTER)
+    {
+        let (Some(node), Some(server)) = (cause.occasion.component.node(), cause.occasion.involved.server) else {
+            continue;
+        };
+        let Some(quorum) = state
+            .quorum_of(node.cluster)
+            .filter(|quorum| quorum.is_controller(node.id))
+        else {
+            continue;
+        };
+        let rejected = by_hosts.entry(state.host_set(server.host)).or_default();
+        rejected.entry(node).or_default().push(cause.id);
+        if quorum.leader().is_none()
+            && state
+                .last_leader(state.cluster_name(state.cluster_at(server)))
+                .is_some()
+        {
+            outsiders.insert(node.cluster);
+        }
+    }
+
+    // The quorum has a leader, although a voter with another id keeps asking for votes.
+    for cluster in outsiders {
+        out.retract(Component::Quorum(cluster), &QUORUM_WITHOUT_LEADER);
+    }
+    for rejected in by_hosts.into_values() {
+        let clusters: HashSet<_> = rejected.keys().map(|node| node.cluster).collect();
+        if clusters.len() < 2 {
+            continue;
+        }
+        let claim = |node: &NodeId| {
+            say!(
+                "node {id} has {cluster}",
+                id = node.id,
+                cluster = state.cluster_name(node.cluster)
+            )
+        };
+        let claims: Vec<_> = rejected.keys().map(claim).collect();
+        let text = say!(
+            "The voters have different cluster ids: {claims}",
+            claims = listed(&claims)
+        );
+        let remedy = "Keep the id of the nodes that have data, if any do. Empty the log directories of the others, and format them with that id (kafka-storage.sh format --cluster-id)";
+        for cause in rejected.into_values().flatten() {
+            out.reword(cause, text.clone(), remedy);
+        }
+    }
 }
 
 /// A response from the quorum.
@@ -100,7 +169,8 @@ fn wrong_listener(context: &Context, answer: FetchOutcome) -> Finding {
     let server = context.server;
     let proof = brokers_listener(context);
     let key = (server_and_node(context, &answer), proof.is_some());
-    let remedy = "Check controller.quorum.voters or controller.quorum.bootstrap.servers";
+    let remedy =
+        "Use the port of the controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers";
     match (answer.question.node, proof) {
         (Some(node), Some(seen)) => {
             let cause = say!(
@@ -206,7 +276,6 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
 /// The finding for a server that is not the voter for which a request was meant.
 fn other_voter(server: Endpoint, answer: FetchOutcome) -> Finding {
     let range = answer.range;
-    let describe = "Run kafka-metadata-quorum.sh describe --replication";
     match answer.question.voter {
         // Without a directory id, only the node id can be wrong.
         Some((voter, Some(NO_DIRECTORY) | None)) => {
@@ -223,15 +292,12 @@ fn other_voter(server: Endpoint, answer: FetchOutcome) -> Finding {
                 directory
             );
             let cause = cause.symptom();
-            let remedy = say!(
-                "Compare directory.id in its meta.properties with the voter's. {describe}",
-                describe
-            );
+            let remedy = "If it was reformatted, run kafka-metadata-quorum.sh remove-controller with this directory id, then add-controller";
             QUORUM_VOTER_KEY.at(range, cause, remedy)
         }
         _ => {
             let cause = "The request was meant for another voter";
-            QUORUM_VOTER_KEY.at(range, cause, describe)
+            QUORUM_VOTER_KEY.at(range, cause, "Run kafka-metadata-quorum.sh describe --replication")
         }
     }
 }
@@ -248,13 +314,14 @@ fn is_before_leader(context: &Context) -> bool {
 /// super users (Kafka's `AuthorizerNotReadyException`).
 fn authorizer_not_ready(context: &Context, answer: FetchOutcome) -> Finding {
     let cause = say!(
-        "Controller {server} {LIKELY}cannot authorize requests before there is a leader",
-        LIKELY,
-        server = context.server
+        "The controllers {LIKELY}cannot authorize requests before there is a leader",
+        LIKELY
     )
     .likely();
-    let remedy =
-        "Add the controllers to super.users on all of them: without SASL or mutual TLS, that is User:ANONYMOUS";
+    let remedy = say!(
+        "Add {principal} to super.users on all controllers",
+        principal = principal(context)
+    );
     AUTHORIZER_NOT_READY
         .at(answer.range, cause, remedy)
         .of(quorum_of(context))

@@ -49,6 +49,7 @@ pub(super) fn on_message(context: &Context, timeout: Option<FindingId>, out: &mu
 
 /// Judges the errors by what their clients have done since, and adds the notes about clients.
 pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
+    sasl::at_end(state, out);
     topics::at_end(out);
     errors::at_end(state, achievements, out);
     misdirected::at_end(state, out);

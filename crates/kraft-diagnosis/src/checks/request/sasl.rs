@@ -1,25 +1,27 @@
 //! Checks for SASL: unsupported mechanisms and failed logins. Findings never contain passwords, proofs or keys.
 
+use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::error_codes;
 use kraft_protocol::schema::messages::{
     BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQUEST, CONTROLLER_REGISTRATION_REQUEST, FETCH_REQUEST,
-    PRODUCE_REQUEST, SASL_AUTHENTICATE_RESPONSE as AUTHENTICATED, SASL_HANDSHAKE_RESPONSE as SHAKEN, VOTE_REQUEST,
+    SASL_AUTHENTICATE_RESPONSE as AUTHENTICATED, SASL_HANDSHAKE_RESPONSE as SHAKEN, VOTE_REQUEST,
 };
 use kraft_protocol::util::text::truncate_utf8;
-use kraft_protocol::util::{Name, NameKind, TimeDelta};
+use kraft_protocol::util::{FindingId, Name, NameKind, TimeDelta};
 use kraft_protocol::views::{AnyMessage, SaslHandshakeResponse, View};
 use kraft_state::facts::{MessageContent, ResponseError};
 use kraft_state::thresholds::LATE_RESPONSE;
+use kraft_state::{Connection, Session, State};
 
 use crate::checks::context::Context;
 use crate::checks::words;
-use crate::{Argument, Finding, LIKELY, Recorder, Rule, Sentence, rules, say};
+use crate::{Argument, Certainty, Finding, JoinStep, LIKELY, Recorder, Rule, Sentence, rules, say};
 
 rules! {
-    cause SASL_MECHANISM = "sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server";
-    cause SASL_NOT_USED = "sasl_not_used", Error, Response, "Client uses SASL on a listener without SASL";
-    cause SASL_FAILED = "sasl_failed", Error, Response, "SASL authentication failed";
+    cause SASL_MECHANISM = "sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server", stuck_at(JoinStep::Sasl);
+    cause SASL_NOT_USED = "sasl_not_used", Error, Response, "Client uses SASL on a listener without SASL", stuck_at(JoinStep::Sasl);
+    cause SASL_FAILED = "sasl_failed", Error, Response, "SASL authentication failed", stuck_at(JoinStep::Sasl);
     note SASL_TOKEN_EXPIRED = "sasl_token_expired", Warn, Request, "Authentication with an expired token", can_end;
     note SASL_EXPIRED = "sasl_expired", Warn, Request, "Request after the SASL session has expired";
 }
@@ -117,19 +119,59 @@ fn enabled(context: &Context) -> Option<Name> {
     (!all.is_empty()).then(|| context.name(NameKind::Keyword, &all))
 }
 
+/// SCRAM credentials are in the metadata log, which a controller only applies once there is a leader (KAFKA-15513).
+const NO_SCRAM_FOR_VOTERS: &str =
+    "Use mutual TLS, or PLAIN (sasl.mechanism.controller.protocol, sasl.enabled.mechanisms, JAAS)";
+
 /// Whether somebody logs in to a controller with a password that only the metadata log has.
-fn needs_log(context: &Context) -> bool {
-    let is_scram = context
-        .session
+fn needs_log(session: &Session, state: &State) -> bool {
+    let is_scram = session
         .mechanism
-        .is_some_and(|name| context.state.names.bytes(name).starts_with(b"SCRAM"));
-    // Brokers offer Produce, controllers do not.
+        .is_some_and(|name| state.names.bytes(name).starts_with(b"SCRAM"));
     is_scram
-        && context
-            .session
+        && session
             .api_versions
             .as_ref()
-            .is_some_and(|offer| !offer.supports(PRODUCE_REQUEST.key))
+            .is_some_and(|offer| offer.is_controller_listener())
+}
+
+/// Explains the SCRAM authentications that fail between two controllers in both directions. One direction alone may have a
+/// wrong password: a node that cannot authenticate never learns whether there is a leader.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    let logins = state
+        .connections()
+        .filter(|connection| needs_log(&connection.session, state));
+    let with_scram: HashSet<_> = logins.filter_map(Connection::server).collect();
+    let mut by_hosts: HashMap<[Name; 2], Vec<FindingId>> = HashMap::default();
+    for cause in out
+        .log
+        .findings()
+        .filter(|cause| *cause.rule == SASL_FAILED && cause.certainty() == Certainty::Proven)
+    {
+        let (Some(client), Some(server)) = (cause.occasion.affected().client(), cause.occasion.involved.server) else {
+            continue;
+        };
+        let has_worked_since =
+            state.host_facts(server.host).last_quorum_response_at > Some(cause.occurrences.first.time);
+        if with_scram.contains(&server) && !has_worked_since && client.host != server.host {
+            by_hosts.entry([client.host, server.host]).or_default().push(cause.id);
+        }
+    }
+
+    let mutual = by_hosts
+        .keys()
+        .filter(|[client, server]| by_hosts.contains_key(&[*server, *client]));
+    let stuck: HashSet<_> = mutual.map(|[host, _]| state.host_set(*host)).collect();
+    let explained = by_hosts
+        .iter()
+        .filter(|([host, _], _)| stuck.contains(&state.host_set(*host)));
+    for cause in explained.flat_map(|(_, causes)| causes) {
+        let text = say!(
+            "The controllers reject each other's SCRAM authentication, {LIKELY}because they cannot load the passwords before there is a leader",
+            LIKELY
+        );
+        out.reword(*cause, text.likely(), NO_SCRAM_FOR_VOTERS);
+    }
 }
 
 /// Whether a quorum has stopped working. Its nodes fetch twice a second.
@@ -156,25 +198,13 @@ fn login_refused(context: &Context) -> Finding {
         let (cause, remedy) = repeated_nonce(context);
         return SASL_FAILED.at(place, cause, remedy).once_per((key, "nonce"));
     }
-    let quorum = context.state.quorum_of(context.cluster());
-    if needs_log(context) && quorum.is_none_or(|quorum| quorum.leader().is_none()) {
-        let who = user.map_or(say!("The controller"), |user| say!("SASL user {user}", user));
-        let cause = say!(
-            "{who} failed to authenticate: SCRAM passwords are in the metadata log, and there is no leader yet",
-            who
-        );
-        let remedy =
-            "Use PLAIN or mutual TLS between controllers, or kafka-storage.sh format --add-scram on each of them";
-        return SASL_FAILED.at(place, cause, remedy).once_per(key);
-    }
     let is_known = user.is_some_and(|user| context.state.clients.users.get(&(user, context.is_local)).is_some());
-    if is_known && needs_log(context) && is_quorum_silent(context) {
+    if is_known && needs_log(context.session, context.state) && is_quorum_silent(context) {
         let cause = say!(
             "SCRAM authentication worked earlier but now fails: the passwords are in the metadata log, and there is {LIKELY}no leader", LIKELY
         )
         .likely();
-        let remedy = "Use PLAIN or mutual TLS between the controllers";
-        return SASL_FAILED.at(place, cause, remedy).once_per(key);
+        return SASL_FAILED.at(place, cause, NO_SCRAM_FOR_VOTERS).once_per(key);
     }
     let cause = match user {
         Some(user) if is_known => say!("SASL user {user} failed to authenticate, but succeeded earlier", user),
@@ -276,6 +306,9 @@ fn what_to_check(context: &Context, has_logged_in: bool) -> Option<&'static str>
             "Compare the token's claims, such as its audience, with sasl.oauthbearer.* on the server."
         }
         Some(b"GSSAPI") => "Check the Kerberos principals and keytabs, sasl.kerberos.service.name, and the clocks.",
+        _ if needs_log(context.session, context.state) => {
+            "Check user and password (`sasl.jaas.config`). A controller only knows SCRAM passwords once its quorum has had a leader."
+        }
         None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") if has_logged_in => {
             "Check that this client has the current password."
         }

@@ -3,7 +3,8 @@
 use kraft_protocol::schema::error_codes::{ClientReaction, ErrorCode, code};
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::messages::{
-    FIND_COORDINATOR_REQUEST, OFFSET_COMMIT_REQUEST, SYNC_GROUP_REQUEST, TXN_OFFSET_COMMIT_REQUEST,
+    ALTER_PARTITION_REQUEST, FIND_COORDINATOR_REQUEST, OFFSET_COMMIT_REQUEST, SYNC_GROUP_REQUEST,
+    TXN_OFFSET_COMMIT_REQUEST, UPDATE_FEATURES_REQUEST,
 };
 use kraft_state::facts::{ResponseError, TopicPartition};
 use kraft_state::thresholds::LATE_RESPONSE;
@@ -161,6 +162,7 @@ fn remedy(context: &Context, rejection: &ResponseError, is_retriable: bool) -> S
 /// `GroupMetadataManager`) or for its topic.
 fn advice(api: i16, error: i64, target: Option<TopicPartition>, state: &State) -> &'static str {
     const REQUEST_TIMED_OUT: i64 = code("REQUEST_TIMED_OUT");
+    const INVALID_UPDATE_VERSION: i64 = code("INVALID_UPDATE_VERSION");
     const REBALANCE_IN_PROGRESS: i64 = code("REBALANCE_IN_PROGRESS");
 
     match error {
@@ -172,6 +174,12 @@ fn advice(api: i16, error: i64, target: Option<TopicPartition>, state: &State) -
         }
         REBALANCE_IN_PROGRESS if api == SYNC_GROUP_REQUEST.key => {
             "If no member has joined or left, check that the coordinator can write to __consumer_offsets"
+        }
+        INVALID_UPDATE_VERSION if api == UPDATE_FEATURES_REQUEST.key => {
+            "Upgrade or unregister the nodes that do not support it"
+        }
+        INVALID_UPDATE_VERSION if api == ALTER_PARTITION_REQUEST.key => {
+            "The partition changed before the leader's request arrived. Look for a follower that keeps leaving the ISR"
         }
         UNKNOWN_TOPIC if target.is_some_and(|target| is_internal(target.topic, state)) => {
             "Brokers create this topic on first use, if there are enough brokers for its replication factor"

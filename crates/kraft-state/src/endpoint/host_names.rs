@@ -1,0 +1,92 @@
+//! The host names of servers. A configuration has the name, while the packets have the address.
+
+use std::net::IpAddr;
+
+use kraft_protocol::util::{Cache, ConnectionId, Endpoint, Name, NameKind};
+
+use crate::State;
+use crate::net::DnsMessage;
+
+/// The maximum number of entries in each map.
+const MAX_ADDRESSES: usize = 2_000;
+
+/// The maximum number of DNS answers that are kept for an address.
+const MAX_ANSWERS: usize = 4;
+
+/// A name that DNS has resolved to some address.
+#[derive(Debug)]
+struct Answer {
+    querier: IpAddr,
+    name: Box<[u8]>,
+}
+
+/// The names of addresses. Most are not Kafka's, so a name is only interned when a report shows it.
+#[derive(Debug, Default)]
+pub struct HostNames {
+    from_dns: Cache<IpAddr, Vec<Answer>, MAX_ADDRESSES>,
+    /// The TLS server name, or `None` if clients have sent several.
+    from_sni: Cache<Endpoint, Option<Box<[u8]>>, MAX_ADDRESSES>,
+}
+
+impl HostNames {
+    /// Records the addresses in a DNS response to `querier`.
+    pub fn record_answers(&mut self, response: &DnsMessage, querier: IpAddr) {
+        for address in &response.addresses {
+            let answers = self.from_dns.entry(*address);
+            let is_known = answers
+                .iter()
+                .any(|known| known.querier == querier && *known.name == response.name);
+            if !is_known && answers.len() < MAX_ANSWERS {
+                answers.push(Answer {
+                    querier,
+                    name: response.name[..].into(),
+                });
+            }
+        }
+    }
+}
+
+impl State {
+    /// Records the server name in the ClientHello of a connection, if it has one.
+    pub fn record_sni(&mut self, id: ConnectionId) {
+        let connection = self.connections.get(id);
+        let Some(session) = connection.tls.reader.session() else {
+            return;
+        };
+        let Some(name) = session.host.as_deref().map(str::as_bytes) else {
+            return;
+        };
+        let server = connection.endpoints[session.client.other() as usize];
+        let known = self
+            .endpoints
+            .host_names
+            .from_sni
+            .get_or_insert_with(server, || Some(name.into()));
+        known.take_if(|known| **known != *name);
+    }
+
+    /// The host name of a server, from TLS or else from DNS. Returns `None` if the capture has none, or several, or if the
+    /// server is not given by an IP address.
+    pub fn host_name_of(&self, server: Endpoint) -> Option<Name> {
+        let host = self.names.bytes(server.host);
+        let address: IpAddr = std::str::from_utf8(&host).ok()?.parse().ok()?;
+        let name = match self.endpoints.host_names.from_sni.get(&server) {
+            Some(name) => name.as_deref()?,
+            None => self.resolved_name(address)?,
+        };
+        // Some clients send the address as the server name.
+        if *name == *host {
+            return None;
+        }
+        Some(self.names.intern(NameKind::Host, name)).filter(|name| name.is_known())
+    }
+
+    /// The only name of an address among the hosts that have tried to reach Kafka. Of several, any might be the wrong one.
+    fn resolved_name(&self, address: IpAddr) -> Option<&[u8]> {
+        let answers = self.endpoints.host_names.from_dns.get(&address)?.iter();
+        let mut relevant =
+            answers.filter(|answer| answer.querier.is_loopback() || self.names.known_host(answer.querier).is_some());
+        let name = &relevant.next()?.name;
+        relevant.all(|other| other.name == *name).then_some(name)
+    }
+}
