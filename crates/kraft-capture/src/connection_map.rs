@@ -10,8 +10,8 @@ use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{self, subject};
 use kraft_protocol::util::{Cache, Endpoint, Name, NameTable};
 use kraft_report::TappedPdu;
-use kraft_state::State;
 use kraft_state::facts::{ClientKey, metadata};
+use kraft_state::{Connection, State};
 
 use super::dissect::FrameContent;
 
@@ -69,8 +69,10 @@ pub(crate) struct ConnectionMap {
     node_hosts: HashSet<Name>,
     /// The topic ids in the messages of each client, and whether a response to that client has named them.
     topic_ids: Cache<(ClientKey, TopicId), bool, MAX_TOPIC_PAIRS>,
-    /// The first connection that has named each topic id.
+    /// A connection that has named each topic id, if possible one without secrets.
     namers: Cache<TopicId, u32, MAX_TOPIC_PAIRS>,
+    /// The connections that may have a SASL exchange, or can only be read with their TLS secrets.
+    with_secrets: HashSet<u32>,
 }
 
 impl ConnectionMap {
@@ -106,6 +108,9 @@ impl ConnectionMap {
         let (Some(stream), Some(_)) = (self.stream_of(pdu.frame.frame), tapped.api) else {
             return;
         };
+        if may_have_secrets(state.connection(pdu.connection)) {
+            self.with_secrets.insert(stream);
+        }
         let client = tapped.client;
         self.clients.insert((stream, client));
         if tapped.is_replica {
@@ -116,7 +121,12 @@ impl ConnectionMap {
         let has_names = summary.body.is_some_and(metadata::names_topic_ids);
         for id in topic_ids(pdu, tape) {
             *self.topic_ids.entry((client, id)) |= has_names;
-            if state.names.topic_name(id).is_some_and(|(_, namer)| namer == tapped.id) {
+            let is_first_name = state.names.topic_name(id).is_some_and(|(_, namer)| namer == tapped.id);
+            let has_secret_namer = self
+                .namers
+                .get(&id)
+                .is_some_and(|namer| self.with_secrets.contains(namer));
+            if is_first_name || (has_names && has_secret_namer) {
                 self.namers.insert(id, stream);
             }
         }
@@ -174,7 +184,8 @@ impl ConnectionMap {
     }
 
     /// Selects the connections that name the topic ids of the selected clients, unless one of those has learned the name.
-    pub(crate) fn add_topic_namers(&self, selected: &mut StreamSet) {
+    /// A name is not worth somebody else's password, so this returns the number of topics that stay without one.
+    pub(crate) fn add_topic_namers(&self, selected: &mut StreamSet) -> usize {
         let clients = self.clients_of(&selected.0);
         let mut is_named: HashMap<TopicId, bool> = HashMap::default();
         for ((client, id), has_name) in self.topic_ids.iter() {
@@ -183,7 +194,16 @@ impl ConnectionMap {
             }
         }
         is_named.retain(|_, has_name| !*has_name);
-        selected.0.extend(is_named.keys().filter_map(|id| self.namers.get(id)));
+
+        let mut unnamed = 0;
+        for &namer in is_named.keys().filter_map(|id| self.namers.get(id)) {
+            if self.with_secrets.contains(&namer) && !selected.contains(namer) {
+                unnamed += 1;
+            } else {
+                selected.0.insert(namer);
+            }
+        }
+        unnamed
     }
 
     /// Whether each frame belongs to a selected connection, from frame 1 to the last one that does.
@@ -198,6 +218,13 @@ impl ConnectionMap {
         is_kept.truncate(is_kept.iter().rposition(|is_kept| *is_kept).map_or(0, |last| last + 1));
         is_kept
     }
+}
+
+/// Whether a connection uses TLS or is in a SASL exchange. Undecoded bytes of its client may be a raw SASL token.
+fn may_have_secrets(connection: &Connection) -> bool {
+    let of_client = connection.transport.read[connection.likely_client() as usize];
+    let has_undecoded = of_client.before_first_message > Some(0) || of_client.unidentified > 0;
+    connection.tls.is_decrypted || connection.session.sasl_turn.is_some() || has_undecoded
 }
 
 /// The topic ids in a message, outside of its records.

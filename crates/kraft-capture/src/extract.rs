@@ -52,6 +52,8 @@ pub struct Extract {
     pub connections: usize,
     /// The number of those whose TLS secrets were written.
     pub connections_with_secrets: usize,
+    /// The number of topics that only have an id, because the other clients' connections that name them use SASL or TLS.
+    pub unnamed_topics: usize,
     /// The report of the whole captures.
     pub source: Report,
     /// The problems, or the warning, that the extract should show.
@@ -161,6 +163,7 @@ pub(crate) fn run(
         streams: StreamSet::default(),
     };
     let problems = selection.add_target(target, &source)?;
+    let unnamed_topics = sink.observer.map.add_topic_namers(&mut selection.streams);
     let connections = selection.streams.connections();
     let frames = sink.observer.map.frames_of(&selection.streams);
 
@@ -173,6 +176,7 @@ pub(crate) fn run(
     Ok(Extract {
         frames: copy_frames(again, &frames, on_progress, writer)?,
         connections_with_secrets: secrets.len(),
+        unnamed_topics,
         connections,
         source,
         problems,
@@ -222,7 +226,6 @@ impl StreamSelection<'_> {
             let message = "No connection matches: the capture has these names, but no client that uses them";
             return Err(io::Error::new(ErrorKind::InvalidInput, message));
         }
-        self.map.add_topic_namers(&mut self.streams);
         Ok(problems)
     }
 

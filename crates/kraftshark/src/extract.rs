@@ -64,6 +64,12 @@ pub fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
     for sentence in extract.differences(&written) {
         print_message(sentence);
     }
+    if let count @ 1.. = extract.unnamed_topics {
+        print_message(format_args!(
+            "The file lacks the names of {count} of its topics. Only other clients' connections have them, and those \
+             were left out because they may reveal a password or TLS secrets."
+        ));
+    }
     if let count @ 1.. = extract.connections_with_secrets {
         print_message(format_args!(
             "The file has the TLS secrets of {count} of its connections, so whoever gets it can decrypt them."
