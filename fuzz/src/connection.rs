@@ -198,11 +198,11 @@ impl Capture {
 
     /// The offset of the first PDU that starts in a segment. One without sequence numbers stands for decrypted data.
     fn first_pdu(&mut self, connection_id: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
-        let state = self.analysis.state.connection_mut(connection_id);
+        let state = &mut self.analysis.state;
         if segment.sequence.is_none() {
-            state.tls.on_decrypted_data(sender);
+            state.record_decrypted(connection_id, sender, segment.length);
         }
-        state.first_pdu(sender, segment)
+        state.connection_mut(connection_id).first_pdu(sender, segment)
     }
 
     /// Dissects the consecutive PDUs in `captured`. Returns the start of the last one if it is incomplete.

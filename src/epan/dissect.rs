@@ -226,9 +226,7 @@ fn record_segment(analysis: &mut Analysis, next: &sys::kraft_pdu, segment: &Segm
     if next.is_decrypted != 0 {
         analysis
             .state
-            .connection_mut(next.connection())
-            .tls
-            .on_decrypted_data(next.sender());
+            .record_decrypted(next.connection(), next.sender(), segment.length);
     }
     let stray = analysis.stray_bytes(next.connection(), next.sender(), segment)?;
     if 0 < stray && stray < segment.length {

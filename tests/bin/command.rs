@@ -58,9 +58,7 @@ fn the_command_prints_the_same_report_as_the_library() {
 #[test]
 fn quiet_leaves_out_the_overview() {
     let whole = run(&["-v", WITH_PROBLEM]).stdout;
-    let (verdict, _) = whole
-        .split_once("\nOverview of the components involved.")
-        .expect("a report has an overview");
+    let (verdict, _) = whole.split_once("\nOverview. ").expect("a report has an overview");
     assert_eq!(run(&["--quiet", WITH_PROBLEM]).stdout, verdict);
 }
 
@@ -173,6 +171,31 @@ fn follow_prints_a_problem_during_the_capture_and_ctrl_c_prints_the_report() {
     let Outcome { status, stdout, .. } = wait_for(child);
     assert!(stdout.ends_with(&report.to_string()), "{stdout}");
     assert_eq!(status, 1);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn reading_a_pipe_survives_a_hangup_under_nohup() {
+    use std::process::{Command, Stdio};
+
+    let mut command = Command::new("nohup");
+    command.args([env!("CARGO_BIN_EXE_kraftshark"), "--follow", "-"]);
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let mut child = command.spawn().expect("nohup should be installed");
+    feed(&mut child, WITH_PROBLEM);
+    read_line(&mut child);
+
+    // If the hangup counted as an interrupt, the second signal would end the command without a report.
+    let _capture = child.stdin.take();
+    assert!(send_signal(child.id(), "HUP") && send_signal(child.id(), "INT"));
+    let outcome = wait_for(child);
+    assert!(
+        outcome.stdout.ends_with(&report(WITH_PROBLEM).to_string()),
+        "{outcome:?}"
+    );
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod controller_logs;
 mod delivery;
 mod endpoint;
 pub mod example;
+mod frameworks;
 mod grid;
 mod group;
 mod joining;

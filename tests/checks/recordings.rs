@@ -177,7 +177,12 @@ const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
         "member_without_partition",
         "in group workers2 had no partition",
     ),
-    ("starts-at-latest", Notes, "starts_at_latest", "skips 20 older records"),
+    (
+        "starts-at-latest",
+        Warnings,
+        "waits_at_end",
+        "skipped up to 20 records in 1 partition",
+    ),
     (
         "late-poll-new-protocol",
         Problems,

@@ -6,8 +6,11 @@ use std::path::{Path, PathBuf};
 use kraft::{ExtractTarget, Narrowing, Reader};
 use serde_json::Value;
 
+use crate::support::capture_writer::with_ports_mapped;
 use crate::support::corpus::{files, in_parallel, list_folder, name};
-use crate::support::recordings::read_capture;
+use crate::support::frames::pcap;
+use crate::support::recordings::{grid_frames, read_capture};
+use crate::support::tls_twin::{TlsTwin, TwinOptions};
 use crate::support::tshark::tshark;
 
 /// The frame, the header and the body of each message in the lines of an export.
@@ -48,7 +51,7 @@ fn the_command_reads_every_message_that_the_plugin_reads_except_with_cbc() {
         }
         of_plugin.len()
     });
-    assert_eq!(counts.iter().filter(|count| **count > 0).count(), 9);
+    assert_eq!(counts.iter().filter(|count| **count > 0).count(), 13);
 }
 
 #[test]
@@ -65,4 +68,42 @@ fn wireshark_decrypts_an_extract() {
     let (of_plugin, of_command) = messages_of_both(&tshark().write("tls-extract.pcapng", &extract));
     assert!(of_plugin.len() > 100);
     assert_eq!(of_plugin.len(), of_command.len());
+}
+
+#[test]
+fn a_size_prefix_may_have_a_record_of_its_own() {
+    let file = tshark().readable_copy(Path::new("captures/tls/split-prefix.pcapng"));
+    let (of_plugin, of_command) = messages_of_both(&file);
+    assert_eq!(of_plugin.len(), 28);
+    assert_eq!(of_plugin, of_command);
+}
+
+#[test]
+fn the_plugin_judges_a_decrypted_connection_as_its_plaintext_on_any_port() {
+    let options = TwinOptions {
+        has_close_notify: true,
+        ..TwinOptions::default()
+    };
+    for (scene, client, rule) in [
+        ("needs-sasl", "librdkafka", "sasl_required"),
+        ("unknown-topic", "sarama", "retriable_error"),
+    ] {
+        let twin = TlsTwin::of(&grid_frames(scene, client), options);
+        let keys = format!(
+            "tls.keylog_file:{}",
+            tshark().write("twin.keys", twin.key_log.as_bytes())
+        );
+        for port in [9092, 29092] {
+            let capture = with_ports_mapped(&pcap(&twin.frames), |old| if old == 9092 { port } else { old });
+            let file = tshark().write("twin.pcap", &capture);
+            let (json, _) = tshark().output(&["-q", "-o", &keys, "-r", &file, "-z", "kraft,json"]);
+            let report = kraft::Report::from_json(json.as_bytes()).expect("it is a report");
+            assert!(report.not_read.is_empty(), "{report}");
+            assert_eq!(
+                Vec::from_iter(report.problems.iter().map(|entry| entry.rule.as_str())),
+                [rule],
+                "{report}"
+            );
+        }
+    }
 }

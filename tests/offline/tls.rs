@@ -8,11 +8,14 @@ use expect_test::expect;
 use kraft::{NotRead, ReadStep, Reader, Report, Verdict, report_from};
 
 use crate::docs::testing_page::empty_folder;
+use crate::support::capture_writer::with_ports_mapped;
 use crate::support::command::{run, run_with_input};
+use crate::support::frames::{Frame, pcap};
 use crate::support::random::Random;
-use crate::support::recordings::{only_alarm, read_capture};
+use crate::support::recordings::{alarms, grid_frames, only_alarm, read_capture};
 use crate::support::reports::verbose;
 use crate::support::secrets_capture::SecretsCapture;
+use crate::support::tls_twin::{TlsTwin, TwinOptions};
 
 const VARIETY: &str = "captures/tls/variety.pcapng";
 const VARIETY_RECORDS: usize = 378;
@@ -267,4 +270,176 @@ fn an_extract_has_only_the_secrets_of_its_connections() {
     };
     let extracted = report_of(&parts_of(path));
     assert_eq!(report_of(&with_those_keys).capture.messages, extracted.capture.messages);
+}
+
+#[test]
+fn an_extract_leaves_out_the_login_that_only_names_its_topics() {
+    let out = empty_folder("tls-extract-login").join("out.pcapng");
+    let path = out.to_str().expect("the path is UTF-8");
+    let source = "captures/tls/admin-beside-shop.pcapng";
+    let outcome = run(&["extract", "--client", "shop", source, "-w", path]);
+    assert!(
+        outcome.stderr.contains("lacks the names of 1 of its topics"),
+        "{outcome:?}"
+    );
+
+    let with_those_keys = SecretsCapture {
+        key_log: parts_of(path).key_log,
+        ..parts_of(source)
+    };
+    assert!(verbose(&report_of(&parts_of(source))).contains("admin"));
+    assert!(!verbose(&report_of(&with_those_keys)).contains("admin"));
+}
+
+/// The report of some frames, with `port` in place of 9092.
+fn report_on_port(frames: &[Frame], port: u16, keys: &str) -> Report {
+    let capture = with_ports_mapped(&pcap(frames), |old| if old == 9092 { port } else { old });
+    Reader::new()
+        .stream("", &capture[..])
+        .keys(keys)
+        .report()
+        .expect("it is a capture")
+}
+
+#[test]
+fn encryption_changes_no_alarm_on_any_port() {
+    let essence = |report: &Report| {
+        let texts = Vec::from_iter(alarms(report).map(|entry| entry.text.to_string()));
+        (report.verdict, report.capture.messages, texts)
+    };
+    let scenes = [
+        "advertised-name",
+        "group-denied",
+        "needs-sasl",
+        "not-enough-replicas",
+        "unknown-topic",
+        "works-group",
+        "wrong-mechanism",
+        "wrong-password",
+    ];
+    for scene in scenes {
+        for client in ["java4.2.0", "kafka-python", "kafkajs", "librdkafka", "sarama"] {
+            let frames = grid_frames(scene, client);
+            for (port, has_close_notify) in [(9092, false), (9092, true), (29092, false), (29092, true)] {
+                let twin = TlsTwin::of(
+                    &frames,
+                    TwinOptions {
+                        has_close_notify,
+                        ..TwinOptions::default()
+                    },
+                );
+                assert!(!twin.key_log.is_empty());
+                let keys = write("twin.keys", &twin.key_log);
+                assert_eq!(
+                    essence(&report_on_port(&twin.frames, port, &keys)),
+                    essence(&report_on_port(&frames, port, &keys)),
+                    "{scene} {client} {port} {has_close_notify}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn the_close_notify_of_a_real_broker_is_its_close() {
+    let report = kraft::report("captures/tls/close-notify.pcapng").expect("it is a capture");
+    assert_eq!(only_alarm(&report).rule, "sasl_required");
+}
+
+#[test]
+fn alpn_and_a_long_handshake_cost_no_message() {
+    let frames = grid_frames("works", "librdkafka");
+    let options = TwinOptions {
+        alpn: Some("x-events"),
+        certificate_records: 40,
+        has_close_notify: false,
+    };
+    let twin = TlsTwin::of(&frames, options);
+    let keys = write("alpn.keys", &twin.key_log);
+    for port in [9092, 29092] {
+        let report = report_on_port(&twin.frames, port, &keys);
+        assert_eq!(report.verdict, Verdict::Ok, "{report}");
+        assert_eq!(
+            report.capture.messages,
+            report_on_port(&frames, port, &keys).capture.messages
+        );
+    }
+}
+
+#[test]
+fn a_connection_without_keys_is_a_gap_of_its_host() {
+    let report = kraft::report("captures/tls/one-key-missing.pcapng").expect("it is a capture");
+    assert_eq!(report.verdict, Verdict::Incomplete, "{report}");
+    assert_eq!(alarms(&report).count(), 0, "{report}");
+}
+
+#[test]
+fn a_port_on_which_kafka_was_decrypted_counts_for_other_hosts() {
+    /// The first bytes of both IPv4 addresses in an Ethernet frame.
+    const NETWORKS: [usize; 2] = [26, 30];
+
+    let mut twin = TlsTwin::of(&grid_frames("works", "librdkafka"), TwinOptions::default());
+    let (end, _) = twin.frames[twin.frames.len() - 1];
+    for (_, mut bytes) in TlsTwin::of(&grid_frames("works", "sarama"), TwinOptions::default()).frames {
+        for network in NETWORKS {
+            bytes[network] += 1;
+        }
+        twin.frames.push((end, bytes));
+    }
+    let report = report_on_port(&twin.frames, 29092, &write("one-host.keys", &twin.key_log));
+    expect!["The traffic to 11.81.107.2:29092 is encrypted. Kafka was decrypted on the same port of another host"]
+        .assert_eq(&texts(&report.not_read));
+}
+
+#[test]
+fn a_secrets_block_may_be_larger_than_any_packet() {
+    let mut capture = parts_of(VARIETY);
+    capture.key_log += &unrelated_keys(40_000);
+    assert!(capture.key_log.len() > 16 << 20);
+    assert_eq!(texts(&report_of(&capture).not_read), "");
+}
+
+/// Reads a live capture, whose keys `log_keys` provides once it has begun. Returns what was not read.
+fn not_read_live(path: &str, log_keys: impl FnOnce(&str)) -> String {
+    let capture = parts_of(VARIETY);
+    let packets = capture.without_secrets();
+    let mut reader = Reader::new()
+        .stream("", &packets[..])
+        .keys(path)
+        .start()
+        .expect("it is a key log");
+    log_keys(&capture.key_log);
+    while reader.step() != ReadStep::End {}
+    texts(&reader.report().not_read)
+}
+
+#[test]
+fn a_key_log_may_be_truncated_or_replaced() {
+    // The new content is longer than the old one, or shorter.
+    for connections in [3, 300] {
+        let path = write("rotated.keys", unrelated_keys(connections));
+        assert_eq!(not_read_live(&path, |keys| fs::write(&path, keys).unwrap()), "");
+
+        let path = write("rotated.keys", unrelated_keys(connections));
+        assert_eq!(
+            not_read_live(&path, |keys| fs::rename(write("new.keys", keys), &path).unwrap()),
+            ""
+        );
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_key_log_may_be_a_pipe_that_stays_open() {
+    let path = empty_folder("tls-fifo").join("keys").display().to_string();
+    assert!(
+        std::process::Command::new("mkfifo")
+            .arg(&path)
+            .status()
+            .unwrap()
+            .success()
+    );
+    let _writer = fs::File::options().read(true).write(true).open(&path).unwrap();
+    fs::write(&path, unrelated_keys(1)).unwrap();
+    assert_eq!(not_read_live(&path, |keys| fs::write(&path, keys).unwrap()), "");
 }

@@ -59,6 +59,7 @@ fn beside_a_problem_the_notes_and_the_overview_need_verbose_or_a_name() {
             "Note 2",
             "Clients",
             "Errors",
+            "Servers",
             "Failed connections",
             "Timeline"
         ]

@@ -210,7 +210,7 @@ fn an_error_is_shown_even_if_it_is_no_problem() {
     let error = row(&report, "errors", "error", "UNKNOWN_TOPIC_OR_PARTITION");
     assert_eq!(
         cells(error, &["api", "resource", "responses", "status"]),
-        "Metadata | jobs | 1 | note"
+        "Metadata | jobs | 1 | "
     );
     assert!(
         section(&verbose(&report), "Errors")[1].contains(" UNKNOWN_TOPIC_OR_PARTITION "),

@@ -242,17 +242,14 @@ fn an_allowed_problem_does_not_excuse_a_truncated_file() {
 }
 
 #[test]
-fn with_a_problem_the_overview_has_only_the_rows_involved_and_counts_the_others() {
+fn with_a_problem_the_overview_has_its_rows_first_and_then_the_others() {
     let mut clients = vec![("healthy", 0); 30];
     clients.push(("web", TOPIC_AUTHORIZATION_FAILED));
     let text = verbose(&report_from(&producers(&clients)[..]).expect("it is a capture"));
-    assert!(!text.contains("healthy"), "{text}");
-    // A row in Clients and in Producers for each healthy client, the topic, and the server.
-    assert!(
-        text.contains("\n62 rows of other components: --table all, or narrow"),
-        "{text}"
-    );
-    assert_eq!(text.matches("\n  web     problem  ").count(), 3, "{text}");
+    let clients = text.lines().skip_while(|line| *line != "Clients").skip(2);
+    let names = Vec::from_iter(clients.take(2).filter_map(|line| line.split_whitespace().next()));
+    assert_eq!(names, ["web", "healthy"], "{text}");
+    assert!(text.contains("23 more rows: --table clients"), "{text}");
 }
 
 #[test]

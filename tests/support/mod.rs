@@ -54,6 +54,7 @@ pub mod sections;
 pub mod standalone;
 pub mod tiling;
 #[cfg(feature = "plugin")]
+pub mod tls_twin;
 pub mod tshark;
 #[cfg(feature = "plugin")]
 pub mod tshark_output;

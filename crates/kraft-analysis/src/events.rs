@@ -41,6 +41,8 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         }
     }
 
+    let plaintext = id.map(|id| state.connection(id).tls.plaintext_view(frame));
+    let frame = plaintext.as_ref().unwrap_or(frame);
     let missed_close = id.and_then(|id| close_before_request(frame, state.connection(id)));
     let frame = missed_close.as_ref().unwrap_or(frame);
     let mut client_side = frame.client.or_else(|| state.connection(id?).client);
@@ -210,6 +212,7 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
 
     let responses_before = count_responses(connection);
     let is_decrypted = connection.client.is_some();
+    let was_open = connection.tls.reader.closer().is_none();
     let event = connection.tls.reader.read(
         &tls.segment,
         (tls.sender, tls.frame.time),
@@ -224,6 +227,15 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
         state.record_gap(id, tls.frame);
     }
 
+    if was_open && state.connection(id).tls.reader.closer().is_some() {
+        let stream = state
+            .connection(id)
+            .transport
+            .stream
+            .and_then(|index| state.connections.streams.get(index));
+        let unacknowledged = stream.and_then(|stream| stream.tcp.unacknowledged(tls.sender.other()));
+        state.connection_mut(id).tls.unacknowledged_at_alert = unacknowledged;
+    }
     if responses_before == 0 {
         state.record_sni(id);
     }

@@ -124,14 +124,16 @@ impl Analysis {
             state.endpoints.survey.on_dissected(segment.tracked.stream, stream);
         }
         let has_proxy_header = stream.is_some_and(TcpStream::has_proxy_header);
+        let is_tls = stream.is_some_and(|stream| stream.tcp.is_tls);
         let sent = stream.map(|stream| stream.to_frame(&segment.tracked).sent);
         let total_sent: u64 = sent.into_iter().flatten().flatten().map(u64::from).sum();
 
         let connection = state.connection_mut(connection);
         connection.transport.stream = Some(segment.tracked.stream);
         connection.transport.has_proxy_header = has_proxy_header;
-        // The heuristics may only recognize a later request.
-        connection.transport.gaps.lacks_start |= total_sent > u64::from(segment.header.payload_range().length());
+        // The heuristics may only recognize a later request. The bytes of a TLS handshake are none.
+        connection.transport.gaps.lacks_start |=
+            !is_tls && total_sent > u64::from(segment.header.payload_range().length());
         apply_to_connection(segment, state);
     }
 
@@ -177,6 +179,10 @@ impl Analysis {
     pub(crate) fn finish_tcp_segment(&mut self) {
         let Some(segment) = self.segment.take() else { return };
         let tracked = &segment.tracked;
+        if segment.header.is_tls {
+            self.state
+                .record_encrypted_segment(tracked.stream, tracked.sender, tracked.frame);
+        }
         let Some(stream) = self.state.connections.streams.get(tracked.stream) else {
             return;
         };

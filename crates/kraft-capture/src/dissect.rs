@@ -423,12 +423,15 @@ impl PduSplitter<'_, '_> {
         };
         let partial = for_each_pdu(chunk, length_of, |record| {
             tls.decryptor.hellos.read(record.captured);
-            if tls.decryptor.hellos.is_other_protocol {
-                self.stream.dissect_as = DissectAs::Nothing;
-            } else if !tls.hold(record, self.sender, &mut self.sink.secrets) {
-                self.decrypt_held(&mut tls);
-                self.decrypt(record, &mut tls);
+            if tls.hold(record, self.sender, &mut self.sink.secrets) {
+                return;
             }
+            if tls.decryptor.is_unreadable_other_protocol(&mut self.sink.secrets) {
+                self.stream.dissect_as = DissectAs::Nothing;
+                return;
+            }
+            self.decrypt_held(&mut tls);
+            self.decrypt(record, &mut tls);
         });
         if self.stream.dissect_as == DissectAs::Nothing {
             return None;
@@ -469,12 +472,7 @@ impl PduSplitter<'_, '_> {
             }
             tls.reassemblers[self.sender as usize] = reassembler;
             if let (Some(id), DissectAs::Tls) = (self.stream.connection, self.stream.dissect_as) {
-                self.sink
-                    .analysis
-                    .state
-                    .connection_mut(id)
-                    .tls
-                    .on_decrypted_data(self.sender);
+                self.sink.analysis.state.record_decrypted(id, self.sender, data.length);
             }
         }
         self.sink.plaintext = buffer;
@@ -492,7 +490,8 @@ impl PduSplitter<'_, '_> {
     /// Like [`split`](PduSplitter::split), for decrypted data.
     fn split_plaintext(&mut self, chunk: StreamChunk, tls: &mut TlsStream) -> Option<PartialPdu> {
         let known = self.stream.connection.map(|id| self.sink.analysis.state.connection(id));
-        if known.is_none_or(|connection| connection.client.is_none()) && starts_with_http_request(chunk.captured) {
+        let is_undecided = known.is_none_or(|connection| connection.client.is_none());
+        if is_undecided && self.starts_other_protocol(chunk, tls) {
             self.release_tls();
             return None;
         }
@@ -505,7 +504,7 @@ impl PduSplitter<'_, '_> {
 
         let connection = self.sink.analysis.state.connection_mut(id);
         let transport = &mut connection.transport;
-        transport.gaps.lacks_start |= tls.decryptor.lacks_start(self.sender);
+        transport.gaps.lacks_start |= tls.decryptor.lacks_start(self.sender) || tls.decryptor.has_skipped;
         let is_start_of_client = !transport.gaps.lacks_start && connection.expected_client == Some(self.sender);
         if is_start_of_client
             && transport.flows[self.sender as usize].starts_with_other_protocol(&chunk.to_segment(), true)
@@ -516,6 +515,12 @@ impl PduSplitter<'_, '_> {
         }
         connection.tls.is_decrypted = true;
         self.split_kafka(id, chunk)
+    }
+
+    /// Whether the first plaintext is HTTP, or is no Kafka request although the client has offered a protocol (ALPN).
+    fn starts_other_protocol(&mut self, chunk: StreamChunk, tls: &TlsStream) -> bool {
+        let needs_request = tls.decryptor.hellos.is_other_protocol && chunk.length >= HEADER_TO_CLIENT_ID;
+        starts_with_http_request(chunk.captured) || (needs_request && !self.starts_kafka(chunk))
     }
 
     /// Stops reading a connection whose plaintext is another protocol.

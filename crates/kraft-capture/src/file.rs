@@ -10,7 +10,7 @@ use pcap_file::pcap::PcapParser;
 use pcap_file::{DataLink, PcapError, TsResolution};
 
 use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
-use super::pcapng::{self, PcapNgSection};
+use super::pcapng::{self, DECRYPTION_SECRETS_BLOCK, PcapNgSection};
 
 /// The initial size of the read buffer in bytes. This fits into a CPU cache, and is tcpdump's largest snap length.
 const BUFFER_SIZE: usize = 256 << 10;
@@ -18,6 +18,9 @@ const BUFFER_SIZE: usize = 256 << 10;
 /// The size in bytes of the largest pcapng block, as in Wireshark's reader for all common link types. A larger length
 /// means that the file is corrupt.
 const MAX_BLOCK_SIZE: usize = 16 << 20;
+
+/// The size in bytes of the largest Decryption Secrets Block, which holds about 400,000 handshakes.
+const MAX_SECRETS_SIZE: usize = 256 << 20;
 
 /// The length in bytes of the header before each packet in a pcap file.
 const PCAP_RECORD_HEADER: usize = 16;
@@ -162,7 +165,7 @@ impl<'a> CaptureFile<'a> {
         }
         // The buffer grows only when it is full, whatever a length field in the file claims.
         if self.unread.end == self.buffer.len() {
-            if self.buffer.len() >= self.format.max_block_size() {
+            if self.buffer.len() >= self.format.max_block_size(&self.buffer) {
                 return Err(invalid_data("a packet has an impossible length"));
             }
             self.buffer.resize(2 * self.buffer.len(), 0);
@@ -189,13 +192,18 @@ enum FileFormat {
 }
 
 impl FileFormat {
-    /// The size in bytes that no valid packet or block exceeds.
-    fn max_block_size(&self) -> usize {
+    /// The size in bytes that a valid packet or block with this `start` does not exceed.
+    fn max_block_size(&self, start: &[u8]) -> usize {
+        let secrets_types = [
+            DECRYPTION_SECRETS_BLOCK.to_le_bytes(),
+            DECRYPTION_SECRETS_BLOCK.to_be_bytes(),
+        ];
         match self {
             FileFormat::Pcap(parser) => {
                 let snap_length = parser.header().snaplen as usize;
                 snap_length.clamp(BUFFER_SIZE, MAX_BLOCK_SIZE) + PCAP_RECORD_HEADER
             }
+            FileFormat::PcapNg(_) if secrets_types.iter().any(|bytes| start.starts_with(bytes)) => MAX_SECRETS_SIZE,
             FileFormat::Unknown | FileFormat::PcapNg(_) => MAX_BLOCK_SIZE,
         }
     }

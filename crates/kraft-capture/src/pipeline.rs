@@ -74,6 +74,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
             self.captures.abort("there are more frames than can be numbered");
         }
         let secrets = &mut self.processor.sink.secrets;
+        secrets.poll();
         match self.captures.next_packet(&mut |lines| secrets.add_block(lines)) {
             Poll::Ready(Some(MergedPacket { packet, follows_gap })) => {
                 if follows_gap {

@@ -374,14 +374,14 @@ impl<'a> Reader<'a> {
     #[doc(hidden)]
     pub fn observe<O: PduObserver>(self, observer: O) -> io::Result<Pipeline<'a, O>> {
         let mut secrets = TlsSecrets::default();
-        for path in &self.key_logs {
-            secrets.add_key_log(path)?;
-        }
         for source in &self.sources {
             match source {
                 CaptureSource::Path(path) if source.size().is_some() => secrets.add_capture(path.clone()),
                 _ => secrets.is_live = true,
             }
+        }
+        for path in &self.key_logs {
+            secrets.add_key_log(path)?;
         }
         Ok(Pipeline {
             captures: MergedCaptures::new(self.sources)?,

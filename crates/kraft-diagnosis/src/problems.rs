@@ -7,9 +7,11 @@ use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::Severity;
+use kraft_protocol::schema::error_codes::{ClientReaction, code};
+use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::util::{Endpoint, FindingId, OrderBy, TimeDelta};
 use kraft_state::facts::redirects::is_unavailable;
-use kraft_state::thresholds::{PATIENCE, STALE};
+use kraft_state::thresholds::{LONG, PATIENCE, STALE};
 use kraft_state::{ClusterKey, Occurrences, State};
 
 use super::component::{Component, ComponentKind, Status};
@@ -75,6 +77,35 @@ impl Diagnosed {
     /// Whether the problem only shows that a client has had to wait or to retry.
     pub fn is_waiting_client(&self) -> bool {
         matches!(self.component, Component::Client(..)) && self.is_unexplained_wait() && !self.episode.symptom.is_state
+    }
+
+    /// Whether the problem only repeats an error that healthy clients get, too. The table of errors has those.
+    fn is_routine(&self, state: &State) -> bool {
+        const TOPIC_EXISTS: i64 = code("TOPIC_ALREADY_EXISTS");
+        const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
+
+        let (Component::Client(client, Some(api)), Some(error)) =
+            (self.component, self.headline.occasion.involved.error)
+        else {
+            return false;
+        };
+        if !self.headline.rule.repeats_error || self.status <= Status::Degraded {
+            return false;
+        }
+        if self.status == Status::Recovered && error == UNKNOWN_TOPIC {
+            // The topic was being created.
+            return self.period.length() < LONG;
+        }
+
+        // An error after which its client stops may have ended a command.
+        let mut activity = state
+            .clients
+            .get(client)
+            .into_iter()
+            .flat_map(|client| state.activity_of(client));
+        let has_gone_on = self.is_over && activity.any(|(_, work)| work.last_request_at > self.period.last.time);
+        let is_brief_retry = self.symptom.is_none() && client_reaction(api, error) == ClientReaction::Retriable;
+        error == TOPIC_EXISTS || (is_brief_retry && has_gone_on)
     }
 
     /// Whether the problem is a violation of the protocol.
@@ -257,6 +288,7 @@ impl<'a> JudgedCapture<'a> {
             .problems
             .retain(|problem| !problem.headline.rule.needs_reaction || with_reaction.contains(&problem.headline.id));
         judged.drop_told_notes();
+        judged.problems.retain(|problem| !problem.is_routine(state));
         judged
             .problems
             .order_by(|problem| (problem.headline.occurrences.first.frame, problem.headline.id));

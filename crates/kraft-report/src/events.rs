@@ -23,7 +23,7 @@ use super::changes;
 use super::entry::label;
 use super::rows::Rows;
 use super::rows::TableSection;
-use super::scope::{LabelKind, LabelSet, Labels, Scope};
+use super::scope::{Labels, Scope};
 use super::selection::{Selection, TappedPdu};
 
 /// The name under which the events count as a table.
@@ -47,8 +47,6 @@ pub struct Event {
     pub text: RedactableText,
     /// The number of bytes of `text` before the reason and the remedy. `None` if an entry of the report has the same finding.
     pub summary_length: Option<usize>,
-    /// Whether the event is about the cluster, or about a client, a group or a topic that has an entry in the report.
-    pub involved: bool,
     /// The rank of the event in a timeline that is cut.
     #[serde(default)]
     pub importance: Importance,
@@ -91,19 +89,16 @@ pub(crate) fn split_by_importance<'a>(events: &[ShownEvent<'a>], limit: usize) -
 /// What the events need to know about the entries of a report.
 #[derive(Default)]
 pub(crate) struct EntryDigest {
-    /// The clients, groups and topics that the entries are about.
-    involved: LabelSet,
     /// The hashes of the event keys of the findings that the entries tell.
     findings: HashSet<u64>,
 }
 
 impl EntryDigest {
     /// Reads all entries, including the related ones.
-    pub(crate) fn new(diagnosis: &Diagnosis, state: &State) -> EntryDigest {
+    pub(crate) fn new(diagnosis: &Diagnosis) -> EntryDigest {
         let groups = diagnosis.sections().into_iter().flatten();
-        let problems = groups.clone().flat_map(EntryGroup::all_members);
+        let problems = groups.flat_map(EntryGroup::all_members);
         EntryDigest {
-            involved: LabelSet::of_entries(groups, state),
             findings: problems
                 .map(|problem| hash_of(EventKey::for_finding(&problem.headline)))
                 .collect(),
@@ -269,9 +264,6 @@ impl PendingEvent {
             finding.remedy.write_next(names, &mut text);
         }
         Some(Event {
-            involved: labels
-                .iter()
-                .any(|labels| entries.involved.contains(*labels, LabelKind::Client)),
             importance: self.importance(analysis),
             time: self.occurrences.first.time,
             frame: self.occurrences.first.frame,

@@ -6,7 +6,7 @@ use kraft_state::Frontend;
 use kraft_state::thresholds::BRIEF;
 
 use super::entry::Entry;
-use super::{Report, Verdict};
+use super::{NotReadReason, Report, Verdict};
 
 /// The verdict of a report in words.
 pub(crate) struct Headline {
@@ -27,6 +27,10 @@ impl Headline {
             (_, Some(failure)) => return Some(Headline::of_failure(failure, report, frontend)),
             (Verdict::Ok, None) => ("No problems detected", None),
             (Verdict::Warnings, None) => ("No problems, but there are warnings", None),
+            (Verdict::Incomplete, None) if is_all_encrypted(report) => (
+                "The traffic is encrypted, so no Kafka message was read",
+                Some(advice_on_keys(frontend).to_owned()),
+            ),
             (Verdict::Incomplete, None) => ("No problems in the traffic that could be read", None),
             (Verdict::NoKafka, None) if report.capture.frames == 0 => {
                 let advice = "Check the interface and the capture filter.";
@@ -83,6 +87,25 @@ fn failure_without_messages(report: &Report) -> Option<&Entry> {
         note.component.kind == ComponentKind::Endpoint && !is_about_port && !is_blip
     };
     report.warnings.first().or_else(|| report.notes.iter().find(is_failure))
+}
+
+fn is_all_encrypted(report: &Report) -> bool {
+    let has_encrypted = report
+        .not_read
+        .iter()
+        .any(|entry| entry.reason == NotReadReason::Encrypted);
+    has_encrypted && report.capture.messages == 0 && report.narrowed_to.is_none()
+}
+
+const fn advice_on_keys(frontend: Frontend) -> &'static str {
+    match frontend {
+        Frontend::CommandLine => {
+            "If you have not given its TLS key log yet: kraftshark --keys FILE, or tshark -o tls.keylog_file:FILE."
+        }
+        Frontend::Gui => {
+            "If you have not given its TLS key log yet: Edit > Preferences > Protocols > TLS > (Pre)-Master-Secret log filename."
+        }
+    }
 }
 
 const fn advice_on_ports(frontend: Frontend) -> &'static str {

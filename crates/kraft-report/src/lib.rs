@@ -267,7 +267,7 @@ impl Report {
         }
 
         // The events are rendered last, so that they can reuse the memory of the diagnosis.
-        let entries = EntryDigest::new(&diagnosis, state);
+        let entries = EntryDigest::new(&diagnosis);
         drop(diagnosis);
         drop(judged);
         let list = tap.events.events(analysis, tap.selection, scope, &entries);

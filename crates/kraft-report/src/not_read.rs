@@ -491,6 +491,7 @@ impl NotReadList<'_> {
             servers.retain(|server| server.address.port() != port);
 
             let reason = match busiest.hint {
+                TlsHint::DecryptedPort => "Kafka was decrypted on the same port of another host",
                 TlsHint::BrokerHost => {
                     "A broker runs on that host, and none of its clients was served in readable traffic"
                 }

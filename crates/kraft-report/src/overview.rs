@@ -3,16 +3,16 @@
 use std::cmp::Reverse;
 
 use foldhash::HashSet;
-use kraft_diagnosis::{ComponentKind, Status};
+use kraft_diagnosis::Status;
 use kraft_protocol::summary::METADATA_TOPIC;
 use kraft_protocol::util::OrderBy;
 
 use super::Report;
 use super::cell::{Cell, Cells, ColumnType};
-use super::entry::Entry;
 use super::row_entries::status_of_word;
 use super::rows::{STATUS_COLUMN, json_key};
 use super::tables::Layout;
+use super::tables::members::{DISCONNECTED, SESSION_EXPIRED};
 
 /// The maximum number of rows that the overview shows of one section.
 pub(crate) const MAX_OVERVIEW_ROWS: usize = 8;
@@ -31,9 +31,6 @@ const MAIN_SECTIONS: [&str; 8] = [
 
 /// The maximum number of rows that a short overview shows of one section.
 const MAX_SHORT_ROWS: usize = 3;
-
-/// The maximum number of rebalances in an overview of the components involved. Each takes several lines.
-const MAX_INVOLVED_REBALANCES: usize = 2;
 
 /// The sections about brokers and controllers, which narrowing does not change.
 const CLUSTER_SECTIONS: [&str; 4] = ["brokers", "quorum", "replication", "servers"];
@@ -209,23 +206,13 @@ pub(crate) struct OverviewSection<'a> {
 pub(crate) struct Overview<'a> {
     /// The sections that have rows.
     pub(crate) sections: Vec<OverviewSection<'a>>,
-    /// The number of rows that are left out because no entry is about their component.
-    pub(crate) uninvolved_rows: u64,
 }
 
 impl Report {
-    /// Whether the overview is limited to the components that have an entry. Whoever narrows a report wants all its rows,
-    /// and a problem without any row may be explained by any.
-    pub(crate) fn shows_only_involved(&self) -> bool {
-        let mut rows = self.tables.values().flatten();
-        !self.problems.is_empty() && self.narrowed_to.is_none() && rows.any(|row| status_of(row) == Status::Failing)
-    }
-
     /// Selects the rows and columns of the overview. `layouts` are those of all tables.
     pub(crate) fn overview(&self, layouts: &[Layout], max_rows: usize) -> Overview<'_> {
         let mut overview = Overview::default();
         let shared_ids = self.shared_client_ids();
-        let only_involved = self.shows_only_involved();
         for excerpt in &EXCERPTS {
             let layout = layouts.iter().rfind(|layout| layout.section.name == excerpt.section);
             let (Some(layout), Some(all)) = (layout, self.tables.get(excerpt.section)) else {
@@ -233,18 +220,11 @@ impl Report {
             };
             let mut candidates: Vec<&Cells> = all.iter().collect();
             let mut omitted = self.omitted_rows_of(excerpt.section);
-            let mut limit = max_rows;
-            if only_involved {
-                candidates = self.involved_rows(excerpt.section, all);
-                overview.uninvolved_rows += (all.len() - candidates.len()) as u64;
-                if excerpt.section == "rebalances" {
-                    limit = MAX_INVOLVED_REBALANCES;
-                }
-            } else if self.narrowed_to.is_some() && CLUSTER_SECTIONS.contains(&excerpt.section) {
+            if self.narrowed_to.is_some() && CLUSTER_SECTIONS.contains(&excerpt.section) {
                 candidates.retain(|row| has_entry(row));
             }
 
-            let rows = excerpt.select_rows(&candidates, limit);
+            let rows = excerpt.select_rows(&candidates, max_rows);
             omitted += (candidates.len() - rows.len()) as u64;
             if !rows.is_empty() {
                 overview.sections.push(OverviewSection {
@@ -269,41 +249,37 @@ impl Report {
         overview
     }
 
-    /// The number of clients in the table of producers or consumers, without those that only have failures.
+    /// The number of clients in the table of producers or consumers, without those that only have failures or have gone.
     pub(crate) fn count_working_clients(&self, table: &str) -> u64 {
+        const CLIENT: [&str; 2] = ["client", "client_address"];
+
         let mut clients = HashSet::default();
         for row in self.tables.get(table).into_iter().flatten() {
             let has_failures = number_in(row, "failed") > 0 || status_of(row) < Status::Recovered;
             let has_records = number_in(row, "acknowledged") > 0 || number_in(row, "received") > 0;
             if has_records || !has_failures {
-                clients.insert((text_in(row, "client"), text_in(row, "client_address")));
+                clients.insert(CLIENT.map(|column| text_in(row, column)));
             }
+        }
+        if table == "consumers" {
+            clients = &clients - &self.gone_members(CLIENT);
         }
         clients.len() as u64
     }
 
-    /// The rows of a section that have an entry, or that are a part of a client, a group or a quorum that has one.
-    fn involved_rows<'a>(&self, section: &str, all: &'a [Cells]) -> Vec<&'a Cells> {
-        let with_entry = |table: &str| {
-            self.tables
-                .get(table)
-                .into_iter()
-                .flatten()
-                .filter(|row| has_entry(row))
-        };
-        let groups: HashSet<_> = with_entry("groups").map(|row| text_in(row, "group")).collect();
-        let clients: HashSet<_> = with_entry("clients")
-            .map(|row| (text_in(row, "client"), text_in(row, "address")))
-            .collect();
-        let mut entries = self.problems.iter().flat_map(Entry::with_related);
-        let has_quorum = entries.any(|entry| entry.component.kind == ComponentKind::Quorum);
-        let is_part = |row: &Cells| match section {
-            "members" | "rebalances" => groups.contains(&text_in(row, "group")),
-            "producers" | "consumers" => clients.contains(&(text_in(row, "client"), text_in(row, "client_address"))),
-            "quorum" => has_quorum,
-            _ => false,
-        };
-        all.iter().filter(|row| has_entry(row) || is_part(row)).collect()
+    /// The groups or clients, as these columns of the members table name them, whose members have all gone without leaving.
+    pub(crate) fn gone_members<const N: usize>(&self, columns: [&str; N]) -> HashSet<[Option<&str>; N]> {
+        let mut gone = HashSet::default();
+        let mut present = HashSet::default();
+        for row in self.tables.get("members").into_iter().flatten() {
+            let values = columns.map(|column| text_in(row, column));
+            if text_in(row, "state").is_some_and(|state| [DISCONNECTED, SESSION_EXPIRED].contains(&state)) {
+                gone.insert(values);
+            } else {
+                present.insert(values);
+            }
+        }
+        &gone - &present
     }
 
     /// The client ids that have several rows in the clients table.

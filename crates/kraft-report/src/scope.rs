@@ -4,7 +4,7 @@
 use std::io;
 
 use foldhash::HashSet;
-use kraft_diagnosis::{Argument, Component, ComponentKind, Diagnosed, EntryGroup, LoggedFinding};
+use kraft_diagnosis::{Argument, Component, ComponentKind, Diagnosed, LoggedFinding};
 use kraft_protocol::util::text::write_text;
 use kraft_protocol::util::{Name, NameKind, RedactableText, TextSink};
 use kraft_state::facts::ClientKey;
@@ -158,17 +158,6 @@ pub(crate) struct LabelSet {
 }
 
 impl LabelSet {
-    /// Everything that the entries are about, including the related ones.
-    pub(crate) fn of_entries<'a>(entries: impl Iterator<Item = &'a EntryGroup<'a>>, state: &State) -> LabelSet {
-        let mut set = LabelSet::default();
-        for problem in entries.flat_map(EntryGroup::all_members) {
-            for labels in Labels::of_problem(problem, state) {
-                set.insert(labels);
-            }
-        }
-        set
-    }
-
     fn insert(&mut self, labels: Labels) {
         self.clients.extend(labels.client);
         self.hosts.extend(labels.client.map(|client| client.host));

@@ -2,13 +2,14 @@
 //! traffic.
 
 use std::io::{self, Cursor, ErrorKind, Read};
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::{Arc, LazyLock, OnceLock};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{process, thread};
 
 use kraft_report::{NotRead, NotReadReason};
+use signal_hook::{consts, flag};
 
 /// How long a read blocks. This is also the time that tcpdump gets after Ctrl+C to write its last packets.
 const READ_TIMEOUT: Duration = Duration::from_millis(200);
@@ -22,8 +23,8 @@ const CHUNK_SIZE: usize = 256 << 10;
 /// The number of chunks by which the reading thread may be ahead.
 const MAX_QUEUED_CHUNKS: usize = 16;
 
-/// The time of the first Ctrl+C.
-static INTERRUPTED_AT: OnceLock<Instant> = OnceLock::new();
+/// The flag that the signal handlers set.
+static IS_INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 /// How long reads have blocked since Ctrl+C, in microseconds. A reader that blocks a lot keeps up with the capture.
 static BLOCKED_MICROS: AtomicU64 = AtomicU64::new(0);
 
@@ -32,12 +33,10 @@ static BLOCKED_MICROS: AtomicU64 = AtomicU64::new(0);
 /// # Errors
 /// If the signal handler cannot be installed.
 pub fn catch_interrupts() -> io::Result<()> {
-    let handler = || {
-        if INTERRUPTED_AT.set(Instant::now()).is_err() {
-            process::exit(EXIT_INTERRUPTED);
-        }
-    };
-    ctrlc::set_handler(handler).map_err(io::Error::other)
+    for signal in interrupts() {
+        flag::register_conditional_shutdown(signal, EXIT_INTERRUPTED, Arc::clone(&IS_INTERRUPTED))?;
+    }
+    defer_interrupts()
 }
 
 /// Like [`catch_interrupts`], for a program that has to clean up: no signal ends it.
@@ -45,19 +44,47 @@ pub fn catch_interrupts() -> io::Result<()> {
 /// # Errors
 /// If the signal handler cannot be installed.
 pub fn defer_interrupts() -> io::Result<()> {
-    let handler = || _ = INTERRUPTED_AT.set(Instant::now());
-    ctrlc::set_handler(handler).map_err(io::Error::other)
+    for signal in interrupts() {
+        flag::register(signal, Arc::clone(&IS_INTERRUPTED))?;
+    }
+    Ok(())
+}
+
+/// The signals that count as Ctrl+C. A handler for SIGHUP would undo `nohup`, which only Linux lets us detect.
+fn interrupts() -> Vec<i32> {
+    #[cfg(target_os = "linux")]
+    if !is_ignored(consts::SIGHUP) {
+        return vec![consts::SIGINT, consts::SIGTERM, consts::SIGHUP];
+    }
+    vec![consts::SIGINT, consts::SIGTERM]
+}
+
+/// Whether this process ignores a signal, as it does with SIGHUP under `nohup`.
+#[cfg(target_os = "linux")]
+pub fn is_ignored(signal: i32) -> bool {
+    // `sigaction(2)` would need unsafe code.
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let Some(hex) = status.lines().find_map(|line| line.strip_prefix("SigIgn:")) else {
+        return false;
+    };
+    u128::from_str_radix(hex.trim(), 16).is_ok_and(|mask| mask & (1 << (signal - 1)) != 0)
+}
+
+/// The time at which the first Ctrl+C was noticed.
+fn interrupted_at() -> Option<Instant> {
+    static TIME: OnceLock<Instant> = OnceLock::new();
+    was_interrupted().then(|| *TIME.get_or_init(Instant::now))
 }
 
 /// Whether the user has pressed Ctrl+C.
 pub fn was_interrupted() -> bool {
-    INTERRUPTED_AT.get().is_some()
+    IS_INTERRUPTED.load(Ordering::Relaxed)
 }
 
 /// Whether the user has pressed Ctrl+C and the grace period is over. `is_idle` means that the last read timed out.
 pub fn should_stop(is_idle: bool) -> bool {
     let delay = if is_idle { READ_TIMEOUT } else { GRACE_PERIOD };
-    INTERRUPTED_AT.get().is_some_and(|time| time.elapsed() > delay)
+    interrupted_at().is_some_and(|time| time.elapsed() > delay)
 }
 
 /// Whether Ctrl+C stopped the reading while there was still a backlog of input.
@@ -98,11 +125,11 @@ impl Pipe {
     /// Waits for the next chunk. Returns `None` at the end of the input.
     fn next_chunk(&self) -> io::Result<Option<Vec<u8>>> {
         // Ctrl+C also ends the writer, maybe in the middle of a packet. That must not look like a truncated file.
-        let is_in_grace_period = INTERRUPTED_AT.get().is_some_and(|time| time.elapsed() <= GRACE_PERIOD);
+        let is_in_grace_period = interrupted_at().is_some_and(|time| time.elapsed() <= GRACE_PERIOD);
 
         let started_at = Instant::now();
         let received = self.chunks.recv_timeout(READ_TIMEOUT);
-        if let Some(&interrupted_at) = INTERRUPTED_AT.get() {
+        if let Some(interrupted_at) = interrupted_at() {
             let blocked = started_at.max(interrupted_at).elapsed();
             BLOCKED_MICROS.fetch_add(blocked.as_micros() as u64, Ordering::Relaxed);
         }
@@ -112,7 +139,7 @@ impl Pipe {
             Ok(chunk) => chunk.map(Some),
             Err(RecvTimeoutError::Disconnected) if !is_in_grace_period => Ok(None),
             // The capture reader would wait for the file header forever.
-            Err(RecvTimeoutError::Timeout) if INTERRUPTED_AT.get().is_some() && has_read_nothing => Ok(None),
+            Err(RecvTimeoutError::Timeout) if was_interrupted() && has_read_nothing => Ok(None),
             Err(_) => Err(ErrorKind::WouldBlock.into()),
         }
     }

@@ -95,6 +95,7 @@ pub struct DelayedBar {
     /// The text after the position in a pipe.
     hint: &'static str,
     last_position: u64,
+    updates: u64,
     bar: Option<ProgressBar>,
 }
 
@@ -105,13 +106,19 @@ impl DelayedBar {
             started_at: Instant::now(),
             hint,
             last_position: 0,
+            updates: 0,
             bar: None,
         }
     }
 
     /// Shows the number of bytes that were read, and the total if it is known.
     pub fn update(&mut self, (position, size): (u64, Option<u64>)) {
-        if position != self.last_position && self.started_at.elapsed() > PROGRESS_BAR_DELAY {
+        /// The position only changes with each buffer, whose frames may take long in a search for TLS keys.
+        const UPDATES_PER_TICK: u64 = 64;
+
+        self.updates += 1;
+        let is_due = position != self.last_position || self.updates % UPDATES_PER_TICK == 0;
+        if is_due && self.started_at.elapsed() > PROGRESS_BAR_DELAY {
             let bar = self.bar.get_or_insert_with(|| progress_bar(size, self.hint));
             bar.set_position(position);
         }
@@ -121,7 +128,7 @@ impl DelayedBar {
 
 fn progress_bar(size: Option<u64>, hint: &'static str) -> ProgressBar {
     let template = match size {
-        Some(_) => "Reading {wide_bar} {decimal_bytes} of {decimal_total_bytes}",
+        Some(_) => "Reading {wide_bar} {decimal_bytes} of {decimal_total_bytes}, {elapsed}",
         None => "Reading: {decimal_bytes} so far. {msg}",
     };
     let style = ProgressStyle::with_template(template).expect("the template is valid");

@@ -136,6 +136,8 @@ void kraft_register_tcp(dissector_t postdissector, kraft_reclaimer reclaimer);
 
 /* tls.c: finds out why TLS handshakes fail */
 void kraft_register_tls(void);
+gboolean kraft_reads_tls_records(packet_info *pinfo);
+void kraft_start_reading_tls_records(packet_info *pinfo);
 void kraft_claim_tls_ports(void);
 int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller,
     guint32 first_frame);

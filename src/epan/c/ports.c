@@ -235,6 +235,15 @@ heuristic_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 
 static dissector_handle_t kraft_tls_handle;
 
+/* Some clients send the size prefix in a record of its own. Only a port of Kafka can vouch for so few bytes. */
+static gboolean
+is_lone_size_prefix(tvbuff_t *tvb, packet_info *pinfo)
+{
+    const guint length = tvb_captured_length(tvb);
+
+    return length > 0 && length <= sizeof(gint32) && *tvb_get_ptr(tvb, 0, 1) == 0 && kraft_reads_tls_records(pinfo);
+}
+
 /* Inside TLS, the TLS session stores the dissector, not the conversation. */
 static kraft_bool
 heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
@@ -242,8 +251,9 @@ heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
     const kraft_caller caller = kraft_caller_of(pinfo, data);
     dissector_handle_t *app_handle = kraft_tls_app_handle(&caller, data);
 
-    if (!is_recognized(tvb, pinfo, &caller))
+    if (!is_lone_size_prefix(tvb, pinfo) && !is_recognized(tvb, pinfo, &caller))
         return FALSE;
+    kraft_start_reading_tls_records(pinfo);
     if (app_handle)
         *app_handle = kraft_tls_handle;
     dissect_tls(tvb, pinfo, tree, data);

@@ -5,6 +5,7 @@
  */
 #include "parts.h"
 
+#include <epan/conversation.h>
 #include <epan/prefs.h>
 
 static dissector_handle_t tls_handle;
@@ -43,6 +44,23 @@ kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, c
     kraft_hand_over(pinfo, caller, first_frame, records_handle);
     pinfo->can_desegment = pinfo->saved_can_desegment;
     return call_dissector_only(records_handle, tvb, pinfo, tree, caller->tcp);
+}
+
+/* Whether the records of this connection are read, as they are on each port of Kafka. */
+gboolean
+kraft_reads_tls_records(packet_info *pinfo)
+{
+    return records_handle && conversation_get_dissector(find_or_create_conversation(pinfo), pinfo->num) == records_handle;
+}
+
+/* Reads the further records of a connection on another port, once its plaintext is Kafka. They show a close_notify. */
+void
+kraft_start_reading_tls_records(packet_info *pinfo)
+{
+    conversation_t *conversation = find_or_create_conversation(pinfo);
+
+    if (tls_handle && !PINFO_FD_VISITED(pinfo) && conversation_get_dissector(conversation, pinfo->num) == tls_handle)
+        conversation_set_dissector_from_frame_number(conversation, pinfo->num + 1, records_handle);
 }
 
 /*

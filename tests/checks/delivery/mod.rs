@@ -46,4 +46,5 @@ pub const EXAMPLES: &[Example] = &[
     Example::capture("stuck_at_compressed_batch", "captures/faults/report-codec-unknown-to-consumer.pcap"),
     Example::capture("stuck_at_unknown_magic_byte", "captures/faults/report-unknown-magic-byte.pcap"),
     Example::capture("transaction_open", "captures/faults/report-open-transaction.pcap"),
+    Example::capture("waits_at_end", "captures/frameworks/latest-spring.pcap.zst"),
 ];

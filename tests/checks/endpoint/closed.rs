@@ -136,9 +136,8 @@ fn incomplete_sasl_authentication_is_reported_on_any_port() {
     let rules = |sasl_turn, end| end_during_sasl(sasl_turn, end).rules();
     assert_eq!(rules(SaslTurn::Server, GIVEN_UP), ["request_abandoned"]);
     assert_eq!(rules(SaslTurn::Server, CLOSED), ["closed_without_response"]);
-    for end in [GIVEN_UP, CLOSED] {
-        assert_eq!(rules(SaslTurn::Client, end), ["sasl_incomplete"]);
-    }
+    assert_eq!(rules(SaslTurn::Client, GIVEN_UP), ["sasl_incomplete"]);
+    assert_eq!(rules(SaslTurn::Client, CLOSED), ["closed_without_response"]);
 }
 
 #[test]

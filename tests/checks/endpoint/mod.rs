@@ -63,6 +63,7 @@ pub const EXAMPLES: &[Example] = &[
     Example::capture("request_timeout", "captures/faults/slow-fsync.pcap.zst"),
     Example::capture("request_timeout_too_short", "captures/faults/wait-over-read-timeout.pcap.zst"),
     Example::capture("request_too_large", "captures/faults/clients-large-request.pcap"),
+    Example::capture("sasl_abandoned", "captures/frameworks/kerberos-alias.pcap.zst"),
     Example::scenario("sasl_incomplete", || closed::end_during_sasl(SaslTurn::Client, GIVEN_UP).analysis),
     Example::capture("sasl_required", "captures/faults/clients-no-sasl-kafkajs.pcap"),
     Example::capture("tls_handshake_failed", "captures/faults/tls-expired-certificate.pcap"),

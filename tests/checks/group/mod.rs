@@ -27,6 +27,7 @@ pub const EXAMPLES: &[Example] = &[
     Example::capture("member_silent", "captures/faults/consume-once.pcap.zst"),
     Example::capture("member_timed_out", "captures/faults/report-late-poll-new-protocol.pcap"),
     Example::capture("member_without_partition", "captures/faults/symptom-empty-assignment.pcap"),
+    Example::capture("members_gone", "captures/frameworks/streams-wrong-serde.pcap.zst"),
     Example::capture("members_dropped", "captures/faults/report-streams-changelog-partitions.pcap"),
     Example::capture("no_common_version", "captures/faults/clients-old-consumer.pcap"),
     Example::capture("partition_unassigned", "captures/faults/symptom-added-partitions.pcap"),

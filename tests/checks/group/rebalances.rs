@@ -1,14 +1,16 @@
 //! Tests `kraft_diagnosis::checks::group::rebalances`.
 
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
-use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
+use kafka_protocol::messages::{
+    HeartbeatResponse, LeaveGroupRequest, LeaveGroupResponse, SyncGroupRequest, SyncGroupResponse,
+};
 use kraft_state::net::Side;
 
 use crate::support::consumer::{Consumer, billing};
 use crate::support::recordings::report_of_recording;
 use crate::support::reports::{first_cell, report};
-use crate::support::scenario::{ConnectionHandle, Scenario};
-use crate::support::scenes::group::join;
+use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
+use crate::support::scenes::group::{heartbeat_request, join, join_request, join_response};
 use crate::support::scenes::progress::{NOTHING, Produce, produce_records, reported_rules, rules_after};
 
 #[test]
@@ -42,6 +44,38 @@ fn a_group_that_is_scaled_up_and_down_has_no_churn() {
         leave(&mut scenario, connection, member);
     }
     assert_eq!(reported_rules(&scenario), NOTHING);
+}
+
+#[test]
+fn workers_only_loop_if_they_never_come_to_rest() {
+    let has_storm = |protocol_type: &'static str, rests: bool| {
+        let mut scenario = Scenario::new();
+        let connection = scenario.connect(HOST_1);
+        let join = join_request()
+            .with_protocol_type(protocol_type.into())
+            .with_member_id("a".into());
+        let sync = SyncGroupRequest::default()
+            .with_group_id(billing())
+            .with_member_id("a".into());
+        for generation in 1..12 {
+            scenario.pause(4000);
+            scenario.request(connection, 5, &join);
+            scenario.respond(connection, &join_response("a", 0).with_generation_id(generation));
+            scenario.request(connection, 3, &sync.clone().with_generation_id(generation));
+            scenario.respond(connection, &SyncGroupResponse::default());
+            if rests {
+                scenario.request(connection, 4, &heartbeat_request("a").with_generation_id(generation));
+                scenario.respond(connection, &HeartbeatResponse::default());
+            }
+        }
+        let report = report(&scenario);
+        let mut entries = report.problems.iter().flat_map(kraft::Entry::with_related);
+        entries.any(|entry| entry.symptom == "rebalance_storm")
+    };
+    assert!(!has_storm("connect", true));
+    assert!(has_storm("connect", false));
+    assert!(has_storm("consumer", true));
+    assert!(has_storm("", true));
 }
 
 #[test]

@@ -3,7 +3,8 @@
 use kafka_protocol::messages::{ApiVersionsRequest, HeartbeatRequest, HeartbeatResponse};
 use kraft_state::net::Side;
 
-use crate::support::consumer::billing;
+use crate::support::consumer::{Consumer, billing};
+use crate::support::reports::report;
 use crate::support::scenario::{HOST_2, Scenario};
 use crate::support::scenes::group::join;
 use crate::support::scenes::progress::{NOTHING, reported_rules};
@@ -24,6 +25,26 @@ fn a_connected_member_has_to_send_heartbeats_unless_its_coordinator_has_moved() 
     assert_eq!(silence_after(0, 45, false), ["member_silent"]);
     assert_eq!(silence_after(0, 44, false), NOTHING);
     assert_eq!(silence_after(NOT_COORDINATOR, 60, false), NOTHING);
+}
+
+#[test]
+fn a_member_that_has_committed_and_disconnected_is_neither_a_warning_nor_seen_working() {
+    for is_closed in [false, true] {
+        let mut scenario = Scenario::new();
+        let mut consumer = Consumer::join(&mut scenario, 1);
+        consumer.fetch_record(0).commit(1).fetch_record(1).commit(2);
+        if is_closed {
+            consumer.close(Side::B);
+        }
+        assert_eq!(reported_rules(&scenario), NOTHING);
+        let text = report(&scenario).to_string();
+        let expected = if is_closed {
+            "No producer, consumer, broker or quorum was seen working"
+        } else {
+            "Seen working: 1 group, 1 consumer."
+        };
+        assert!(text.contains(expected), "{text}");
+    }
 }
 
 /// A member with a session timeout of 45 s gets `error` for its last heartbeat, and the capture goes on for `seconds`.

@@ -103,6 +103,9 @@ fn is_part_of_protocol(api: &Api, code: i64) -> bool {
 
 #[test]
 fn every_lasting_error_in_every_field_of_every_api_is_a_problem() {
+    /// This one is only in the table of errors.
+    const TOPIC_ALREADY_EXISTS: i64 = 36;
+
     let mut missed = Vec::new();
     let mut tried = 0;
     for target in error_fields().filter(|target| target.field.name != "TopicConfigErrorCode") {
@@ -122,8 +125,12 @@ fn every_lasting_error_in_every_field_of_every_api_is_a_problem() {
             // An error that clients expect is only a note, however long it lasts. A controller's is a problem.
             let is_expected = client_reaction(api.request.key, code) == ClientReaction::Expected;
             let report = report(&scenario);
-            let is_note = report.verdict == Verdict::Ok && !report.notes.is_empty();
-            if report.verdict != Verdict::Problems && !(is_expected && is_note) {
+            let is_told = if code == TOPIC_ALREADY_EXISTS {
+                report.notes.iter().all(|note| note.rule != "expected_error") && !report.tables["errors"].is_empty()
+            } else {
+                !report.notes.is_empty()
+            };
+            if report.verdict != Verdict::Problems && !(is_expected && report.verdict == Verdict::Ok && is_told) {
                 missed_codes.push(code);
             }
         }

@@ -7,6 +7,7 @@
 //! Nothing here prints a secret, not even with `Debug`.
 
 mod key_log;
+mod key_log_file;
 mod keys;
 pub(crate) mod secrets;
 mod session;

@@ -2,19 +2,16 @@
 
 use std::fmt;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, ErrorKind, Read};
+use std::io;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use kraft_state::net::DecryptionFailure;
 
 use super::key_log::{KeyLog, SecretsId};
+use super::key_log_file::KeyLogFile;
 use super::keys::WriteKey;
 use crate::file::CaptureFile;
-
-/// No line of a key log has this many bytes.
-const MAX_LINE_LENGTH: u64 = 4096;
-/// A file that begins with this many lines of other text is no key log.
-const MAX_FOREIGN_LINES: u32 = 1000;
 
 /// The work that searches may still do, in bytes that are hashed. It grows with the input, so no input makes them quadratic.
 pub(super) struct SearchBudget(u64);
@@ -26,7 +23,7 @@ impl Default for SearchBudget {
 }
 
 impl SearchBudget {
-    /// Adds the work that these bytes of TLS records or of a key log pay for.
+    /// Adds the work that these bytes of TLS records or of secrets in a capture pay for.
     pub(super) fn earn(&mut self, bytes: &[u8]) {
         const WORK_PER_BYTE: u64 = 64;
         self.0 += WORK_PER_BYTE * bytes.len() as u64;
@@ -57,49 +54,14 @@ impl SearchBudget {
     }
 }
 
-/// A key log file that may still grow.
-struct KeyLogFile {
-    reader: BufReader<File>,
-    /// The last line, until it is complete.
-    line: Vec<u8>,
-    has_secrets: bool,
-    /// The number of lines with anything but a secret or a comment.
-    foreign_lines: u32,
-}
-
-impl KeyLogFile {
-    /// Adds the lines that were written since the last call.
-    fn read_new_lines(&mut self, log: &mut KeyLog, budget: &mut SearchBudget) -> io::Result<()> {
-        while self.has_secrets || self.foreign_lines < MAX_FOREIGN_LINES {
-            if self
-                .reader
-                .by_ref()
-                .take(MAX_LINE_LENGTH)
-                .read_until(b'\n', &mut self.line)?
-                == 0
-            {
-                break;
-            }
-            if log.add_line(&self.line) {
-                self.has_secrets = true;
-                budget.earn(&self.line);
-            } else if !matches!(self.line.trim_ascii(), [] | [b'#', ..]) {
-                self.foreign_lines = self.foreign_lines.saturating_add(1);
-            }
-            if self.line.ends_with(b"\n") || self.line.len() as u64 >= MAX_LINE_LENGTH {
-                self.line.clear();
-            }
-        }
-        Ok(())
-    }
-}
-
 /// The TLS secrets for all captures of a reader.
 #[derive(Default)]
 pub(crate) struct TlsSecrets {
     pub(super) log: KeyLog,
     pub(super) budget: SearchBudget,
     files: Vec<KeyLogFile>,
+    /// When the files were last [polled](TlsSecrets::poll).
+    polled_at: Option<Instant>,
     /// The capture files that were not scanned for secrets yet. Without TLS, they never are.
     unscanned: Vec<PathBuf>,
     /// Whether a capture is a stream, so that more secrets may come at any time.
@@ -120,24 +82,11 @@ impl TlsSecrets {
     /// # Errors
     /// Fails if the file cannot be read, or is no key log. The message names it, and quotes nothing of it.
     pub(crate) fn add_key_log(&mut self, path: &Path) -> io::Result<()> {
-        let name = path.display();
-        let unreadable = |error: io::Error| io::Error::new(error.kind(), format!("{name} cannot be read: {error}"));
-        let mut file = KeyLogFile {
-            reader: BufReader::new(File::open(path).map_err(unreadable)?),
-            line: Vec::new(),
-            has_secrets: false,
-            foreign_lines: 0,
-        };
-        file.read_new_lines(&mut self.log, &mut self.budget)
-            .map_err(unreadable)?;
-        if !file.has_secrets && file.foreign_lines > 0 {
-            let message = format!(
-                "{name} is not a TLS key log, whose lines begin with a label such as CLIENT_TRAFFIC_SECRET_0. \
-                 A private key or a keystore cannot be used. See docs/tls.md"
-            );
-            return Err(io::Error::new(ErrorKind::InvalidData, message));
-        }
-        self.files.push(file);
+        /// About a minute of work. The user has asked for this search, and a busy broker's log needs several seconds.
+        const BUDGET: u64 = 24 << 30;
+
+        self.files.push(KeyLogFile::read(path, self.is_live, &mut self.log)?);
+        self.budget.0 += BUDGET;
         Ok(())
     }
 
@@ -166,6 +115,16 @@ impl TlsSecrets {
         !self.files.is_empty() || !self.log.is_empty()
     }
 
+    /// Reads the key logs from time to time even if no record needs them, so that a pipe does not block its writer.
+    pub(crate) fn poll(&mut self) {
+        const INTERVAL: Duration = Duration::from_millis(100);
+
+        if self.is_live && !self.files.is_empty() && self.polled_at.is_none_or(|time| time.elapsed() >= INTERVAL) {
+            self.polled_at = Some(Instant::now());
+            self.refresh();
+        }
+    }
+
     /// During a live capture, reads what was appended to the key logs.
     pub(super) fn refresh(&mut self) {
         if !self.is_live {
@@ -173,7 +132,7 @@ impl TlsSecrets {
         }
         for file in &mut self.files {
             // The next record tries again, and its connection is reported as without keys until then.
-            let _ = file.read_new_lines(&mut self.log, &mut self.budget);
+            let _ = file.refresh(&mut self.log);
         }
     }
 

@@ -18,6 +18,9 @@ const FREE_NUMBERS: u64 = 8;
 const MAX_EAGER_ATTEMPTS: u32 = 16;
 /// This many first records of a direction may belong to the handshake, so that a search with them rules out no secret.
 const HANDSHAKE_RECORDS: u32 = 8;
+/// The number of records that a side may need for a long certificate chain, with the smallest fragments (RFC 6066).
+const MAX_HANDSHAKE_RECORDS: u64 = 128;
+
 /// A connection may have one failed attempt to find a key for this many of its bytes, before the budget has to pay.
 const BYTES_PER_FAILED_ATTEMPT: u64 = 256;
 /// Stands for a gap of unknown length in the plaintext. It ends any message, so that the next one is searched for.
@@ -203,6 +206,13 @@ impl Decryptor {
         is_complete(self.secrets, secrets)
     }
 
+    /// Whether the client offers an application protocol (ALPN), and no plaintext can show that it speaks Kafka anyway.
+    pub(crate) fn is_unreadable_other_protocol(&mut self, secrets: &mut TlsSecrets) -> bool {
+        self.hellos.is_other_protocol
+            && self.hellos.has_server_hello()
+            && (self.hellos.unsupported_suite().is_some() || !self.has_secrets(secrets))
+    }
+
     /// Takes the next record of a side, which may follow a gap or be truncated. Returns its application data, if it has
     /// any and its tag is right. The sequence numbers of that data have a gap wherever some is missing.
     pub(crate) fn decrypt<'a>(
@@ -304,7 +314,15 @@ impl Decryptor {
                 .flat_map(RecordKey::of_traffic_secret)
                 .map(KeyState::unused)
                 .collect();
-            if find_key(&keys, record.captured, max_lost.min(FREE_NUMBERS), &mut secrets.budget).is_some() {
+            if find_key(
+                &keys,
+                record.captured,
+                max_lost.min(MAX_HANDSHAKE_RECORDS),
+                &mut secrets.budget,
+            )
+            .is_some()
+            {
+                self.halves[sender as usize].unopened.attempts = 0;
                 return Ok(None);
             }
         }

@@ -322,6 +322,12 @@ impl<'a> EventContext<'a> {
             .is_some_and(|(offer, call)| offer.is_controller_listener() && !offer.supports(call.api.0))
     }
 
+    /// Whether the client has not asked for versions. Some only do that on their first connection.
+    pub(crate) fn has_pinned_versions(&self) -> bool {
+        let mut connections = self.state.connections_of(self.client).chain(self.connection);
+        connections.all(|it| !it.session.has_sent_api_versions && !it.transport.gaps.lacks_start)
+    }
+
     /// Who has to send the next message of an unfinished SASL login.
     pub(crate) fn pending_sasl_step(&self) -> Option<SaslTurn> {
         self.connection?.session.sasl_turn

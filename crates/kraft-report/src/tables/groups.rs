@@ -129,9 +129,13 @@ impl GroupRow {
         let Some(group) = self.with_known_members(analysis) else {
             return self.group(analysis)?.description(time);
         };
+        let state = match group.state(time) {
+            GroupState::Stable if analysis.state.has_disconnected(group) => GroupState::Disconnected,
+            state => state,
+        };
         Some(GroupDescription {
             time,
-            state: group.state(time),
+            state,
             members: group.live_members(time).count() as u32,
         })
     }

@@ -65,6 +65,10 @@ impl Row for MemberRow {
     }
 }
 
+/// The states of a member that has gone without leaving.
+pub(crate) const DISCONNECTED: &str = "disconnected";
+pub(crate) const SESSION_EXPIRED: &str = "session expired";
+
 impl MemberRow {
     fn write_state(&self, analysis: &Analysis, out: &mut RedactableText) {
         let state = &analysis.state;
@@ -73,9 +77,9 @@ impl MemberRow {
             return;
         }
         out.text.push_str(if self.member.is_session_expired(state.now) {
-            "session expired"
+            SESSION_EXPIRED
         } else if state.connection(self.member.connection).is_closed() {
-            "disconnected"
+            DISCONNECTED
         } else {
             "active"
         });

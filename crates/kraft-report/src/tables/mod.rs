@@ -11,7 +11,7 @@ mod errors;
 mod failures;
 mod groups;
 mod latency;
-mod members;
+pub(crate) mod members;
 mod offsets;
 mod producers;
 mod quorum;

@@ -234,6 +234,9 @@ impl Report {
                 .filter(|(status, _)| **status >= Status::Recovered)
                 .map(|(_, count)| count)
                 .sum();
+            if kind == ComponentKind::Group {
+                count = count.saturating_sub(self.gone_members(["group", "cluster"]).len() as u64);
+            }
             // Such a component is a client in one partition.
             if let Some(table) = table {
                 count = count.min(self.count_working_clients(table));
@@ -504,45 +507,27 @@ impl<'a> ReportWriter<'a> {
         lines
     }
 
-    /// Says what the overview has, and where the rest is.
+    /// Says what the times in the tables mean.
     fn add_overview_heading(&self, overview: &Overview, lines: &mut Lines) {
         let capture = &self.report.capture;
         let duration = capture.end.unwrap_or_default() - capture.start.unwrap_or_default();
         let seconds = duration.as_secs_f64();
-        let is_partial = overview.uninvolved_rows > 0;
         if !overview.sections.is_empty() {
-            let title = if is_partial {
-                "Overview of the components involved"
-            } else {
-                "Overview"
-            };
-            let text = format!("{title}. In the tables, the capture runs from 0 to {seconds:.1} s.");
+            let text = format!("Overview. In the tables, the capture runs from 0 to {seconds:.1} s.");
             lines.paragraph(NORMAL, "", &text);
-        }
-        if is_partial {
-            let rows = pluralize(overview.uninvolved_rows, "row");
-            let place = match self.frontend {
-                Frontend::CommandLine => "--table all, or narrow the report with --client, --group or --topic",
-                Frontend::Gui => "the tables in the menu Kafka",
-            };
-            lines.paragraph(FAINT, "", &format!("{rows} of other components: {place}"));
         }
     }
 
     /// Adds the most important events.
     fn add_events(&self, limit: usize, lines: &mut Lines) {
-        let mut events = self.report.events_without_repeats();
-        let count = events.len();
-        if self.report.shows_only_involved() {
-            events.retain(|(event, _)| event.involved);
-        }
+        let events = self.report.events_without_repeats();
         let [shown, _] = split_by_importance(&events, limit);
         if shown.is_empty() {
             return;
         }
         lines.blank_line();
         lines.line(BOLD, "Timeline");
-        let omitted = (count - shown.len()) as u64 + self.report.omitted_rows_of(EVENTS_TABLE);
+        let omitted = (events.len() - shown.len()) as u64 + self.report.omitted_rows_of(EVENTS_TABLE);
         if omitted > 0 {
             let events = pluralize(omitted, "more event");
             let place = self.place_of_table(EVENTS_TABLE, "Timeline");

@@ -279,7 +279,7 @@ const fn state_after(change: BrokerChange) -> Option<LaneState> {
 
 const fn from_group_state(state: GroupState) -> LaneState {
     match state {
-        GroupState::Empty => LaneState::Empty,
+        GroupState::Empty | GroupState::Disconnected => LaneState::Empty,
         GroupState::Stable => LaneState::Stable,
         GroupState::Rebalancing => LaneState::Rebalancing,
         GroupState::WaitingForTopics => LaneState::WaitingForTopics,

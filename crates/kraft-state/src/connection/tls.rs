@@ -1,7 +1,10 @@
 //! The encryption of a connection.
 
+use kraft_protocol::util::ConnectionId;
+
+use crate::State;
 use crate::net::tls::TlsReader;
-use crate::net::{DecryptionStatus, Side};
+use crate::net::{DecryptionStatus, Side, TcpEvent, TcpFrame, seen};
 
 /// The TLS records of a connection, and whether their content is known.
 #[derive(Debug, Default)]
@@ -12,17 +15,62 @@ pub struct Encryption {
     pub is_decrypted: bool,
     /// Whether decryption still works, indexed by sender.
     pub decryption: [DecryptionStatus; 2],
+    /// The number of bytes that were decrypted, indexed by sender. Wireshark passes those of an incomplete message again.
+    plaintext_bytes: [u32; 2],
+    /// The number of its peer's bytes that the sender of the first alert had not acknowledged with it.
+    pub unacknowledged_at_alert: Option<u32>,
 }
 
 impl Encryption {
-    /// Records that data from `sender` was decrypted from TLS.
-    pub fn on_decrypted_data(&mut self, sender: Side) {
-        self.is_decrypted = true;
-        self.decryption[sender as usize] = DecryptionStatus::Working;
+    /// The state of TCP as it would be without TLS. Checks only get this view, so they need not know about encryption.
+    pub fn plaintext_view(&self, frame: &TcpFrame) -> TcpFrame {
+        let mut view = *frame;
+        if !self.is_decrypted {
+            return view;
+        }
+        view.is_tls = false;
+        for (sent, plaintext) in view.sent.iter_mut().zip(self.plaintext_bytes) {
+            *sent = sent.and(Some(plaintext));
+        }
+        if frame.event != Some(TcpEvent::Closed) {
+            return view;
+        }
+
+        // After a close_notify, the peer's FIN or RST may overtake the FIN of its sender.
+        if let Some(closer) = self.reader.closer().filter(|closer| *closer != frame.sender) {
+            view.sender = closer;
+            view.completeness = (frame.completeness & !seen::RST) | seen::FIN;
+            view.unacknowledged[frame.sender as usize] = self.unacknowledged_at_alert;
+        }
+        let fin_length = u32::from(view.has(seen::FIN));
+        if let Some(sent) = &mut view.sent[view.sender as usize] {
+            *sent = sent.wrapping_add(fin_length);
+        }
+        view
     }
 
     /// Whether messages were decrypted, but only up to a gap.
     pub fn has_stopped_decrypting(&self) -> bool {
         self.is_decrypted && self.decryption.contains(&DecryptionStatus::Stopped)
+    }
+}
+
+impl State {
+    /// Records that `length` bytes from `sender` were decrypted from TLS.
+    pub fn record_decrypted(&mut self, id: ConnectionId, sender: Side, length: u32) {
+        let connection = self.connection_mut(id);
+        let tls = &mut connection.tls;
+        let before = tls.plaintext_bytes[sender as usize];
+        tls.plaintext_bytes[sender as usize] = before.wrapping_add(length);
+        tls.is_decrypted = true;
+        tls.decryption[sender as usize] = DecryptionStatus::Working;
+        tls.reader.on_plaintext(sender, length as usize);
+
+        if let (0, Some(client)) = (before, connection.client) {
+            let host = connection.endpoints[client as usize].host;
+            let port = connection.endpoints[client.other() as usize].port;
+            self.capture.gaps.decrypted_hosts.insert(host, ());
+            self.capture.ports.add_decrypted(port);
+        }
     }
 }

@@ -18,6 +18,8 @@ use crate::net::ports::{ASSUMED_PORTS, is_well_known_port};
 pub enum TlsHint {
     /// No Kafka request of these hosts was read, and the port is one of the `ASSUMED_PORTS`.
     AssumedPort,
+    /// Kafka was decrypted on this port of another host.
+    DecryptedPort,
     /// A broker runs on the same host.
     BrokerHost,
     /// No Kafka request of these hosts was read, so any server may be the one.
@@ -104,7 +106,7 @@ pub fn tls_servers(state: &State) -> Vec<UnidentifiedTls<'_>> {
             continue;
         };
         let is_unread = match hint {
-            TlsHint::AssumedPort => tls.with_data > 0,
+            TlsHint::AssumedPort | TlsHint::DecryptedPort => tls.with_data > 0,
             TlsHint::BrokerHost => !with_clients.contains(&state.host_set(state.names.host(address.ip()))),
             TlsHint::NoKafka => false,
         };
@@ -126,6 +128,8 @@ fn hint_for(address: SocketAddr, tls: &TlsServer, broker_hosts: &HashSet<Name>, 
     let is_known = host.is_some_and(|host| state.endpoints.servers.get(Endpoint { host, port }).is_kafka);
     if is_known || tls.connections() == 0 || state.endpoints.survey.is_foreign(address) {
         None
+    } else if state.capture.ports.decrypted.contains(&port) {
+        Some(TlsHint::DecryptedPort)
     } else if has_assumed_port((tls.client, address), state) {
         Some(TlsHint::AssumedPort)
     } else if !is_well_known_port(port) && host.is_some_and(|host| broker_hosts.contains(&host)) {

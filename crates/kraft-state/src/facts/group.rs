@@ -242,6 +242,22 @@ impl<'a> GroupRequest<'a> {
         Some(topics.into())
     }
 
+    /// The regular expression that the coordinator resolves for the member (KIP-848), if the request has one.
+    pub(crate) fn subscribed_pattern(&self, names: &NameTable) -> Option<Name> {
+        let request: ConsumerGroupHeartbeatRequest = self.view.cast()?;
+        let pattern = request.subscribed_topic_regex().filter(|pattern| !pattern.is_empty())?;
+        Some(names.intern(NameKind::ServerMessage, pattern))
+    }
+
+    /// Whether this is a JoinGroup request with another protocol type than that of consumers, such as `connect`.
+    pub(crate) fn is_of_worker(&self) -> bool {
+        let protocol_type = self
+            .view
+            .cast::<JoinGroupRequest>()
+            .and_then(|request| request.protocol_type());
+        protocol_type.is_some_and(|name| !name.is_empty() && name != b"consumer")
+    }
+
     /// Whether this is the JoinGroup request of a consumer that keeps partitions during the rebalance (KIP-429).
     pub(crate) fn owns_partitions(&self) -> bool {
         let subscription = self.view.find_nested::<ConsumerProtocolSubscription>();
@@ -346,6 +362,8 @@ pub struct PendingGroupRequest {
     pub timeouts: MemberTimeouts,
     /// The topics that the member subscribes to, sorted, if the request lists them.
     pub(crate) subscription: Option<Rc<[Name]>>,
+    /// The regular expression that the member subscribes to, if the request has one.
+    pub(crate) pattern: Option<Name>,
     /// The generation or the member epoch; `None` unless it is positive.
     pub(crate) generation: Option<i32>,
     /// Whether the request joins the group.

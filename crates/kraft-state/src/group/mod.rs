@@ -18,7 +18,6 @@ use kraft_protocol::util::{
 };
 
 use self::coordinator::Coordinator;
-use crate::State;
 use crate::facts::{ClientKey, FetchedPartition, MemberId, MemberTimeouts, PartitionKey, TopicPartition};
 use crate::group::coordinator_commits::CoordinatorCommits;
 use crate::group::rebalance::Rebalances;
@@ -29,6 +28,7 @@ use crate::thresholds::{
     ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG, LONG_WAIT, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, REPEATED,
     STALE, WINDOW,
 };
+use crate::{Connection, State};
 
 /// The maximum number of groups that are stored.
 const MAX_GROUPS: usize = 100_000;
@@ -110,6 +110,17 @@ impl Groups {
 }
 
 impl State {
+    /// Whether a group has members, and each has closed all its connections without leaving.
+    pub fn has_disconnected(&self, group: &ConsumerGroup) -> bool {
+        let has_gone = |member: &GroupMember| {
+            self.connection(member.connection).is_closed_by_client()
+                && self.connections_of(member.client).all(Connection::is_closed)
+                && !self.may_be_elsewhere(group, member)
+        };
+        let members = group.members.all();
+        !members.is_empty() && members.values().all(has_gone)
+    }
+
     /// The member of a group that has this id, if there is one.
     pub fn member(&self, group: Name, id: Option<MemberId>) -> Option<&GroupMember> {
         self.groups.all.get(&group)?.members.all().get(&id?)
@@ -146,6 +157,8 @@ pub struct GroupMember {
     pub partitions: Option<Rc<[TopicPartition]>>,
     /// The topics that the member subscribes to; `None` if they were not captured.
     pub subscription: Option<Rc<[Name]>>,
+    /// The regular expression that the coordinator resolves for the member, if one was captured.
+    pub pattern: Option<Name>,
     /// The response to the member's first commit, or to its last commit of a higher offset.
     pub last_advance: Option<PduRef>,
 }
@@ -197,8 +210,9 @@ impl GroupMembers {
                 known.timeouts = member.timeouts;
                 known.instance_id = member.instance_id;
             }
-            if member.subscription.is_some() {
+            if member.subscription.is_some() || member.pattern.is_some() {
                 known.subscription = member.subscription;
+                known.pattern = member.pattern;
             }
             self.session_ends.insert((known.session_end(), id));
             return false;
@@ -515,6 +529,15 @@ pub struct GroupFetch {
     pub(crate) high_watermark: i64,
 }
 
+/// The start of a group at the end of a partition (`auto.offset.reset=latest`).
+#[derive(Clone, Copy, Debug)]
+pub struct StartAtEnd {
+    /// The first Fetch response.
+    pub response: PduRef,
+    /// The number of offsets before the start.
+    pub skipped: u64,
+}
+
 /// The progress of a group in one partition.
 #[derive(Clone, Debug, Default)]
 pub struct GroupProgress {
@@ -544,6 +567,8 @@ pub struct GroupProgress {
     pub backward_commits: Option<Box<BackwardCommits>>,
     /// The consumers that have started at an offset beyond which nothing was committed yet.
     pub restarts: Option<Box<Restarts>>,
+    /// Set if the group had no committed offset, and has started after existing records.
+    pub start_at_end: Option<Box<StartAtEnd>>,
     /// Whether the committed offset was that of the last delivered record, instead of the next one.
     pub(crate) is_commit_short: bool,
     /// The number of offsets that were committed like that.
@@ -564,6 +589,19 @@ impl GroupProgress {
     /// How long records may wait for a commit before that is unusual for this group.
     pub fn commit_patience(&self) -> TimeDelta {
         PATIENCE.max(self.usual_commit_delay.longest * MISSED_COMMITS.into())
+    }
+
+    /// The response since which the group has had records beyond its committed offset, if it has any.
+    pub fn uncommitted_since(&self) -> Option<PduRef> {
+        let position = self.fetch_trend()?.last.offset;
+        if self.committed.is_some_and(|committed| committed.offset >= position) {
+            return None;
+        }
+        let start = self.restarts.as_ref().map(|restarts| restarts.starts.occurrences.last);
+        self.uncommitted_backlog
+            .as_ref()
+            .map(|backlog| backlog.occurrences.first)
+            .or(start)
     }
 
     /// Whether a commit timer could explain this wait. If records are rare, their earlier waits were short by chance.
@@ -895,6 +933,8 @@ pub enum GroupState {
     Empty,
     /// The members have their partitions.
     Stable,
+    /// The members have closed their connections without leaving, and their sessions have not expired yet.
+    Disconnected,
     /// The group is rebalancing.
     Rebalancing,
     /// The group is a streams application whose source topics are missing.
@@ -907,6 +947,7 @@ impl GroupState {
         match self {
             GroupState::Empty => "empty",
             GroupState::Stable => "stable",
+            GroupState::Disconnected => "disconnected",
             GroupState::Rebalancing => "rebalancing",
             GroupState::WaitingForTopics => "waiting for topics",
         }
@@ -953,6 +994,10 @@ pub struct ConsumerGroup {
     pub protocol: Option<&'static str>,
     /// The assignor; `None` if it was not captured, or if the coordinator uses its default, which no message names.
     pub assignor: Option<Name>,
+    /// Whether the members are known not to be consumers, like the workers of Kafka Connect.
+    pub has_workers: bool,
+    /// Whether a Fetch response to the group has had records.
+    pub has_received: bool,
     /// The broker that coordinates the group.
     coordinator: Coordinator,
     /// The last request of a member that had [lost its coordinator](crate::State::has_lost_coordinator). Its commits

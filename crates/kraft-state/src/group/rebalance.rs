@@ -206,6 +206,17 @@ pub struct Rebalances {
 }
 
 impl Rebalances {
+    /// Records that a group has come to rest, so that its earlier rebalances are no part of a loop.
+    pub(crate) fn record_pause(&mut self, group: Name) {
+        if let Some(series) = self
+            .groups
+            .get_mut(&group)
+            .and_then(|progress| progress.series.as_mut())
+        {
+            series.of_members = None;
+        }
+    }
+
     /// The number of groups that were evicted.
     pub(crate) fn evicted_groups(&self) -> u64 {
         self.groups.evictions()

@@ -2,8 +2,8 @@
 
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{
-    JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, OFFSET_COMMIT_RESPONSE, SHARE_GROUP_HEARTBEAT_RESPONSE,
-    SYNC_GROUP_RESPONSE,
+    HEARTBEAT_RESPONSE, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, OFFSET_COMMIT_RESPONSE,
+    SHARE_GROUP_HEARTBEAT_RESPONSE, SYNC_GROUP_RESPONSE,
 };
 use kraft_protocol::util::{BoundedMap, Name, NameKind};
 
@@ -87,6 +87,7 @@ fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGr
     };
     PendingGroupRequest {
         subscription,
+        pattern: request.subscribed_pattern(&state.names),
         generation: request.generation.filter(|generation| *generation > 0),
         group,
         member: member_id,
@@ -107,6 +108,7 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mu
         return;
     }
 
+    group.has_workers = request.is_of_worker();
     if let Some(id) = MemberId::of(request.member_id) {
         group.members.set_joining(id, Some(facts.now));
     }
@@ -155,6 +157,7 @@ fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
         assigned: None,
         partitions: None,
         subscription: request.subscription.clone(),
+        pattern: request.pattern,
         last_advance: None,
     }
 }
@@ -350,6 +353,10 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
         group.rebalance = None;
     }
 
+    // Connect's workers rebalance twice for each new connector, so they only loop if they never come to rest.
+    if group.has_workers && facts.kind.id == HEARTBEAT_RESPONSE.id && group.rebalance.is_none() {
+        state.groups.rebalances.record_pause(request.group);
+    }
     let series = state.groups.rebalances.series(request.group);
     if series.is_some_and(|series| series.all.last.pdu == facts.id) {
         state

@@ -1,5 +1,6 @@
 //! The TCP ports that are configured for Kafka, and those that are commonly used for it.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 /// The ports in Kafka's sample configurations.
@@ -33,6 +34,8 @@ pub struct Ports {
     pub tls: Vec<RangeInclusive<u16>>,
     /// The ports that the user has given to Wireshark's built-in Kafka dissector.
     pub builtin: Vec<u16>,
+    /// The ports on which Kafka was decrypted. Other brokers of that cluster likely have the same one.
+    pub decrypted: BTreeSet<u16>,
 }
 
 impl Default for Ports {
@@ -42,11 +45,19 @@ impl Default for Ports {
             brokers: vec![DEFAULT_BROKER_PORT],
             tls: MSK_PORTS.map(|port| port..=port).into(),
             builtin: Vec::new(),
+            decrypted: BTreeSet::new(),
         }
     }
 }
 
 impl Ports {
+    /// Records that Kafka was decrypted on `port`. On a port such as 443, that says nothing about other servers.
+    pub(crate) fn add_decrypted(&mut self, port: u16) {
+        if !is_well_known_port(port) {
+            self.decrypted.insert(port);
+        }
+    }
+
     /// Whether `port` is configured as a controller port.
     pub fn is_controller_port(&self, port: u16) -> bool {
         self.controllers.iter().any(|range| range.contains(&port))

@@ -91,7 +91,7 @@ pub struct TcpHeader {
     /// The length of the payload on the wire, in bytes.
     pub length: u32,
     /// Whether the payload starts like a TLS record.
-    pub(crate) is_tls: bool,
+    pub is_tls: bool,
     /// The length in bytes of the PROXY protocol header at the start of the payload, or 0.
     pub(crate) proxy_header: u32,
     /// Whether the first four bytes of the payload are the length of its rest, as if it were one Kafka message.

@@ -63,7 +63,7 @@ pub struct TcpTracker {
     /// The side that has opened the connection. `None` if the handshake was not captured.
     pub client: Option<Side>,
     /// Whether the client's first data was TLS.
-    pub(crate) is_tls: bool,
+    pub is_tls: bool,
     /// Whether the client's first data was a PROXY protocol header.
     pub(super) has_proxy_header: bool,
     /// The sequence numbers of each direction.
@@ -250,7 +250,7 @@ impl TcpTracker {
     }
 
     /// The number of bytes of `sender` that its peer has not acknowledged. `None` unless both sides were captured.
-    pub(crate) fn unacknowledged(&self, sender: Side) -> Option<u32> {
+    pub fn unacknowledged(&self, sender: Side) -> Option<u32> {
         self.halves[sender as usize].bytes_unacknowledged()
     }
 

@@ -118,6 +118,12 @@ mod handshake_type {
 /// The length in bytes of the content type, the version and the length that start each record.
 pub const RECORD_HEADER_LENGTH: usize = 5;
 
+/// The length in bytes of an alert: its level and its description.
+const ALERT_LENGTH: usize = 2;
+
+/// The number of bytes with which Java pads each TLS 1.3 record.
+const JAVA_PADDING: usize = 16;
+
 /// The possible lengths of a TLS 1.3 Finished message: a header and a SHA-256 or SHA-384 hash.
 const FINISHED_LENGTHS: [usize; 2] = [4 + 32, 4 + 48];
 
@@ -168,14 +174,13 @@ impl<'a> TlsRecord<'a> {
     /// and an authentication tag. Java also adds 16 bytes of padding.
     fn has_plaintext_length(&self, plaintext: usize) -> bool {
         const OVERHEAD: usize = 1 + 16;
-        const JAVA_PADDING: usize = 16;
         self.content_type == content_type::APPLICATION_DATA
             && (self.length == plaintext + OVERHEAD || self.length == plaintext + OVERHEAD + JAVA_PADDING)
     }
 
     /// Whether the record has the length of an encrypted TLS 1.3 alert.
     fn looks_like_alert(&self) -> bool {
-        self.has_plaintext_length(2)
+        self.has_plaintext_length(ALERT_LENGTH)
     }
 
     /// Whether the record has the length of a TLS 1.3 Finished message without a certificate.
@@ -425,6 +430,20 @@ impl TlsReader {
             TlsState::Active { session, .. } => Some(session),
             TlsState::New | TlsState::Done => None,
         }
+    }
+
+    /// Processes `length` bytes of decrypted data. If their record has the length of an alert, it was none after all.
+    pub(crate) fn on_plaintext(&mut self, sender: Side, length: usize) {
+        let looks_like_alert = length == ALERT_LENGTH || length == ALERT_LENGTH + JAVA_PADDING;
+        if let (TlsState::Active { session, .. }, true) = (&mut self.state, looks_like_alert) {
+            session.alert.take_if(|(alert_sender, _)| *alert_sender == sender);
+        }
+    }
+
+    /// The sender of the first alert after the handshake, which is a `close_notify` or fatal.
+    pub fn closer(&self) -> Option<Side> {
+        let (sender, _) = self.session()?.alert?;
+        Some(sender)
     }
 
     /// Stops following a connection whose plaintext shows another protocol.
@@ -786,9 +805,9 @@ impl TlsHandshake {
     }
 }
 
-/// Whether a ClientHello is for another protocol. Kafka has no ALPN name, but Istio offers its own for whatever it carries.
+/// Whether a ClientHello is for another protocol. Kafka has no registered name, and Istio offers its own for whatever it carries.
 fn offers_other_protocol(client_hello: &[u8]) -> bool {
-    first_alpn_protocol(client_hello).is_some_and(|protocol| !protocol.starts_with(b"istio"))
+    first_alpn_protocol(client_hello).is_some_and(|protocol| !protocol.starts_with(b"istio") && protocol != b"kafka")
 }
 
 /// The first application protocol that a ClientHello offers (RFC 7301).

@@ -212,6 +212,15 @@ pub struct PendingResume {
     response: PduId,
 }
 
+impl PendingResume {
+    /// The number of offsets before the first fetch of a group without an offset, if it has started at the end.
+    pub fn skipped_by(&self, fetched: &FetchedPartition) -> Option<u64> {
+        let log_start = fetched.log_start_offset?;
+        let skips = self.committed.is_none() && self.has_sought_end && log_start < fetched.fetch_offset;
+        skips.then(|| fetched.fetch_offset.abs_diff(log_start))
+    }
+}
+
 /// The last Fetch response that contained a partition.
 #[derive(Clone, Copy, Debug)]
 pub struct LastFetch {

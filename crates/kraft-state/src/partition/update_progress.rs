@@ -12,7 +12,7 @@ use crate::facts::{
     ChangeSubject, ChangeValue, ClientKey, Facts, FetchedPartition, PartitionEntry, PendingCommit, ProduceInfo,
     RequestInfo, ResponseError, TopicPartition, offsets,
 };
-use crate::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, record_lag};
+use crate::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, StartAtEnd, record_lag};
 use crate::latency::patterns::CommitProgress;
 use crate::latency::tracker::FetchStats;
 use crate::occurrences::{RepeatedOffset, UsualDelay};
@@ -193,6 +193,7 @@ fn record_group_fetch(
         high_watermark: fetched.high_watermark,
     };
     let known = state.groups.entry(group);
+    known.has_received |= fetched.data_end.is_some();
     known.partitions.update(fetched.target, |progress| {
         progress.forget_backlog_before(known.reconnected_at);
         progress.record_fetch_position(LagSample::of(fetched, facts.pdu_ref()));
@@ -230,6 +231,12 @@ fn record_start(
     progress: &mut GroupProgress,
 ) {
     progress.uncommitted_backlog = None;
+    if let Some(skipped) = resuming.skipped_by(fetched) {
+        let response = facts.pdu_ref();
+        progress
+            .start_at_end
+            .get_or_insert(Box::new(StartAtEnd { response, skipped }));
+    }
 
     // An application may store its offsets elsewhere, and then starts at another offset than the committed one.
     let starts_at_committed = resuming.committed.is_none_or(|offset| offset == fetched.fetch_offset);

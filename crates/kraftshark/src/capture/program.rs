@@ -14,7 +14,8 @@ use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
-use super::system::{failure, is_ignored, send_signal};
+use super::system::{failure, send_signal};
+use crate::pipe::is_ignored;
 
 /// The signals after which the capture goes on until the program has exited.
 const INTERRUPTS: [i32; 2] = [SIGINT, SIGTERM];

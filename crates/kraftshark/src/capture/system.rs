@@ -70,16 +70,6 @@ pub fn send_signal(child: &Child, signal: Signal) -> io::Result<()> {
     Ok(kill(Pid::from_raw(id), signal)?)
 }
 
-/// Whether this process ignores a signal, as it does with SIGHUP under `nohup`.
-pub fn is_ignored(signal: i32) -> bool {
-    // `sigaction(2)` would need unsafe code.
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let Some(hex) = status.lines().find_map(|line| line.strip_prefix("SigIgn:")) else {
-        return false;
-    };
-    u128::from_str_radix(hex.trim(), 16).is_ok_and(|mask| mask & (1 << (signal - 1)) != 0)
-}
-
 /// Creates an error with a message for the user.
 pub fn failure(text: impl Display) -> io::Error {
     io::Error::other(text.to_string())

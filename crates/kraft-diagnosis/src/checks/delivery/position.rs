@@ -1,25 +1,30 @@
 //! A group starts at the wrong place in a partition, or is far behind.
 
+use foldhash::HashSet;
 use kraft_protocol::util::{FindingId, Name};
 use kraft_state::facts::{FetchedPartition, MessageContent, TopicPartition};
-use kraft_state::thresholds::STALE;
-use kraft_state::{GroupProgress, LagSample, LagTrend, State};
+use kraft_state::thresholds::{PATIENCE, STALE};
+use kraft_state::{ConsumerGroup, GroupProgress, LagSample, LagTrend, State};
 
 use super::reader::{damage, offset_in};
 use crate::checks::context::Context;
 use crate::checks::words::counted;
-use crate::{Argument, Component, Finding, LIKELY, Recorder, rules, say};
+use crate::{Argument, Circumstance, Component, Extent, Failure, Finding, LIKELY, Persistence, Recorder, rules, say};
 
 rules! {
     symptom READ_AGAIN = "read_again", "Group without committed offsets has consumed records again";
     symptom LAST_RECORD_READ_AGAIN = "last_record_read_again",
         "New consumer starts at the last record that its group had received";
+    symptom WAITS_AT_END = "waits_at_end", "New group has skipped the existing records, and receives none";
     cause NEVER_COMMITS = "never_commits", "Group never commits offsets";
     cause COMMITS_ONE_SHORT = "commits_one_short", "Group's commits are off by one";
     event CONSUMER_LAG_GROWING = "consumer_lag_growing", Note, Sequence, "Consumer lag is growing", observation;
     note STARTS_AT_LATEST = "starts_at_latest", Note, Sequence,
         "Group without an offset starts at the end of a partition";
 }
+
+const START_EARLIER: &str =
+    "To consume them, set `auto.offset.reset` to the earliest offset, and reset the group's offsets";
 
 /// Checks a Fetch response to a consumer.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
@@ -36,8 +41,30 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Withdraws the causes that any commit in the capture refutes, including a failed or a later one.
+/// Adds the groups that wait at the end, and withdraws the causes that any commit refutes, even a failed or a later one.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    let mut waiting = HashSet::default();
+    for (name, group) in state.groups.current().filter(|(_, group)| !group.has_received) {
+        let Some(failure) = waits_at_end(name, group, state) else {
+            continue;
+        };
+        if out.absence(Component::Group(name), failure).is_some() {
+            let fetches = group
+                .partitions
+                .all()
+                .values()
+                .filter_map(|progress| progress.last_fetch);
+            waiting.extend(fetches.map(|fetch| fetch.client));
+        }
+    }
+    // The note would repeat that, with the count of one partition.
+    out.revise(&[&STARTS_AT_LATEST], |episode, _| {
+        episode
+            .component
+            .client()
+            .is_none_or(|client| !waiting.contains(&client))
+    });
+
     out.revise(&[&READ_AGAIN, &LAST_RECORD_READ_AGAIN], |episode, _| {
         let Component::GroupPartition(group, target) = episode.component else {
             return true;
@@ -97,27 +124,66 @@ fn starts_at_end(context: &Context, partitions: &[FetchedPartition], out: &mut R
             .consumed
             .get(&(context.client, target))
             .and_then(|reading| reading.resuming);
-        let group = resuming
-            .filter(|it| it.committed.is_none() && it.has_sought_end)
-            .map(|it| it.group);
-        if let Some((group, start)) = group.zip(fetched.log_start_offset.filter(|start| *start < fetched.fetch_offset))
-        {
-            let records = Argument::Measure(fetched.fetch_offset.saturating_sub(start));
+        let Some(resuming) = resuming else { continue };
+        if let Some(skipped) = resuming.skipped_by(fetched) {
+            let group = resuming.group;
+            let records = Argument::Measure(skipped.try_into().unwrap_or(i64::MAX));
             let cause = say!(
                 "Group {group} has no offset for {target}, so it starts at the end and skips {records} older records",
                 group,
                 target,
                 records
             );
-            let remedy =
-                "To consume them, set `auto.offset.reset` to the earliest offset, and reset the group's offsets";
             let finding = STARTS_AT_LATEST
-                .at(fetched.range, cause, remedy)
+                .at(fetched.range, cause, START_EARLIER)
                 .about(target)
                 .once_per(group);
             out.report(finding);
         }
     }
+}
+
+/// The failure of a group that has received no record, if it has skipped some and has kept fetching for long.
+fn waits_at_end(name: Name, group: &ConsumerGroup, state: &State) -> Option<Failure> {
+    let partitions = group.partitions.all();
+    let starts: Vec<_> = partitions
+        .values()
+        .filter_map(|progress| progress.start_at_end.as_deref())
+        .collect();
+    let first = starts
+        .iter()
+        .map(|start| start.response)
+        .min_by_key(|response| response.pdu)?;
+    let client = partitions
+        .values()
+        .rev()
+        .find_map(|progress| progress.last_fetch)?
+        .client;
+    let last = state.clients.get(client)?.fetches?.last;
+    // A second offset shows records from a broker that the capture lacks.
+    let has_advanced = partitions.values().any(|progress| progress.advance_count > 1);
+    if last.time - first.time < PATIENCE
+        || has_advanced
+        || state.clients.get(client)?.group().is_some_and(|it| it != name)
+    {
+        return None;
+    }
+
+    let skipped = starts.iter().map(|start| start.skipped).fold(0, u64::saturating_add);
+    let text = say!(
+        "Group {group} had no offsets, so it started at the end and skipped up to {records} in {partitions}. It has received none in {seconds} s",
+        group = name,
+        records = counted(skipped, "record"),
+        partitions = counted(starts.len() as u64, "partition"),
+        seconds = Extent::Span
+    );
+    let failure = Failure::new(&WAITS_AT_END, last)
+        .shown_by(first, "First fetch, at the end of a partition")
+        .shown_by(last, "Still no records")
+        .saying(text, START_EARLIER)
+        .since(first)
+        .of_client(client);
+    Some(failure.lasting(Persistence::Final).given(Circumstance::MayBeIntended))
 }
 
 /// Records a new process of a group without commits that starts at records which the group has had before.

@@ -204,15 +204,18 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
         let remedy = "That is how a broker rejects them. Set acks=1 to get the error, or see the broker log";
         return CLOSED_REPEATEDLY.says(cause, remedy);
     };
-    let (api, _) = request.api;
+    let (api, version) = request.api;
     let cause = say!(
-        "Connections to {server} are repeatedly closed while {api} requests are outstanding",
+        "Connections to {server} are repeatedly closed while {api} v{version} requests are outstanding",
+        version,
         server,
         api = api_name(api)
     );
     let is_long_poll = (LOSS_TIMEOUT..connection.fetch.max_wait_of(api)).contains(&(context.at.time - request.sent_at));
     let remedy = if is_long_poll {
         "They were waiting in a long poll: compare `fetch.max.wait.ms` with the idle timeout of any proxy or load balancer in between"
+    } else if context.has_pinned_versions() && !connection.has_worked() {
+        "See the server log. The client sent no ApiVersions request, so check its Kafka version setting"
     } else {
         "See the server log. If it shows nothing, check the timeouts of proxies and load balancers in between"
     };

@@ -6,7 +6,7 @@ use kraft_protocol::util::{FindingId, TimeDelta};
 use kraft_state::net::ports::{ZOOKEEPER, is_common_broker_port, resembles_default_port};
 use kraft_state::net::seen;
 use kraft_state::thresholds::{EPISODE_GAP, FAILED_AUTHENTICATION_DELAY, REPEATED, SAME_EVENT};
-use kraft_state::{Connection, Occurrences, SaslTurn, State, is_workload_api};
+use kraft_state::{Connection, Occurrences, State, is_workload_api};
 
 use super::churn;
 use super::encrypted::{self, server_name};
@@ -33,8 +33,8 @@ rules! {
         "TLS client on a plaintext listener", of_connection;
     cause CLOSED_WITHOUT_RESPONSE = "closed_without_response", Note, Sequence,
         "Server closed a new connection without a response", of_connection, observation;
-    note SASL_INCOMPLETE = "sasl_incomplete", Note, Sequence,
-        "SASL authentication was not completed", of_connection, can_end, observation;
+    cause SASL_INCOMPLETE = "sasl_incomplete", Warn, Sequence,
+        "SASL authentication was not completed", of_connection, observation;
 }
 
 /// Checks the end of a connection that is beyond its setup. `known_cause` is one that an earlier check has found in the
@@ -54,9 +54,6 @@ pub(super) fn on_close(context: &EventContext, known_cause: Option<FindingId>, o
 
 /// The causes that count the connections of a whole host, because responses or new client ids come in between.
 fn cause_across_connections(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
-    if context.pending_sasl_step() == Some(SaslTurn::Client) {
-        return incomplete_login(context, out);
-    }
     if context.closed_by_server().is_none() || too_old(context).is_some() {
         return None;
     }
@@ -96,7 +93,8 @@ fn disconnected(context: &EventContext) -> Option<(i16, Failure)> {
         _ => return None,
     };
     let text = say!(
-        "{server} closed the connection on the {api} request from {client} ({often})",
+        "{server} closed the connection on the {api}{version} request from {client} ({often})",
+        version = request_of_client(context).map(|request| say!(" v{version}", version = request.api.1)),
         server = context.server,
         api = api_name(api),
         client = context.client,
@@ -204,22 +202,21 @@ fn may_follow_from_stop(episode: &Episode, state: &State) -> bool {
     episode.attempts < REPEATED && (has_stopped || state.connections_of(client).any(is_from_before))
 }
 
-/// Counts the connections that end while the client has to send the next step of its authentication.
-fn incomplete_login(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
-    if context.may_lack_answer() || !context.tcp?.has(seen::SYN | seen::SYN_ACK) {
-        return None;
-    }
-    let mut episode = out.failure(context.endpoint(), context.tally(&SASL_INCOMPLETE).outcome("closed"));
-    // A program that exits closes its connections, too, whatever they are doing.
-    if episode.attempts == 1 {
-        return None;
-    }
+/// The cause for a client that closes its connections when it has to send the next token of its authentication.
+pub(super) fn incomplete_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+    let mechanism = context.connection?.session.mechanism;
     let text = say!(
-        "The client did not complete SASL authentication at {server}",
+        "{who} did not complete SASL authentication{mechanism} at {server}",
+        who = the_client(context.client),
+        mechanism = mechanism.map(|name| say!(" ({name})", name)),
         server = context.server
     );
-    let remedy = "See its log: it may lack valid credentials, such as a Kerberos ticket";
-    episode.because(SASL_INCOMPLETE.says(text, remedy))
+    let remedy = if mechanism.is_some_and(|name| context.state.names.equals(name, b"GSSAPI")) {
+        "See its log. It needs a Kerberos ticket for the host name by which it connects"
+    } else {
+        "See its log: it may be unable to get its credentials"
+    };
+    (streak.count > 1).then(|| SASL_INCOMPLETE.says(text, remedy))
 }
 
 /// Kafka takes the first bytes of the header for the size of a request.
@@ -296,8 +293,14 @@ fn too_old(context: &EventContext) -> Option<Finding> {
         api,
         version
     );
+    let advice = if context.has_pinned_versions() {
+        "It sent no ApiVersions, so raise its Kafka version setting or upgrade it"
+    } else {
+        "Upgrade its Kafka library"
+    };
     let remedy = say!(
-        "Upgrade its Kafka library: Kafka 4 accepts {api} v{oldest} and higher",
+        "{advice}: Kafka 4 accepts {api} v{oldest} and higher",
+        advice,
         api,
         oldest
     );

@@ -5,13 +5,13 @@ use std::cmp::Reverse;
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, OrderBy, TimeDelta, is_loopback};
 use kraft_state::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
-use kraft_state::thresholds::{BRIEF, REPEATED};
+use kraft_state::thresholds::{BRIEF, REPEATED, SAME_EVENT};
 use kraft_state::{Occurrences, State};
 
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
 use super::step::{
     CANNOT_CONNECT, CLOSED_EARLY, Ending, FOREIGN_RESPONSE, FailedStep, HANDSHAKE_FAILED, HANDSHAKE_INCOMPLETE,
-    NO_FIRST_RESPONSE, REFUSED_OUTCOME, Step, UNKNOWN_HOST, is_at_client_hello,
+    NO_FIRST_RESPONSE, REFUSED_OUTCOME, SASL_ABANDONED, Step, UNKNOWN_HOST, is_at_client_hello,
 };
 use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
@@ -21,7 +21,8 @@ use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::{Circumstance, Component, Episode, Failure, Persistence, Recorder, Rule};
 
 /// The symptoms that are recorded for any server that may be Kafka's.
-static OF_ANY_SERVER: [&Rule; 9] = [
+static OF_ANY_SERVER: [&Rule; 10] = [
+    &SASL_ABANDONED,
     &CANNOT_CONNECT,
     &HANDSHAKE_INCOMPLETE,
     &HANDSHAKE_FAILED,
@@ -57,7 +58,13 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
         },
     );
 
+    // A program that exits closes its connections, too, whatever they are doing.
+    out.qualify(&[&SASL_ABANDONED], Circumstance::ImpatientClient, |episode, _| {
+        episode.attempts < REPEATED || episode.seen().duration() < SAME_EVENT
+    });
+
     let of_setup = [
+        &SASL_ABANDONED,
         &CANNOT_CONNECT,
         &CLOSED_EARLY,
         &NO_FIRST_RESPONSE,

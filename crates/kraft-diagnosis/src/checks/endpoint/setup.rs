@@ -52,8 +52,10 @@ fn pending_step(context: &EventContext, engine: &Engine) -> Option<Step> {
         return None;
     }
     match context.pending_sasl_step() {
-        Some(SaslTurn::Server) => return Some(Step::Sasl),
-        Some(SaslTurn::Client) => return None,
+        // The client has taken its turn, with something that is no request.
+        Some(SaslTurn::Client) if context.connection?.validation.fatal_violation.is_some() => return None,
+        Some(SaslTurn::Client) if tcp.sender == context.side => return Some(Step::SaslToken),
+        Some(_) => return Some(Step::Sasl),
         None => {}
     }
     if context.is_unanswered() && (tcp.has_proxy_header || context.pending_request().is_none()) {
@@ -130,7 +132,9 @@ fn weigh(failure: Failure, failed: FailedStep, context: &EventContext, out: &mut
     match (failed.step, failed.ending) {
         (_, Ending::OtherProtocol) => Some(failure.of_client(context.client).lasting(Persistence::Final)),
         (Step::Resolve { .. }, _) => Some(failure.lasting(Persistence::Final)),
-        (Step::Connect, Ending::ByClient) | (Step::TlsHandshake | Step::LateHandshake, _) => Some(failure),
+        (Step::Connect, Ending::ByClient) | (Step::TlsHandshake | Step::LateHandshake | Step::SaslToken, _) => {
+            Some(failure)
+        }
         (Step::Connect, _) => connect::weigh(failure, context, out),
         (_, Ending::ByServer) => Some(closed::weigh(failure, failed, context, out)),
         (_, Ending::ByClient | Ending::Unanswered) => unanswered::weigh(failure, failed.step, context),
@@ -145,6 +149,7 @@ fn cause(context: &EventContext, failed: FailedStep, episode: &Episode) -> Optio
         NetworkEvent::Tls(_) if failed.step == Step::LateHandshake => None,
         NetworkEvent::Tls(TlsEvent::Failed(handshake)) => tls::cause_of(handshake, context),
         NetworkEvent::ForeignResponse(protocol) => Some(foreign::cause(*protocol, context.server)),
+        _ if failed.step == Step::SaslToken => closed::incomplete_login(context, episode.streak),
         _ if failed.ending == Ending::ByServer => closed::cause(context, failed.step, episode.streak),
         _ => unanswered::cause(context, episode.streak),
     }
@@ -176,11 +181,15 @@ pub(super) fn on_progress(context: &EventContext, out: &mut Recorder) {
 
 /// Records that a new connection has passed all steps. `client` is `None` if its requests cannot be read.
 pub(super) fn on_served(endpoint: Component, client: Option<ClientKey>, out: &mut Recorder) {
-    let related = [&closed::SASL_INCOMPLETE, &unanswered::ENCRYPTED_UNANSWERED];
     out.success(endpoint);
     out.recovery(endpoint, Detail::Whole, |failure| {
-        let is_of_other_client = failure.outcome == Some(REJECTED_OUTCOME) && failure.involved.client != client;
-        let is_of_setup = step::RULES.contains(&failure.symptom) || related.contains(&failure.symptom);
+        // Java authenticates without its client id.
+        let has_id = failure.involved.client.is_some_and(|client| client.id.is_some());
+        let is_of_settings =
+            failure.outcome == Some(REJECTED_OUTCOME) || (*failure.symptom == step::SASL_ABANDONED && has_id);
+        let is_of_other_client = is_of_settings && failure.involved.client != client;
+        let is_of_setup =
+            step::RULES.contains(&failure.symptom) || *failure.symptom == unanswered::ENCRYPTED_UNANSWERED;
         is_of_setup && !is_of_other_client
     });
 }

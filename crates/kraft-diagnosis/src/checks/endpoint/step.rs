@@ -12,6 +12,7 @@ rules! {
     symptom CANNOT_CONNECT = "cannot_connect", "Connection attempts fail", outage;
     symptom HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake", outage;
     symptom HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
+    symptom SASL_ABANDONED = "sasl_abandoned", "Client keeps abandoning SASL authentication";
     symptom FOREIGN_RESPONSE = "foreign_response", "Server responds in another protocol";
     symptom CLOSED_EARLY = "closed_early", "Server closes new connections during setup or at their first request";
     symptom NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response", outage;
@@ -39,7 +40,10 @@ pub(super) enum Step {
     /// A part of the TLS handshake for which the server has kept the client waiting.
     LateHandshake,
     ApiVersions,
+    /// SASL authentication, as far as it is up to the server.
     Sasl,
+    /// A SASL token that the client has to send.
+    SaslToken,
     /// The first regular request, such as Metadata or BrokerRegistration, by its API key.
     Request(i16),
     /// One of the first requests on a connection that cannot be decrypted.
@@ -57,7 +61,7 @@ impl Step {
             Step::Resolve { .. } => Some(JoinStep::Resolving),
             Step::Connect | Step::ApiVersions => Some(JoinStep::Connecting),
             Step::ClientHello | Step::TlsHandshake | Step::LateHandshake => Some(JoinStep::Tls),
-            Step::Sasl => Some(JoinStep::Sasl),
+            Step::Sasl | Step::SaslToken => Some(JoinStep::Sasl),
             Step::Request(key) => JoinStep::of_api(key),
             Step::EncryptedRequest | Step::EncryptedResponse | Step::OtherData => None,
         }
@@ -72,6 +76,7 @@ impl Step {
             Step::LateHandshake => say!("after waiting for the server in the TLS handshake"),
             Step::ApiVersions => say!("before any response to ApiVersions"),
             Step::Sasl => say!("during SASL authentication"),
+            Step::SaslToken => say!("instead of sending its next SASL token"),
             Step::Request(key) => say!("before any response to {api}", api = api_name(key)),
             Step::OtherData => say!("before any response"),
             Step::EncryptedRequest => say!("on one of its first encrypted requests"),
@@ -170,6 +175,7 @@ impl FailedStep {
             (Step::Connect, Ending::Unanswered) => (&CANNOT_CONNECT, NO_RESPONSE_OUTCOME),
             (Step::Connect, Ending::ByClient) => (&HANDSHAKE_INCOMPLETE, "incomplete"),
             (Step::TlsHandshake, _) => (&HANDSHAKE_FAILED, "TLS failed"),
+            (Step::SaslToken, _) => (&SASL_ABANDONED, "closed"),
             (_, Ending::ByServer) => (&CLOSED_EARLY, "closed"),
             (_, Ending::ByClient | Ending::Unanswered) => (&NO_FIRST_RESPONSE, NO_RESPONSE_OUTCOME),
         }
@@ -261,6 +267,7 @@ impl FailedStep {
             (Step::ClientHello, _) => "Check that this listener uses TLS, and see the server log",
             (Step::ApiVersions, Ending::ByServer) => "Find out which program listens there, and see its log",
             (Step::Sasl, Ending::ByServer) => "See the server log for the reason",
+            (Step::SaslToken, _) => "See the client log",
             (Step::Sasl, _) => {
                 "Check the server's load, and the service that verifies credentials (LDAP, OAuth, Kerberos)"
             }

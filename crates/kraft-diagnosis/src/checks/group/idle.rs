@@ -12,7 +12,9 @@ use kraft_state::{Client, Connection, GroupMember, State};
 use super::leaving::is_settled;
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
-use crate::{Circumstance, Component, Detail, Extent, Failure, LIKELY, Persistence, Recorder, any_of, rules, say};
+use crate::{
+    Circumstance, Component, Detail, Extent, Failure, LIKELY, Persistence, Recorder, Sentence, any_of, rules, say,
+};
 
 rules! {
     symptom MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;
@@ -34,6 +36,9 @@ pub(super) fn on_success(
     let Some(member) = context.state.member(group, request.member) else {
         return;
     };
+    let Some(known) = context.state.groups.all.get(&group).filter(|known| !known.has_workers) else {
+        return;
+    };
     if context.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id || !context.is_complete {
         return;
     }
@@ -45,12 +50,17 @@ pub(super) fn on_success(
         });
     } else if new_count.or(member.assigned.map(|(count, _)| count)) == Some(0) {
         let text = say!(
-            "{who} in group {group} had no partition {long}, so it gets no records",
+            "{who} in group {group} had no partition {long}, so it gets no records{subscription}",
+            subscription = describe_subscription(member),
             who = consumer(context.client),
             group,
             long = Extent::HowLong
         );
-        let remedy = "Compare the number of members with the number of partitions that they subscribe to";
+        let remedy = if known.members.is_any_live_except(request.member, context.now) {
+            "Compare the number of members with the number of partitions that they subscribe to"
+        } else {
+            "Check that the subscription matches an existing topic, and whether other members have all its partitions"
+        };
 
         let failure = Failure::new(&MEMBER_WITHOUT_PARTITION, context.pdu_ref())
             .saying(text, remedy)
@@ -60,6 +70,22 @@ pub(super) fn on_success(
             failure.normal_for(STALE).given(Circumstance::MayBeIntended),
         );
     }
+}
+
+/// A sentence to append to another one. Returns `None` if the subscription was not captured.
+fn describe_subscription(member: &GroupMember) -> Option<Sentence> {
+    if let Some(pattern) = member.pattern {
+        return Some(say!(". It subscribes to the pattern {pattern}", pattern));
+    }
+    Some(match *member.subscription.as_deref()? {
+        [] => say!(". Its subscription is empty, as with a pattern that matches no topic"),
+        [topic] => say!(". It subscribes to {topic}", topic),
+        [topic, ref others @ ..] => say!(
+            ". It subscribes to {topic} and {count} more",
+            topic,
+            count = others.len()
+        ),
+    })
 }
 
 /// Adds the first idle member of each stable group.

@@ -20,6 +20,7 @@ rules! {
 }
 
 const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that has not rejoined: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)";
+const SEE_LOGS: &str = "Check the logs of the consumer and of the group coordinator";
 const NO_ASSIGNMENT: &str = "Members have joined, but none gets an assignment: check the group leader's log";
 
 /// Checks how long a successful JoinGroup request has waited.
@@ -134,9 +135,8 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
             group = name,
             error = Argument::Error(code)
         );
-        let remedy = "Check the logs of the consumer and of the group coordinator";
 
-        let mut failure = Failure::repeated(&JOIN_REJECTED, occurrences).saying(text, remedy);
+        let mut failure = Failure::repeated(&JOIN_REJECTED, occurrences).saying(text, SEE_LOGS);
         failure.involved.error = Some(code);
         failure
     } else {
@@ -146,14 +146,20 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
             seconds = Extent::Seconds,
             client
         );
-        let is_waiting = !group.has_completed_join || (has_open_join && occurrences.duration() < STALE);
+        let remedy = if has_open_join && (!group.has_completed_join || occurrences.duration() < STALE) {
+            WAITS_FOR_MEMBER
+        } else if group.has_completed_join {
+            NO_ASSIGNMENT
+        } else {
+            SEE_LOGS
+        };
         Failure::repeated(&REBALANCE_STUCK, occurrences)
             .shown_by(
                 occurrences.first,
                 "The group is rebalancing, and no SyncGroup succeeds after this",
             )
             .shown_by(occurrences.last, "The group is still rebalancing")
-            .saying(text, if is_waiting { WAITS_FOR_MEMBER } else { NO_ASSIGNMENT })
+            .saying(text, remedy)
     };
     let persistence = if has_open_join {
         Persistence::Held

@@ -1,4 +1,4 @@
-//! A member owes its coordinator a heartbeat or a JoinGroup request, and keeps its connection open without sending it.
+//! A member stops without leaving its group: it keeps its connection open and sends nothing, or it disconnects.
 
 use kraft_protocol::util::Name;
 use kraft_state::facts::MemberId;
@@ -11,6 +11,7 @@ use crate::checks::words::consumer;
 use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
+    symptom MEMBERS_GONE = "members_gone", "All consumers have disconnected without leaving or committing", consequence;
     symptom MEMBER_SILENT = "member_silent", "Consumer stays connected, but neither sends heartbeats nor rejoins", state;
 }
 
@@ -35,7 +36,34 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         for (id, member) in group.members.all().iter() {
             check(name, group, id, member, state, out);
         }
+        if let Some(failure) = members_gone(name, group, state) {
+            out.absence(Component::Group(name), failure);
+        }
     }
+}
+
+/// The failure of a group whose members have all disconnected, with records that they have not committed.
+fn members_gone(name: Name, group: &ConsumerGroup, state: &State) -> Option<Failure> {
+    if !state.has_disconnected(group) {
+        return None;
+    }
+    let member = group.last_active_member()?;
+    let closed_at = state.last_frame_of(state.connection(member.connection))?;
+    let mut partitions = group.partitions.all().iter();
+    let (target, since) = partitions.find_map(|(target, progress)| Some((target, progress.uncommitted_since()?)))?;
+    let text = say!(
+        "All members of group {group} in the capture have disconnected without leaving, and did not commit records that they had received from {target}",
+        group = name,
+        target
+    );
+    let remedy = "Unless they were stopped on purpose, check the end of their logs for an exception or a kill";
+    let failure = Failure::new(&MEMBERS_GONE, closed_at)
+        .shown_by(since, "Records are uncommitted from here on")
+        .shown_by(closed_at, "The last member has closed its connection")
+        .saying(text, remedy)
+        .of_client(member.client);
+    let is_shown = state.would_show(member.client.into(), since.frame_ref());
+    is_shown.then(|| failure.lasting(Persistence::Final).given(Circumstance::MayBeIntended))
 }
 
 fn check(name: Name, group: &ConsumerGroup, id: MemberId, member: &GroupMember, state: &State, out: &mut Recorder) {

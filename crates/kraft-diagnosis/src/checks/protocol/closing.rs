@@ -140,10 +140,6 @@ fn describe_unfinished(progress: PduProgress) -> (Sentence, &'static str) {
 /// The message that `sender` has stopped sending although nothing held it up. Returns `None` if there is none, or if
 /// the rest may have been lost.
 fn unfinished_message(connection: &Connection, sender: Side, tcp: &TcpFrame) -> Option<PduProgress> {
-    // With TLS, the bytes that TCP has sent are not those of the message.
-    if connection.tls.is_decrypted {
-        return None;
-    }
     let index = sender as usize;
     // A FIN counts as one byte, and proves that the sender had nothing more to send.
     let has_sent_fin = tcp.sender == sender && tcp.has(seen::FIN);

@@ -1,0 +1,159 @@
+//! Follows a key log that the user has named. It may be a pipe, and may grow, be truncated or be replaced.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, ErrorKind, Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::{Duration, Instant, SystemTime};
+
+use super::key_log::KeyLog;
+
+/// No line of a key log has this many bytes.
+const MAX_LINE_LENGTH: u64 = 4096;
+
+/// A file that begins with this many lines of other text is no key log.
+const MAX_FOREIGN_LINES: u32 = 1000;
+
+/// The number of first bytes by which a file is recognized. They include a random value.
+const HEAD_LENGTH: u64 = 1024;
+
+/// How long a live capture waits for the first line of a pipe, whose writer may have to log in first.
+const FIRST_LINE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long it then waits for the earlier secrets, unless the pipe ends.
+const BACKLOG_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A key log, and how far it was read.
+pub(super) struct KeyLogFile {
+    path: PathBuf,
+    reader: BufReader<File>,
+    /// The length and the modification time of a regular file, when it was last opened.
+    version: Option<(u64, SystemTime)>,
+    /// The first bytes of that version.
+    head: Vec<u8>,
+    /// The last line, until it is complete.
+    line: Vec<u8>,
+    has_secrets: bool,
+    /// The number of lines with anything but a secret or a comment.
+    foreign_lines: u32,
+}
+
+impl KeyLogFile {
+    /// Adds the secrets of a file to `log`. A pipe is read to its end, unless the capture `is_live`.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read, or is no key log.
+    pub(super) fn read(path: &Path, is_live: bool, log: &mut KeyLog) -> io::Result<KeyLogFile> {
+        let name = path.display();
+        let unreadable = |error: io::Error| io::Error::new(error.kind(), format!("{name} cannot be read: {error}"));
+        let mut file = KeyLogFile {
+            path: path.to_owned(),
+            reader: BufReader::new(open(path, is_live).map_err(unreadable)?),
+            version: None,
+            head: Vec::new(),
+            line: Vec::new(),
+            has_secrets: false,
+            foreign_lines: 0,
+        };
+        file.reopen_if_changed().map_err(unreadable)?;
+        let is_pipe = file.version.is_none();
+        if is_live && is_pipe {
+            file.await_first_lines(log).map_err(unreadable)?;
+        } else {
+            file.read_new_lines(log).map_err(unreadable)?;
+        }
+
+        if !file.has_secrets && file.foreign_lines > 0 {
+            let message = format!(
+                "{name} is not a TLS key log, whose lines begin with a label such as CLIENT_TRAFFIC_SECRET_0. \
+                 A private key or a keystore cannot be used. See docs/tls.md"
+            );
+            return Err(io::Error::new(ErrorKind::InvalidData, message));
+        }
+        Ok(file)
+    }
+
+    fn await_first_lines(&mut self, log: &mut KeyLog) -> io::Result<()> {
+        let mut deadline = Instant::now() + FIRST_LINE_TIMEOUT;
+        while Instant::now() < deadline {
+            let is_at_end = match self.read_new_lines(log) {
+                Ok(()) => true,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => false,
+                Err(error) => return Err(error),
+            };
+            // A named pipe is also at its end before its writer has opened it.
+            if self.has_secrets || self.foreign_lines > 0 {
+                if is_at_end {
+                    break;
+                }
+                deadline = deadline.min(Instant::now() + BACKLOG_TIMEOUT);
+            }
+            thread::sleep(Duration::from_millis(1));
+        }
+        Ok(())
+    }
+
+    /// Adds the secrets that were written since the last call, first those in a file that was rotated away.
+    ///
+    /// # Errors
+    /// Fails if the file is missing at the moment, or if a pipe has no more data.
+    pub(super) fn refresh(&mut self, log: &mut KeyLog) -> io::Result<()> {
+        self.read_new_lines(log)?;
+        if self.reopen_if_changed()? {
+            self.read_new_lines(log)?;
+        }
+        Ok(())
+    }
+
+    /// Opens a regular file again if it has changed, and returns whether it has. Unless it has only grown, it is read
+    /// from its start.
+    fn reopen_if_changed(&mut self) -> io::Result<bool> {
+        let metadata = fs::metadata(&self.path)?;
+        let version = Some((metadata.len(), metadata.modified()?));
+        if !metadata.is_file() || version == self.version {
+            return Ok(false);
+        }
+        let mut reader = BufReader::new(File::open(&self.path)?);
+        let mut head = Vec::new();
+        reader.by_ref().take(HEAD_LENGTH).read_to_end(&mut head)?;
+
+        let mut position = self.reader.stream_position()?;
+        if position > metadata.len() || !head.starts_with(&self.head) {
+            position = 0;
+            self.line.clear();
+        }
+        reader.seek(SeekFrom::Start(position))?;
+        self.reader = reader;
+        self.version = version;
+        self.head = head;
+        Ok(true)
+    }
+
+    fn read_new_lines(&mut self, log: &mut KeyLog) -> io::Result<()> {
+        while self.has_secrets || self.foreign_lines < MAX_FOREIGN_LINES {
+            let mut limited = self.reader.by_ref().take(MAX_LINE_LENGTH);
+            if limited.read_until(b'\n', &mut self.line)? == 0 {
+                break;
+            }
+            if log.add_line(&self.line) {
+                self.has_secrets = true;
+            } else if !matches!(self.line.trim_ascii(), [] | [b'#', ..]) {
+                self.foreign_lines = self.foreign_lines.saturating_add(1);
+            }
+            if self.line.ends_with(b"\n") || self.line.len() as u64 >= MAX_LINE_LENGTH {
+                self.line.clear();
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Opens a key log. During a live capture, a pipe must not hold up the packets.
+fn open(path: &Path, is_live: bool) -> io::Result<File> {
+    let mut options = File::options();
+    if is_live {
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::custom_flags(&mut options, libc::O_NONBLOCK);
+    }
+    options.read(true).open(path)
+}
