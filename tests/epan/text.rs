@@ -21,6 +21,10 @@ const SCREEN: Style = Style {
     color: false,
 };
 
+/// A healthy capture that cannot be decrypted, and its headline.
+const WITHOUT_KEYS: &str = "tls-without-secrets.pcap";
+const ENCRYPTED: &str = "The traffic is encrypted, so no Kafka message was read.";
+
 /// A capture with one problem, two notes and 16 events.
 const OLD_BROKER: &str = "captures/faults/problem-old-broker.pcap";
 
@@ -53,6 +57,7 @@ fn only_a_healthy_report_begins_with_no_problems_detected() {
                 &format!("{title}.\nNo Kafka message was read.\nKafka, ")
             }
             Verdict::Ok => "No problems detected.\nKafka, ",
+            Verdict::Incomplete if name(capture) == WITHOUT_KEYS => ENCRYPTED,
             Verdict::Incomplete => "No problems in the traffic that could be read.\nKafka, ",
             Verdict::Warnings => "No problems, but there are warnings.\nKafka, ",
             Verdict::NoKafka => "No Kafka messages found",
@@ -140,6 +145,7 @@ fn the_text_fits_the_width_of_the_screen_and_the_verdict_stays_on_it() {
             Some(worst) => [&worst.text, worst.headline()]
                 .iter()
                 .any(|text| on_screen.contains(&words(text))),
+            None if name(capture) == WITHOUT_KEYS => on_screen.contains(ENCRYPTED),
             None => on_screen.contains("No problems") || on_screen.contains("No Kafka messages found"),
         };
         assert!(has_verdict, "{text}");

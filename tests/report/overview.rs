@@ -53,8 +53,7 @@ fn every_overview_fits_120_columns_and_agrees_with_its_report() {
         let overview = text
             .strip_prefix(&*String::from_utf8_lossy(&verdict))
             .expect("the verdict comes first");
-        let has_overview = overview.starts_with("\nOverview.")
-            || (overview.starts_with("\nOverview of the components involved.") && !report.problems.is_empty());
+        let has_overview = overview.starts_with("\nOverview.");
         assert!(
             has_overview || report.capture.messages == 0,
             "{}: {text}",

@@ -53,8 +53,8 @@ pub mod secrets_capture;
 pub mod sections;
 pub mod standalone;
 pub mod tiling;
-#[cfg(feature = "plugin")]
 pub mod tls_twin;
+#[cfg(feature = "plugin")]
 pub mod tshark;
 #[cfg(feature = "plugin")]
 pub mod tshark_output;
