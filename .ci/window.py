@@ -168,7 +168,7 @@ class Window(unittest.TestCase):
         self.open("address.pcap", "-r", "address.pcap")
         self.assertIn("\nNote 1, ", self.copied("Problem 1 of 1, ongoing: localhost:9999 refuses connections from clients"))
         self.click("Next problem")
-        self.assertIn("\nProblem 1, ", self.copied("Note 1 of 2, last seen: Brokers 1, 2 advertise the same address"))
+        self.assertIn("\nProblem 1, ", self.copied("Note 1 of 2, ongoing: Brokers 1, 2 advertise the same address"))
         self.click("Next problem", "Next problem", "Show packets")
         self.assertIn("Brokers 1, 2 advertise", self.copied("Problem 1 of 1"), "a display filter hides nothing of the report")
         self.assertRegex(self.display_filter("address.pcap"), r"^frame\.number in \{\d+, \d+, 17, 19, .*\}$", "Metadata, then the resets")
