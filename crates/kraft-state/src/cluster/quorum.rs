@@ -531,7 +531,7 @@ impl Quorum {
             || self.leader().is_some_and(|leader| leader.node == node)
     }
 
-    /// The ids of the voters. If the capture does not list them, the number of nodes that were seen to lead or to vote.
+    /// The ids of the voters. If the capture does not list them, those of the nodes that were seen to lead or to vote.
     pub(crate) fn controllers(&self) -> Vec<i32> {
         if !self.voters.is_empty() {
             return self.voters.to_vec();
