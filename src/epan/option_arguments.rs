@@ -47,13 +47,8 @@ impl OptionArguments {
             let start = end + 1;
             end = start + word.len();
             // A string in a display filter may have commas.
-            let is_in_string = text[arguments.filter.clone()]
-                .replace(r"\\", "")
-                .replace("\\\"", "")
-                .matches('"')
-                .count()
-                % 2
-                == 1;
+            let unescaped = text[arguments.filter.clone()].replace(r"\\", "").replace("\\\"", "");
+            let is_in_string = unescaped.matches('"').count() % 2 == 1;
             if !is_in_string && arguments.add_word(word, usage)? {
                 continue;
             }

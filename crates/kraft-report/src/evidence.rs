@@ -174,10 +174,10 @@ impl EvidenceLog {
         };
 
         let needs_evidence = headline.rule.has_expert_item || problem.citations().next().is_none();
-        let evidence = headline
-            .evidence
-            .filter(|_| needs_evidence)
-            .and_then(|pdu| self.get(pdu));
+        let evidence = match headline.evidence {
+            Some(pdu) if needs_evidence => self.get(pdu),
+            _ => None,
+        };
         for earlier in self.message_before_event(occasion).into_iter().chain(evidence) {
             cite(
                 Some(earlier),

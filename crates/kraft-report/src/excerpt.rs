@@ -34,7 +34,7 @@ const EXCERPTS: &[Excerpt] = &[
         section: "errors",
         sorted_by: Some("Responses"),
         main: &["Client", "Status", "Error"],
-        further: &["Responses", "API", "Resource", "Message"],
+        further: &["Responses", "Forwarded by", "API", "Resource", "Message"],
         verbose: &["First", "Last", "Server"],
     },
     Excerpt {

@@ -99,6 +99,11 @@ impl Row for ErrorRow {
         text("Client address", |row, analysis, out| {
             write_name(Some(row.key.client.host), analysis, out);
         }),
+        text("Forwarded by", |row, analysis, out| {
+            if let Some(broker) = row.key.forwarded_by {
+                write_client(broker, analysis, out);
+            }
+        }),
         text("Message", |row, analysis, out| write_name(row.message, analysis, out)),
         data("Filter", ColumnType::Text, ErrorRow::filter),
     ];

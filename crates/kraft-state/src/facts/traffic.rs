@@ -8,12 +8,13 @@ use kraft_protocol::bytes::{FoundValue, StructView};
 use kraft_protocol::decode::Codec;
 use kraft_protocol::decode::records::batch_checksums;
 use kraft_protocol::schema::MessageSpec;
-use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
+use kraft_protocol::schema::error_codes::code;
+use kraft_protocol::schema::messages::{FETCH_REQUEST, FIND_COORDINATOR_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, truncate_name};
 use kraft_protocol::views::Body;
 use smallvec::SmallVec;
 
-use super::errors::ResponseErrors;
+use super::errors::{ResponseError, ResponseErrors};
 use super::fetch::FetchConfig;
 use super::group::GroupRequest;
 use super::metadata::{TopicLayout, resolve_topic, topic_layouts};
@@ -117,7 +118,7 @@ impl MessageTraffic {
         }
         traffic.group = GroupRequest::read(*view).map(|request| names.intern(NameKind::Group, request.group));
         let response_errors = ResponseErrors::read(message, view, names);
-        traffic.errors = count_errors(&response_errors, names);
+        traffic.errors = count_errors(message.key, &response_errors, names);
         traffic.error = traffic.errors.first().map(|error| error.code);
         traffic.throttle = TimeDelta::from_millis(response_errors.throttle.map_or(0, |(millis, _)| millis.max(0)));
 
@@ -159,15 +160,13 @@ impl MessageTraffic {
 }
 
 /// The distinct errors of a response, in the order of the message.
-fn count_errors(response: &ResponseErrors, names: &NameTable) -> Vec<CountedError> {
+fn count_errors(api: i16, response: &ResponseErrors, names: &NameTable) -> Vec<CountedError> {
     if response.errors.is_empty() {
         return Vec::new();
     }
     let mut distinct = LinkedHashMap::<_, CountedError>::new();
     for error in &response.errors {
-        let resource = error
-            .topic
-            .or_else(|| Some(names.intern(NameKind::Group, error.group?)));
+        let resource = resource_of(api, error, names);
         let code = error.code as i16;
         if let Some(known) = distinct.get_mut(&(code, resource)) {
             known.partition = known.partition.filter(|partition| Some(*partition) == error.partition);
@@ -183,6 +182,20 @@ fn count_errors(response: &ResponseErrors, names: &NameTable) -> Vec<CountedErro
         distinct.insert((code, resource), counted);
     }
     distinct.values().copied().collect()
+}
+
+/// The topic or the group of an error. `FindCoordinator` and the APIs for configs have one field for all kinds of names.
+fn resource_of(api: i16, error: &ResponseError, names: &NameTable) -> Option<Name> {
+    const GROUP_AUTHORIZATION_FAILED: i64 = code("GROUP_AUTHORIZATION_FAILED");
+    if error.topic.is_some() {
+        error.topic
+    } else if error.resource == Some("TOPIC") {
+        Some(names.intern(NameKind::Topic, error.name?))
+    } else if api == FIND_COORDINATOR_REQUEST.key && error.code == GROUP_AUTHORIZATION_FAILED {
+        Some(names.intern(NameKind::Group, error.name.filter(|key| !key.is_empty())?))
+    } else {
+        Some(names.intern(NameKind::Group, error.group?))
+    }
 }
 
 /// The name under which the tables count a topic. It is no inferred one, because a later message may correct that.

@@ -98,7 +98,8 @@ pub fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
 pub(super) fn on_event(context: &EventContext, violation: Option<FindingId>, out: &mut Recorder) {
     setup::on_progress(context, out);
     tls::on_event(context, out);
-    let cause = violation.or_else(|| path::on_event(context, out));
+    let fails_setup = setup::failed_step(context, out).is_some();
+    let cause = violation.or_else(|| path::on_event(context, fails_setup, out));
     if cause.is_none() {
         unanswered::on_encrypted_event(context, out);
     }

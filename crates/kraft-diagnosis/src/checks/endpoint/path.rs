@@ -31,9 +31,10 @@ const KEEP: &str =
     "Likely a load balancer, NAT or firewall: set `connections.max.idle.ms` on the clients below its idle timeout";
 
 /// Checks whether an event shows that data gets lost on its way. Returns the cause, which also explains a missing response.
-pub(super) fn on_event(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
+/// If the event `fails_setup`, the check of that step counts the failed connection.
+pub(super) fn on_event(context: &EventContext, fails_setup: bool, out: &mut Recorder) -> Option<FindingId> {
     if let Some(loss) = idle_loss(context) {
-        return on_idle_loss(context, loss, out);
+        return on_idle_loss(context, loss, fails_setup, out);
     }
     if is_closed_during_large_message(context) {
         return on_incomplete_transfer(context, out);
@@ -71,7 +72,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     });
 }
 
-fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> Option<FindingId> {
+fn on_idle_loss(context: &EventContext, loss: IdleLoss, fails_setup: bool, out: &mut Recorder) -> Option<FindingId> {
     let endpoint = context.endpoint();
     if out
         .current(endpoint, &IDLE_CONNECTION_LOST)
@@ -99,6 +100,7 @@ fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> O
     failure = with_lost_request(failure, context);
     failure.outcome = match encrypted::replaced_connection(context) {
         Some(old) if is_counted(old, endpoint, out) => None,
+        None if fails_setup => None,
         None if loss == IdleLoss::GivenUp => Some(NO_RESPONSE_OUTCOME),
         _ => Some("closed"),
     };
