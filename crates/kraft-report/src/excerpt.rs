@@ -56,7 +56,7 @@ const EXCERPTS: &[Excerpt] = &[
         sorted_by: Some("Received"),
         main: &["Client", "Status", "Topic", "Cluster", "Received"],
         further: &["Delivered again", "Skipped", "Aborted", "Unfetched", "Last fetch", "Fetches", "Pause", "Isolation"],
-        verbose: &["Bytes", "Min bytes", "Max wait", "Member of", "Client address"],
+        verbose: &["With records", "Bytes", "Min bytes", "Max wait", "Member of", "Client address"],
     },
     Excerpt {
         section: "consumed",

@@ -104,6 +104,7 @@ impl Report {
         let title = match section.name {
             // The brokers that only talk to clients are in the table of servers.
             "brokers" if rows.is_empty() => "Brokers that register or send heartbeats",
+            "members" if rows.is_empty() => "Members that are still in their group at the end",
             _ => section.title,
         };
         self.add_title(section.name, title, rows.is_empty(), lines);

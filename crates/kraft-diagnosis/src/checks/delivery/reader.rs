@@ -55,7 +55,7 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
         ReaderChange::Aborted(records) => on_aborted(context, (reader, target), records, out),
         ReaderChange::Redelivered { offset, count, rewinds } => {
             let text = say!(
-                "{who} had {offsets} delivered {times} times or more, most recently {place}",
+                "{who} had at least {offsets} delivered {times} times or more, most recently {place}",
                 who = subject(reader),
                 offsets = counted(count, "offset"),
                 times = MANY_DELIVERIES,
