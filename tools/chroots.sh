@@ -224,16 +224,18 @@ copy_cargo_settings() {
 # The path of the only package in a chroot, as seen from outside.
 package_in() { compgen -G "$1$SOURCE/target/package/*.deb"; }
 
+# The optional argument is the profile for packaging/pgo.sh.
 make_package() {
     rm -f "$root$SOURCE"/target/package/*.deb
-    there_in_source ./install.sh --package
+    there_in_source env KRAFT_PROFILE="${1:-}" ./install.sh --package
 }
 
-# Builds the static kraftshark for both processors, into target/static/files of the chroot.
+# Builds the static kraftshark for both processors, into target/static/files of the chroot. The optional argument is the
+# profile for x86-64.
 make_static_files() {
     rm -rf "$root$SOURCE/target/static/files"
     there dpkg --add-architecture arm64
     provide_there "the compilers for arm64" "${FOR_ARM64[@]}" &&
-        attempt "building the static kraftshark" there_in_source packaging/static &&
+        attempt "building the static kraftshark" there_in_source env KRAFT_PROFILE="${1:-}" packaging/static &&
         attempt "building the static kraftshark for arm64" there_in_source packaging/static aarch64
 }

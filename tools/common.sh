@@ -73,10 +73,10 @@ fix_date() {
 release() { sed -nE 's/^version *= *"(.*)"/\1/p' Cargo.toml; }
 
 # Builds without paths of this machine, and without the build id, which depends on them:
-# `[rustc_flag=FLAG] build_reproducibly FOLDER [OPTION OF CARGO]...`
+# `[rustc_flag=FLAG] [profile_flag=FLAG] build_reproducibly FOLDER [OPTION OF CARGO]...`
 build_reproducibly() {
     local builder=("${builder[@]}") flags next=$'\x1f' # cargo's separator for flags that contain spaces
     flags="--remap-path-prefix=$PWD=.$next--remap-path-prefix=$(cargo_home)=cargo$next-Clink-arg=-Wl,--build-id=none"
-    builder+=(env "CARGO_ENCODED_RUSTFLAGS=$flags${rustc_flag:+$next$rustc_flag}")
+    builder+=(env "CARGO_ENCODED_RUSTFLAGS=$flags${rustc_flag:+$next$rustc_flag}${profile_flag:+$next$profile_flag}")
     run_cargo "The build failed" build --release --target-dir "$@"
 }
