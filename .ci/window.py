@@ -9,6 +9,7 @@ import csv
 import os
 import re
 import shutil
+import struct
 import subprocess
 import sys
 import tempfile
@@ -89,7 +90,7 @@ class Window(unittest.TestCase):
         self.tool("xdotool", "windowraise", window, "windowfocus", window, "sleep", "0.3", "key", "--delay", "200", *keys, "sleep", "0.3")
 
     def launch(self, *arguments):
-        self.wireshark = self.start([*AS_USER, "wireshark", "-C", "KRaft", *arguments], env=self.env, cwd=self.home)
+        self.wireshark = self.start([*AS_USER, "wireshark", "-C", "KRaft", *arguments], env=self.env, cwd=self.home, stdout=subprocess.DEVNULL)
 
     def open(self, title, *arguments):
         self.launch(*arguments)
@@ -344,6 +345,27 @@ class Window(unittest.TestCase):
         self.click("Next problem", "Show packets", "Mask", "Copy")
         self.press("Wireshark Network Analyzer", "ctrl+q")
         self.assertEqual(self.wireshark.wait(60), 0)
+
+    def test_a_file_is_loaded_in_batches_and_keeps_its_severity(self):
+        # The frames in the last megabyte are not batched, so this appends empty ones.
+        capture = self.home / "duplicate.pcap"
+        recorded = capture.read_bytes()
+        seconds, = struct.unpack_from("<I", recorded, 24)
+        capture.write_bytes(recorded + (struct.pack("<4I", seconds + 60, 0, 60_000, 60_000) + bytes(60_000)) * 20)
+        log = self.home / "log"
+        self.launch("--log-level", "info", "--log-file", log, "-r", "duplicate.pcap")
+        self.until("the log", log.exists)
+
+        def loads():
+            return re.findall(r"(\d+) messages were analyzed in (\d+) batches. Severity so far: (\w+)", log.read_text())
+
+        [(messages, batches, severity)] = self.until("the end of the load", loads)
+        self.assertGreater(int(messages), 2 * int(batches))
+        self.assertEqual(severity, "Error")
+        self.press("duplicate.pcap", "ctrl+r")
+        self.assertEqual(self.until("the reload", lambda: loads()[1:]), loads()[:1])
+        self.open_diagnosis("duplicate.pcap")
+        self.copied(TWO_BROKERS)
 
     def test_opening_it_does_not_change_what_a_filter_shows(self):
         def shows_the_request():

@@ -37,6 +37,9 @@ extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> sys::
             return sys::KRAFT_NO_HINT;
         };
         let analysis = &mut plugin.analysis;
+        if analysis.ignores_segment(&header) {
+            return sys::KRAFT_NO_HINT;
+        }
         analysis.on_tcp_segment(&header, packet.frame_ref());
         analysis.survey_segment(payload.captured);
         if header.is_syn

@@ -184,6 +184,19 @@ impl sys::kraft_packet {
     }
 }
 
+impl sys::kraft_frame_time {
+    pub(super) fn frame_ref(&self) -> FrameRef {
+        FrameRef {
+            frame: self.frame,
+            time: Timestamp(self.time_ns),
+        }
+    }
+
+    pub(super) fn capture_start(&self) -> Timestamp {
+        Timestamp(self.time_ns.saturating_sub(self.since_start_ns))
+    }
+}
+
 impl sys::kraft_ip_packet {
     pub(super) fn frame_ref(&self) -> FrameRef {
         FrameRef {

@@ -187,15 +187,18 @@ extern "C" fn kraft_reference_printed_fields() -> c_int {
 /// Sets the depth of the analysis for the open file, before its first frame. `analyzes` is the preference `kraft.analyze`.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_set_depth(analyzes: c_int, may_ask_for_report: c_int) {
+    // SAFETY: the function only looks for a listener.
+    let exports_objects = unsafe { sys::kraft_exports_objects() } != 0;
     with_plugin(|plugin| {
         plugin.analysis.engine.depth = match (analyzes != 0, may_ask_for_report != 0) {
             (true, true) => AnalysisDepth::Report,
             (true, false) => AnalysisDepth::MessageRules,
             // An export needs the state: the fetch offset decides which records a consumer has received.
-            (false, _) if plugin.exports.is_running() => AnalysisDepth::State,
+            (false, _) if exports_objects || plugin.exports.is_running() => AnalysisDepth::State,
             (false, _) => AnalysisDepth::Decoding,
         };
         plugin.analysis.state.latency.is_skipped = analyzes == 0;
+        plugin.analysis.state.groups.skips_histories = may_ask_for_report == 0;
     });
 }
 

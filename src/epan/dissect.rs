@@ -6,7 +6,7 @@ use std::path::Path;
 use kraft_analysis::{Analysis, Pass};
 use kraft_protocol::bytes::{DecodeStop, StopReason};
 use kraft_protocol::decode::avro::AvroDecoder;
-use kraft_protocol::util::{Direction, FrameRef, PduId, TimeDelta, Timestamp};
+use kraft_protocol::util::{Direction, PduId, TimeDelta};
 use kraft_report::{EvidenceLog, Marks, Taps};
 use kraft_state::net::Segment;
 
@@ -14,7 +14,7 @@ use super::convert::byte_slice;
 use super::demand::warn_of_unnamed_topic;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::panics::{catch_panic, panic_for_test};
-use super::plugin::{Plugin, with_plugin};
+use super::plugin::{Plugin, with_plugin, without_running_queue};
 use super::proto_tree::{Packet, TextBuffer};
 use super::registry::{INTERNAL_ERROR, registry};
 use super::{demand, paint, sys};
@@ -46,6 +46,17 @@ extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     });
 }
 
+/// Applies preferences to the open file. Wireshark opens it again when they change.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_set_preferences(session_timeout_ms: u32, verifies_all_records: c_int, reassembles: c_int) {
+    with_plugin(|plugin| {
+        let analysis = &mut plugin.analysis;
+        analysis.state.cluster.assumed_timeout = Some(TimeDelta::from_millis(session_timeout_ms.into()));
+        analysis.verify_all_records(verifies_all_records != 0);
+        analysis.is_reassembly_off = reassembles == 0;
+    });
+}
+
 /// Sets the folder with the Avro schemas of the open file. `folder` is null if there is none.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_set_schema_folder(folder: *const c_char) {
@@ -69,7 +80,7 @@ extern "C" fn kraft_is_avro_referenced() -> c_int {
 /// The number in the file of the frame that Wireshark shows as `shown`. `offset` is its file offset.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_number_in_file(shown: u32, offset: i64, is_first_pass: c_int) -> u32 {
-    let in_file = with_plugin(|plugin| {
+    let in_file = without_running_queue(|plugin| {
         if is_first_pass != 0 {
             plugin.frames.visit(shown, offset)
         } else {
@@ -79,16 +90,10 @@ extern "C" fn kraft_number_in_file(shown: u32, offset: i64, is_first_pass: c_int
     in_file.unwrap_or(shown)
 }
 
-/// Records a frame of any protocol in the first pass. Both times are in nanoseconds: since the Unix epoch, and since
-/// the first frame.
+/// Records a frame of any protocol in the first pass.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_on_frame(frame: u32, time_ns: i64, since_start_ns: i64) {
-    let capture_start = Timestamp(time_ns.saturating_sub(since_start_ns));
-    let at = FrameRef {
-        frame,
-        time: Timestamp(time_ns),
-    };
-    with_plugin(|plugin| plugin.analysis.on_frame(at, capture_start));
+extern "C" fn kraft_on_frame(frame: sys::kraft_frame_time) {
+    with_plugin(|plugin| plugin.analysis.on_frame(frame.frame_ref(), frame.capture_start()));
 }
 
 /// Whether a frame has findings about its connection.
@@ -141,15 +146,6 @@ extern "C" fn kraft_paint_marks(packet: *mut sys::kraft_pdu) {
     });
 }
 
-/// Starts dissecting a frame in the first pass.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_begin_frame() {
-    with_plugin(|plugin| {
-        plugin.begin_packet();
-        plugin.analysis.state.capture.pdus.begin_frame();
-    });
-}
-
 /// Starts dissecting a frame in a later pass. Returns the id of its first PDU plus 1, or 0 if that is unknown.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_revisit_frame(frame: u32) -> u32 {
@@ -193,9 +189,12 @@ fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segme
     if next.lacks_direction != 0 {
         infer_sender(plugin, next, segment.captured);
     }
-    let analysis = &mut plugin.analysis;
+    if next.pass() == Pass::First && next.is_decrypted != 0 {
+        let state = &mut plugin.analysis.state;
+        state.record_decrypted(next.connection(), next.sender(), segment.length);
+    }
     let stray = match next.pass() {
-        Pass::First => match record_segment(analysis, next, segment) {
+        Pass::First => match plugin.record_segment(next.connection(), next.sender(), next.frame, segment) {
             Some(stray) => stray,
             None => {
                 return sys::kraft_split {
@@ -204,9 +203,15 @@ fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segme
                 };
             }
         },
-        Pass::Again(Some(id)) => analysis.state.capture.pdus.stray_bytes(id, next.frame, segment.length),
+        Pass::Again(Some(id)) => plugin
+            .analysis
+            .state
+            .capture
+            .pdus
+            .stray_bytes(id, next.frame, segment.length),
         Pass::Again(None) => 0,
     };
+    let analysis = &plugin.analysis;
     let will_be_cut = segment
         .slice_from(stray)
         .is_some_and(|rest| analysis.snap.will_truncate(&rest, next.frame));
@@ -219,39 +224,13 @@ fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segme
     }
 }
 
-/// Records a segment in the first pass. Returns the result of [`Analysis::stray_bytes`].
-fn record_segment(analysis: &mut Analysis, next: &sys::kraft_pdu, segment: &Segment) -> Option<u32> {
-    analysis.on_segment(next.connection(), segment);
-    if next.is_decrypted != 0 {
-        analysis
-            .state
-            .record_decrypted(next.connection(), next.sender(), segment.length);
-    }
-    let stray = analysis.stray_bytes(next.connection(), next.sender(), segment)?;
-    if 0 < stray && stray < segment.length {
-        analysis.state.capture.pdus.set_next_stray_bytes(stray);
-    }
-    analysis.snap.observe(segment, next.frame);
-    Some(stray)
-}
-
 /// Decodes and analyzes a PDU, and tells the shim which bytes are missing. Does not call epan.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_decode(packet: *mut sys::kraft_pdu) {
     // SAFETY: the shim passes its own struct, which nobody else uses.
     let packet = unsafe { &mut *packet };
-    let mut id = PduId::default();
-    let result = with_plugin(|plugin| {
-        id = plugin.analysis.state.capture.pdus.next_id();
-        // SAFETY: `captured` is epan's memory for this packet.
-        unsafe { decode(packet, plugin) };
-    });
-    if result.is_none() && packet.first_pass != 0 {
-        with_plugin(|plugin| {
-            let pdus = &mut plugin.analysis.state.capture.pdus;
-            pdus.record_undissected(id, packet.frame_ref());
-        });
-    }
+    // SAFETY: `captured` is epan's memory for this packet.
+    with_plugin(|plugin| unsafe { decode(packet, plugin) });
 }
 
 /// Stores the tape and the summary of a PDU in `plugin`. After a panic, there is no summary.
@@ -268,23 +247,13 @@ unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
     }
     // SAFETY: as the caller promises.
     let pdu = unsafe { packet.as_pdu() };
-    let analysis = &mut plugin.analysis;
-    let pass = match packet.pass() {
-        Pass::First => {
-            plugin.frames.mark_kafka();
-            plugin.fingerprints.record(analysis.state.capture.pdus.next_id(), &pdu);
-            Pass::First
-        }
-        Pass::Again(expected) => Pass::Again(expected.filter(|id| plugin.fingerprints.matches(*id, &pdu))),
-    };
-    analysis.state.cluster.assumed_timeout = Some(TimeDelta::from_millis(packet.session_timeout_ms.into()));
-    analysis.verify_all_records(packet.verifies_all_records != 0);
-    analysis.is_reassembly_off = packet.is_reassembly_off != 0;
-
-    panic_for_test(pdu.captured, b"panic at once");
-    let summary = analysis.dissect(&pdu, pass, &mut plugin.tape);
-    panic_for_test(pdu.captured, b"panic in dissect");
-    plugin.summary = Some(summary);
+    if packet.pass() == Pass::First {
+        plugin.frames.mark_kafka();
+    }
+    plugin.dissect(&pdu, packet.pass());
+    if plugin.summary.is_none() {
+        return;
+    }
     warn_of_unnamed_topic(&pdu, plugin);
 
     if let Some(DecodeStop {

@@ -34,6 +34,7 @@ mod paint;
 mod panics;
 mod plugin;
 mod proto_tree;
+mod queue;
 mod register;
 mod registry;
 mod rich_text;

@@ -4,21 +4,34 @@ use std::cell::RefCell;
 use std::ffi::c_int;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use kraft_analysis::{Analysis, Summary};
-use kraft_protocol::bytes::Tape;
+use kraft_analysis::{Analysis, Pass, Pdu, Queue, QueuedInput, QueuedPayload, Summary};
+use kraft_protocol::bytes::{ExpertInfo, Tape, TapeEvent};
+use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::decode::avro::AvroDecoder;
-use kraft_report::{EvidenceLog, Marks, Taps};
+use kraft_protocol::util::ConnectionId;
+use kraft_report::{EvidenceLog, Marks, TappedPdu, Taps};
+use kraft_state::net::{Segment, Side};
 
 use super::diagnosis::DiagnosisWindow;
 use super::exports::Exports;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::object_list::ObjectList;
-use super::panics::catch_panic;
+use super::panics::{catch_panic, panic_for_test};
 use super::proto_tree::TextBuffer;
+use super::registry::{INTERNAL_ERROR, RegisteredExpert, registry};
+use super::sys;
 
 /// The state of the open capture file, and the result of the last dissection.
 pub(super) struct Plugin {
     pub(super) analysis: Analysis,
+    /// The input that the analysis has not seen yet. It is empty inside [`with_plugin`].
+    pub(super) queue: Queue,
+    /// The most severe expert item of queued input, until the shim passes its severity to Wireshark.
+    pub(super) worst_queued_expert: Option<RegisteredExpert>,
+    /// What has passed through the queue, for Wireshark's log.
+    pub(super) batch_counts: sys::kraft_batch_counts,
+    /// The last frame with a segment in the first pass.
+    segment_frame: u32,
     /// The numbers of the frames, with and without a read filter.
     pub(super) frames: FrameNumbers,
     /// The proof that a PDU in a later pass is the one that the first pass has recorded.
@@ -65,12 +78,148 @@ impl Plugin {
         self.paint.json_items = 0;
     }
 
+    /// Records a segment in the first pass. Returns the result of [`Analysis::stray_bytes`].
+    pub(super) fn record_segment(
+        &mut self,
+        connection: ConnectionId,
+        sender: Side,
+        frame: u32,
+        segment: &Segment,
+    ) -> Option<u32> {
+        if self.segment_frame != frame {
+            self.segment_frame = frame;
+            self.begin_packet();
+            self.analysis.state.capture.pdus.begin_frame();
+        }
+        let analysis = &mut self.analysis;
+        analysis.on_segment(connection, segment);
+        let stray = analysis.stray_bytes(connection, sender, segment)?;
+        if 0 < stray && stray < segment.length {
+            analysis.state.capture.pdus.set_next_stray_bytes(stray);
+        }
+        analysis.snap.observe(segment, frame);
+        Some(stray)
+    }
+
+    /// Stores the tape and the summary of a PDU. After a panic, there is no summary, but later PDUs keep their ids.
+    pub(super) fn dissect(&mut self, pdu: &Pdu, pass: Pass) {
+        let next_id = self.analysis.state.capture.pdus.next_id();
+        let pass = match pass {
+            Pass::First => {
+                self.fingerprints.record(next_id, pdu);
+                Pass::First
+            }
+            Pass::Again(expected) => Pass::Again(expected.filter(|id| self.fingerprints.matches(*id, pdu))),
+        };
+        self.summary = catch_panic(|| {
+            panic_for_test(pdu.captured, b"panic at once");
+            let summary = self.analysis.dissect(pdu, pass, &mut self.tape);
+            panic_for_test(pdu.captured, b"panic in dissect");
+            summary
+        });
+        if self.summary.is_none() && pass == Pass::First {
+            self.analysis.state.capture.pdus.record_undissected(next_id, pdu.frame);
+        }
+    }
+
+    /// Stores the PDU that was dissected last, until epan says which filters the packet matches. In the first pass, also
+    /// keeps it as evidence.
+    pub(super) fn tap(&mut self, pdu: &Pdu, is_first_pass: bool) {
+        let Some(summary) = &self.summary else { return };
+        self.exports
+            .on_pdu(summary, pdu, is_first_pass, &self.tape, &self.analysis);
+        if !self.analysis.engine.depth.diagnoses() {
+            return;
+        }
+        if let Some(tapped) = TappedPdu::new(summary, pdu, &self.tape, &self.analysis.state) {
+            if is_first_pass && self.analysis.engine.depth.prepares_report() {
+                self.evidence.add_pdu(&tapped, &self.analysis);
+            }
+            self.taps.add_pdu(tapped, &self.analysis);
+        }
+    }
+
+    /// Passes the queued input to the analysis. A panic only costs one input.
+    #[inline(never)]
+    fn run_queue(&mut self) {
+        let mut queue = std::mem::take(&mut self.queue);
+        for input in queue.inputs() {
+            catch_panic(|| match input {
+                QueuedInput::Header(header, frame) => {
+                    self.analysis.on_tcp_segment(header, *frame);
+                    self.analysis.survey_segment(&[]);
+                }
+                QueuedInput::Payload(payload) => self.run_payload(payload, &queue.segment_of(payload)),
+                QueuedInput::FrameEnd(at, capture_start) => {
+                    self.analysis.on_frame(*at, *capture_start);
+                    for finding in self.analysis.engine.log.items_in(at.frame) {
+                        keep_worse(finding.rule, &mut self.worst_queued_expert);
+                    }
+                }
+            });
+        }
+        queue.clear();
+        self.queue = queue;
+        self.batch_counts.batches += 1;
+    }
+
+    fn run_payload(&mut self, payload: &QueuedPayload, segment: &Segment) {
+        let QueuedPayload {
+            connection,
+            sender,
+            frame,
+            ..
+        } = *payload;
+        debug_assert_eq!(self.analysis.connection_of_payload(connection), connection);
+        let stray = self.record_segment(connection, sender, frame.frame, segment);
+        debug_assert_eq!(stray, Some(0));
+        for captured in segment.whole_pdus() {
+            let pdu = Pdu {
+                captured,
+                length: captured.len() as u32,
+                frame,
+                connection,
+                sender,
+                server: None,
+                is_stray: false,
+                wanted_records: || RecordsWanted::Metadata,
+            };
+            self.dissect(&pdu, Pass::First);
+            catch_panic(|| self.tap(&pdu, true));
+            self.keep_worst_expert(&pdu);
+            self.batch_counts.messages += 1;
+        }
+    }
+
+    /// Looks at the expert items that painting the last PDU would add.
+    fn keep_worst_expert(&mut self, pdu: &Pdu) {
+        let worst = &mut self.worst_queued_expert;
+        let Some(summary) = &self.summary else {
+            return keep_worse(&INTERNAL_ERROR, worst);
+        };
+        for finding in self.analysis.annotate(summary, pdu, &self.tape).findings() {
+            keep_worse(finding.rule, worst);
+        }
+        for event in self.tape.faults() {
+            if let TapeEvent::Fault { fault, .. } = event {
+                keep_worse(fault.expert_info(), worst);
+            }
+        }
+    }
+
     /// Creates the state on the heap. Otherwise, each entry point would reserve room for it on the stack.
     #[cold]
     #[inline(never)]
     fn boxed() -> Box<Plugin> {
         Box::new(Plugin {
             analysis: Analysis::new(),
+            queue: Queue::default(),
+            worst_queued_expert: None,
+            batch_counts: sys::kraft_batch_counts {
+                batches: 0,
+                messages: 0,
+            },
+            segment_frame: 0,
             frames: FrameNumbers::default(),
             fingerprints: Fingerprints::default(),
             tape: Tape::new(),
@@ -88,6 +237,13 @@ impl Plugin {
     }
 }
 
+fn keep_worse(info: &ExpertInfo, worst: &mut Option<RegisteredExpert>) {
+    let expert = registry().and_then(|registry| registry.expert(info));
+    if expert.map(RegisteredExpert::severity) > worst.map(RegisteredExpert::severity) {
+        *worst = expert;
+    }
+}
+
 struct PluginCell(RefCell<Option<Box<Plugin>>>);
 
 // SAFETY: epan opens, dissects and closes files in a single thread, and the plugin starts no others.
@@ -95,10 +251,21 @@ unsafe impl Sync for PluginCell {}
 
 static PLUGIN: PluginCell = PluginCell(RefCell::new(None));
 
-/// Runs the body of an entry point with the state of the plugin, which is created if necessary. Returns `None` if the
-/// body panics, or if another entry point is running.
+/// Runs the body of an entry point with the state of the plugin, which is created if necessary. The analysis first gets
+/// all queued input. Returns `None` if the body panics, or if another entry point is running.
 #[inline]
 pub(super) fn with_plugin<T>(body: impl FnOnce(&mut Plugin) -> T) -> Option<T> {
+    without_running_queue(|plugin| {
+        if !plugin.queue.inputs().is_empty() {
+            plugin.run_queue();
+        }
+        body(plugin)
+    })
+}
+
+/// Like [`with_plugin`], for an entry point that needs no result of the analysis.
+#[inline]
+pub(super) fn without_running_queue<T>(body: impl FnOnce(&mut Plugin) -> T) -> Option<T> {
     catch_panic(|| body(PLUGIN.0.borrow_mut().get_or_insert_with(Plugin::boxed)))
 }
 

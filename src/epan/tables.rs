@@ -19,7 +19,7 @@ use kraft_protocol::decode::avro::AvroDecoder;
 use kraft_report::not_read::describe_analysis_off;
 use kraft_report::{
     EVENTS_TAP, HTML_TAP, JSON_TAP, NameMasker, Narrowing, REPORT_TAP, Report, Scope, Style, TableSection, Tap, TapId,
-    TappedPdu, submenu_of,
+    submenu_of,
 };
 use kraft_state::Frontend;
 
@@ -121,30 +121,11 @@ fn tap_of(table: u32) -> TapId {
     TABLE_TAPS.get().expect("the tables are registered")[table as usize]
 }
 
-/// Stores the PDU that `kraft_decode` has dissected last, until epan says which filters the packet matches. In the
-/// first pass, also keeps it as evidence.
+/// Passes the PDU that `kraft_decode` has dissected last to [`Plugin::tap`].
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
-    with_plugin(|plugin| {
-        let Some(summary) = &plugin.summary else { return };
-        // SAFETY: the shim passes its own struct.
-        let packet = unsafe { &*packet };
-        // SAFETY: the bytes are epan's for this packet.
-        let pdu = unsafe { packet.as_pdu() };
-        let is_first_pass = packet.first_pass != 0;
-        plugin
-            .exports
-            .on_pdu(summary, &pdu, is_first_pass, &plugin.tape, &plugin.analysis);
-        if !plugin.analysis.engine.depth.diagnoses() {
-            return;
-        }
-        if let Some(tapped) = TappedPdu::new(summary, &pdu, &plugin.tape, &plugin.analysis.state) {
-            if is_first_pass && plugin.analysis.engine.depth.prepares_report() {
-                plugin.evidence.add_pdu(&tapped, &plugin.analysis);
-            }
-            plugin.taps.add_pdu(tapped, &plugin.analysis);
-        }
-    });
+    // SAFETY: the shim passes its own struct, with epan's bytes for this packet.
+    with_plugin(|plugin| unsafe { plugin.tap(&(*packet).as_pdu(), (*packet).first_pass != 0) });
 }
 
 /// Counts a frame that has matched the filter of a table.

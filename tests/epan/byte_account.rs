@@ -257,3 +257,32 @@ fn unusual_openings_of_healthy_clients_are_read() {
         assert!(!tshark().run(&["-r", &file, "-O", "kraft"]).contains("SECRET"));
     }
 }
+
+#[test]
+fn http_is_only_counted_unless_it_has_a_port_of_kafka_or_turns_into_kafka() {
+    const GET: &[u8] = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n";
+    const OK: &[u8] = b"HTTP/1.1 200 OK\r\n\r\n";
+
+    let mut writer = CaptureWriter::new();
+    for (port, start) in [(80, GET), (9092, GET), (3128, b"CONNECT broker:9092 HTTP/1.1\r\n\r\n")] {
+        let mut connection = writer.open(50_000 + port, port);
+        writer.send(&mut connection, Client, start);
+        writer.send(&mut connection, Server, OK);
+        if start != GET {
+            exchange(&mut writer, &mut connection, 1);
+            exchange(&mut writer, &mut connection, 2);
+        }
+    }
+    let file = tshark().write("account-http.pcap", &writer.finish());
+    let (_, analysis) = first_pass(Reader::new().file(&file));
+    let streams = analysis.state.connections.streams.iter();
+    assert_eq!(
+        Vec::from_iter(streams.map(|(_, stream)| stream.is_skipped)),
+        [true, false, false]
+    );
+    assert_eq!(analysis.state.byte_account().foreign, 2 * (GET.len() + OK.len()) as u64);
+    assert_eq!(
+        tshark().run(&["-r", &file, "-Y", "kraft.response_to"]).lines().count(),
+        2
+    );
+}

@@ -80,20 +80,22 @@ fn a_size_prefix_may_have_a_record_of_its_own() {
 
 #[test]
 fn the_plugin_judges_a_decrypted_connection_as_its_plaintext_on_any_port() {
-    let options = TwinOptions {
-        has_close_notify: true,
-        ..TwinOptions::default()
-    };
-    for (scene, client, rule) in [
-        ("needs-sasl", "librdkafka", "sasl_required"),
-        ("unknown-topic", "sarama", "retriable_error"),
+    for (scene, client, alpn, rule) in [
+        ("needs-sasl", "librdkafka", None, "sasl_required"),
+        ("unknown-topic", "sarama", None, "retriable_error"),
+        ("unknown-topic", "sarama", Some("x-events"), "retriable_error"),
     ] {
+        let options = TwinOptions {
+            has_close_notify: true,
+            alpn,
+            ..TwinOptions::default()
+        };
         let twin = TlsTwin::of(&grid_frames(scene, client), options);
         let keys = format!(
             "tls.keylog_file:{}",
             tshark().write("twin.keys", twin.key_log.as_bytes())
         );
-        for port in [9092, 29092] {
+        for port in [9092, 29092, 7443] {
             let capture = with_ports_mapped(&pcap(&twin.frames), |old| if old == 9092 { port } else { old });
             let file = tshark().write("twin.pcap", &capture);
             let (json, _) = tshark().output(&["-q", "-o", &keys, "-r", &file, "-z", "kraft,json"]);

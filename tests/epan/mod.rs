@@ -1,6 +1,7 @@
 //! Tests of the plugin in a real tshark.
 
 mod avro;
+mod batches;
 mod byte_account;
 mod callers;
 mod connect;

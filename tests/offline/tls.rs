@@ -356,7 +356,7 @@ fn alpn_and_a_long_handshake_cost_no_message() {
     };
     let twin = TlsTwin::of(&frames, options);
     let keys = write("alpn.keys", &twin.key_log);
-    for port in [9092, 29092] {
+    for port in [9092, 29092, 7443] {
         let report = report_on_port(&twin.frames, port, &keys);
         assert_eq!(report.verdict, Verdict::Ok, "{report}");
         assert_eq!(

@@ -23,6 +23,7 @@ use kraft_state::{
     Connection, MessageTimes, PendingRequest, RoleEvidence, State, ThrottleDoubt, apply_message, count_with_example,
     raft, update_accounts, update_latency, update_progress, update_role,
 };
+use smallvec::SmallVec;
 
 use super::conversation::{NewPdu, count_header};
 use super::pdu::{Pdu, Summary};
@@ -41,21 +42,24 @@ pub(crate) fn diagnose(
     engine: &mut Engine,
     batches: &mut BatchChecker,
 ) {
-    let is_request = summary.direction == Direction::Request;
     let mut pending = begin_pending(summary, pdu, tape, state);
     let body = summary.body.zip(summary.evidence(pdu.captured, tape));
     let field_index = body.map(|(_, view)| FieldIndex::new(&view));
     let body = body
         .zip(field_index.as_ref())
         .map(|((kind, view), index)| (kind, view.indexed(index)));
-    let partitions = body.map(|(_, view)| read_partitions(view));
-    let partitions = partitions.as_deref().unwrap_or_default();
+    let is_only_paired = !engine.depth.tracks_state() && !affects_other_messages(summary, pdu, tape, state);
+    let partitions = match body {
+        // Produced records are shown with the offsets from their response.
+        Some((kind, view)) if !is_only_paired || kind.key == PRODUCE_REQUEST.key => read_partitions(view),
+        _ => SmallVec::new(),
+    };
     let decoded = DecodedPdu {
         summary,
         new_pdu,
         pdu,
         tape,
-        partitions,
+        partitions: &partitions,
     };
     let message = body.map(|(kind, view)| MessageContext {
         decoded,
@@ -73,11 +77,12 @@ pub(crate) fn diagnose(
     let counts = copies::classify(summary, new_pdu, pdu, expects_response, &mut pending, state);
     if counts {
         count_header(summary, new_pdu.id, pdu, state);
+    } else {
+        settle_copy(pdu, state);
     }
     record_role(&decoded, message.as_ref(), pending.is_complete, state);
-    if !counts {
-        settle_copy(pdu, state);
-        // The response to a copy still needs its request to be decoded.
+    if !counts || is_only_paired {
+        // The response still needs its request to be decoded.
         if let (true, Some(request)) = (expects_response, new_exchange(summary, new_pdu, pdu, pending)) {
             let exchanges = &mut state.connection_mut(pdu.connection).exchanges;
             exchanges.add_request(request.correlation_id, request.exchange);
@@ -87,20 +92,63 @@ pub(crate) fn diagnose(
 
     if let Some(message) = message {
         message.process_all(&mut pending, expects_response, state, engine);
-    } else if summary.kind == PduKind::Stray && !is_request && may_be_other_protocol(state.connection(pdu.connection)) {
+    }
+    check_bytes(&decoded, &mut pending, state, engine, batches);
+    track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
+}
+
+/// Checks whether a PDU and its record batches follow the protocol, and enters it into the account of bytes.
+fn check_bytes(
+    decoded: &DecodedPdu,
+    pending: &mut PendingRequest,
+    state: &mut State,
+    engine: &mut Engine,
+    batches: &mut BatchChecker,
+) {
+    let DecodedPdu {
+        summary, new_pdu, pdu, ..
+    } = *decoded;
+    let is_stray_response = summary.kind == PduKind::Stray && summary.direction == Direction::Response;
+    if is_stray_response && may_be_other_protocol(state.connection(pdu.connection)) {
         if let Some(protocol) = detect_foreign_protocol(pdu.captured) {
             events::on_foreign_response(protocol, new_pdu.id, pdu, state, engine);
         }
     }
 
-    decoded.check(&mut pending, state, engine);
+    decoded.check(pending, state, engine);
     let has_unchecked_records =
-        engine.depth.prepares_report() && decoded.check_batches(batches, &mut pending, state, engine);
+        engine.depth.prepares_report() && decoded.check_batches(batches, pending, state, engine);
     if has_unchecked_records || decoded.exceeds_limits() {
         count_with_example(&mut state.capture.coverage.oversized_messages, pdu.frame.frame);
     }
-    settle(&decoded, pending.is_doubtful, state);
-    track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
+    settle(decoded, pending.is_doubtful, state);
+}
+
+/// Whether the decoding of other messages may depend on a PDU. It may announce a secret SASL token, give topic ids their
+/// names, or name the broker that its response is about.
+fn affects_other_messages(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> bool {
+    const OF_SESSION: [i16; 3] = [
+        API_VERSIONS_REQUEST.key,
+        SASL_HANDSHAKE_REQUEST.key,
+        SASL_AUTHENTICATE_REQUEST.key,
+    ];
+
+    let Some((kind, view)) = summary.body.zip(summary.evidence(pdu.captured, tape)) else {
+        return true;
+    };
+    OF_SESSION.contains(&kind.key)
+        || summary.inner.is_some()
+        || metadata::names_topic_ids(kind)
+        || AnyMessage::from(view).broker_id().is_some()
+        || !read_log_entries(kind, pdu, tape, state).is_empty()
+}
+
+/// Reads the records of the metadata log, which only Fetch and FetchSnapshot responses can have.
+fn read_log_entries(kind: &MessageSpec, pdu: &Pdu, tape: &Tape, state: &State) -> Vec<log::LogEntry> {
+    if kind.id != FETCH_RESPONSE.id && kind.id != FETCH_SNAPSHOT_RESPONSE.id {
+        return Vec::new();
+    }
+    log::entries(tape, pdu.captured, &state.names)
 }
 
 /// Records what a request shows about the role of its sender. Does nothing for other PDUs.
@@ -247,22 +295,6 @@ impl<'a> MessageContext<'a> {
         }
     }
 
-    /// Whether the decoding of other messages depends on this one. It may announce a secret SASL token, give topic ids their
-    /// names, or name the broker that its response is about.
-    fn affects_other_messages(&self, state: &State) -> bool {
-        const OF_SESSION: [i16; 3] = [
-            API_VERSIONS_REQUEST.key,
-            SASL_HANDSHAKE_REQUEST.key,
-            SASL_AUTHENTICATE_REQUEST.key,
-        ];
-
-        OF_SESSION.contains(&self.kind.key)
-            || self.summary.inner.is_some()
-            || metadata::names_topic_ids(self.kind)
-            || AnyMessage::from(self.view).broker_id().is_some()
-            || !self.read_log_entries(state).is_empty()
-    }
-
     /// Processes the message, and the one inside it if it is an Envelope. For a request, fills in the data to keep until
     /// its response.
     fn process_all(
@@ -274,8 +306,6 @@ impl<'a> MessageContext<'a> {
     ) {
         if engine.depth.tracks_state() {
             self.record_offsets(pending, state);
-        } else if !self.affects_other_messages(state) {
-            return;
         }
         pending.info = self.process(state, engine);
         if let Some(inner) = self.summary.inner {
@@ -433,7 +463,7 @@ impl<'a> MessageContext<'a> {
 
         let quorum_message = quorum::read(message, request_info.quorum_request().is_some());
         let content = self.read_content(client, state).unwrap_or(MessageContent::Other);
-        let log = self.read_log_entries(state);
+        let log = read_log_entries(kind, pdu, self.tape, state);
         let facts = Facts {
             kind,
             message,
@@ -496,14 +526,6 @@ impl<'a> MessageContext<'a> {
             _ => MessageContent::Sasl(SaslStep::read(self.view, &state.names)?),
         };
         Some(content)
-    }
-
-    /// Reads the records of the metadata log, which only Fetch and FetchSnapshot responses can have.
-    fn read_log_entries(&self, state: &State) -> Vec<log::LogEntry> {
-        if self.kind.id != FETCH_RESPONSE.id && self.kind.id != FETCH_SNAPSHOT_RESPONSE.id {
-            return Vec::new();
-        }
-        log::entries(self.tape, self.pdu.captured, &state.names)
     }
 
     /// Reads the partitions of a Fetch response whose fetch offset is known. Returns `None` if a replica gets them.

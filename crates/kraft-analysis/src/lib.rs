@@ -24,6 +24,7 @@ mod fired;
 mod generated;
 mod info;
 mod pdu;
+mod queue;
 mod read;
 mod settle;
 mod snapshot;
@@ -35,6 +36,7 @@ pub use events::TlsSegment;
 pub use fired::RuleWords;
 pub use generated::{AnnotatedPdu, FieldSink, Visibility, topic_ids};
 pub use pdu::{Pass, Pdu, Summary};
+pub use queue::{Queue, QueuedInput, QueuedPayload};
 
 use std::net::IpAddr;
 
@@ -88,6 +90,7 @@ impl Analysis {
     pub fn limit_to_export(&mut self) {
         self.engine.depth = AnalysisDepth::MessageRules;
         self.state.latency.is_skipped = true;
+        self.state.groups.skips_histories = true;
     }
 
     /// Dissects one PDU in three steps: places it in its conversation, decodes its bytes onto `tape`, and applies the

@@ -35,6 +35,12 @@ impl CurrentSegment {
 }
 
 impl Analysis {
+    /// Whether a host need not pass this segment at all. Mere decoding has no use for acknowledgments.
+    #[inline]
+    pub fn ignores_segment(&self, header: &TcpHeader) -> bool {
+        !self.engine.depth.tracks_state() && header.length == 0 && !header.is_syn && !header.is_fin && !header.is_rst
+    }
+
     /// Processes the header of a TCP segment of any protocol in the first pass, before its payload is dissected.
     pub fn on_tcp_segment(&mut self, header: &TcpHeader, frame: FrameRef) -> TrackedSegment {
         // A frame may have several segments in a tunnel, and Wireshark only reports frames once it has seen Kafka.
@@ -55,7 +61,7 @@ impl Analysis {
         if let Some(duplicate) = tracked.duplicate.or(tracked.translated_duplicate) {
             state.capture.clock.on_duplicate(tracked.sender, duplicate);
         }
-        if !segment.is_duplicate() {
+        if !segment.is_duplicate() && !tracked.is_skipped {
             apply_to_connection(segment, state);
         }
         tracked
@@ -71,6 +77,11 @@ impl Analysis {
         if stream.connection.is_some() || stream.is_surveyed || stream.is_copy() || tracked.duplicate.is_some() {
             return;
         }
+        if !self.engine.depth.tracks_state() {
+            stream.is_surveyed = true;
+            stream.is_skipped = true;
+            return;
+        }
         let segment = SurveyedSegment {
             header,
             captured,
@@ -78,6 +89,9 @@ impl Analysis {
             stream,
         };
         stream.is_surveyed = state.endpoints.survey.on_segment(&segment, &state.capture.ports);
+        if stream.is_surveyed && is_foreign(tracked.stream, state) {
+            state.connections.streams.stream_mut(tracked.stream).is_skipped = true;
+        }
         if std::mem::take(&mut state.endpoints.survey.has_new_evidence) {
             self.engine.mark_evidence(tracked.frame.frame);
         }
@@ -109,6 +123,10 @@ impl Analysis {
     pub fn attach_connection(&mut self, connection: ConnectionId) {
         let Some(segment) = &mut self.segment else { return };
         let state = &mut self.state;
+        // A tunnel, or TLS that offers another protocol, may have looked foreign so far.
+        state.connections.streams.stream_mut(segment.tracked.stream).is_skipped = false;
+        segment.tracked.is_skipped = false;
+
         // Wireshark 4.4 starts another conversation at a SYN that is captured late. Only the newest connection of a stream
         // is in the account of bytes.
         let stream = state.connections.streams.get(segment.tracked.stream);
@@ -179,6 +197,9 @@ impl Analysis {
     pub(crate) fn finish_tcp_segment(&mut self) {
         let Some(segment) = self.segment.take() else { return };
         let tracked = &segment.tracked;
+        if tracked.is_skipped {
+            return;
+        }
         if segment.header.is_tls {
             self.state
                 .record_encrypted_segment(tracked.stream, tracked.sender, tracked.frame);
@@ -206,6 +227,19 @@ impl Analysis {
     pub fn on_tcp_frame(&mut self, frame: &TcpFrame, connection: Option<ConnectionId>) {
         events::on_tcp_frame(frame, connection, &mut self.state, &mut self.engine);
     }
+}
+
+/// Whether the server of a stream has shown another protocol, at an address where nobody expects Kafka.
+fn is_foreign(index: u32, state: &State) -> bool {
+    let Some(stream) = state.connections.streams.get(index) else {
+        return false;
+    };
+    let mut addresses = stream.addresses.into_iter();
+    let Some(server) = addresses.find(|address| state.endpoints.survey.is_foreign(*address)) else {
+        return false;
+    };
+    let mut servers = [server].into_iter().chain(stream.translated_server());
+    !servers.any(|server| state.may_be_kafka_server(server))
 }
 
 /// Updates the connection of a segment before its messages are read, if the stream is dissected.

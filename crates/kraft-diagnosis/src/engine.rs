@@ -199,7 +199,8 @@ impl Engine {
 
     /// Whether a connection has failed in this frame.
     pub fn has_failure_in(&self, frame: u32) -> bool {
-        self.failed_frames.binary_search(&frame).is_ok()
+        // The first pass asks about each frame, which is then mostly after the last failure.
+        self.failed_frames.last() >= Some(&frame) && self.failed_frames.binary_search(&frame).is_ok()
     }
 
     /// Evicts the data that only a later pass or a display filter needs, except for that of these PDUs.

@@ -205,18 +205,11 @@ kraft_clear_connection_cache(void)
     memset(cache, 0, sizeof cache);
 }
 
-/* Reports a frame of any protocol at its end, in the first pass. */
-void
-kraft_report_frame(packet_info *pinfo)
-{
-    kraft_on_frame(kraft_frame_of(pinfo), kraft_nanoseconds(&pinfo->abs_ts), kraft_nanoseconds(&pinfo->rel_ts));
-}
-
 static kraft_reclaimer reclaim_conversation;
 
 /* Passes a segment to Rust. `ip` is what the IP dissector passes to the protocol above it, or NULL. */
 static void
-report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, void *ip)
+report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, const proto_tree *tree, void *ip)
 {
     const ws_ip4 *ipv4 = WS_IP4_PTR(ip);
     const kraft_ip_packet packet = {
@@ -228,8 +221,11 @@ report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, void *ip)
         .id = ipv4 ? ipv4->ip_id : 0,
         .payload = kraft_segment_of(tvb, NULL),
     };
-    const kraft_tcp_hint hint = kraft_on_tcp_segment(&packet);
+    kraft_tcp_hint hint;
 
+    if (kraft_may_queue(pinfo, tree) && kraft_queue_header(&packet))
+        return;
+    hint = kraft_on_tcp_segment(&packet);
     if (hint == KRAFT_MAY_OPEN)
         kraft_enable_postdissector();
     else if (hint == KRAFT_RESUMES)
@@ -246,7 +242,7 @@ dissect_tcp_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data
     const gboolean is_whole_segment = !pinfo->flags.in_error_pkt && !pinfo->fragmented;
 
     if (!PINFO_FD_VISITED(pinfo) && is_whole_segment && kraft_is_enabled())
-        report_tcp_segment(tvb, pinfo, data);
+        report_tcp_segment(tvb, pinfo, tree, data);
     return call_dissector_only(tcp_handle, tvb, pinfo, tree, data);
 }
 

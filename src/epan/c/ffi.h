@@ -48,13 +48,10 @@ typedef struct {
     gboolean lacks_direction;              /* source and destination are the same, so Rust sets sender_is_b */
     gboolean is_decrypted;                 /* the bytes come from TLS */
     gint server;                           /* the server according to its port: 0 is A, 1 is B, -1 unknown */
-    guint32 session_timeout_ms;            /* from the preference */
-    gboolean verifies_all_records;         /* from the preference */
     gboolean first_pass;
     guint32 ordinal;                       /* index of the PDU in its frame */
     guint32 first_id;                      /* in later passes: id of the first PDU in the frame, plus 1; 0 if unknown */
     gboolean stray;                        /* kraft_split_segment() could not assign the bytes to a message */
-    gboolean is_reassembly_off;            /* the user has turned off reassembly, in KRaft or TCP */
 
     guint32 missing_at;                    /* out: offset of bytes that are needed but not captured */
     guint32 missing_length;                /* out: their number; 0 if none are missing */
@@ -96,6 +93,19 @@ typedef struct {
     guint16 ports[2];
     guint32 connection;     /* from kraft_add_connection(); 0 if nothing was dissected on it */
 } kraft_packet;
+
+/* A frame of any protocol. */
+typedef struct {
+    guint32 frame;
+    gint64 time_ns;        /* since the epoch */
+    gint64 since_start_ns; /* since the first frame */
+} kraft_frame_time;
+
+/* How often the queue of the first pass has run, and how many messages it has had. */
+typedef struct {
+    uint64_t batches;
+    uint64_t messages;
+} kraft_batch_counts;
 
 /* An IP packet with a TCP segment, as it was captured. */
 typedef struct {
@@ -173,9 +183,15 @@ gboolean kraft_begins_tls_record(const kraft_segment *segment);
 gboolean kraft_on_tls_segment(const kraft_packet *packet, const kraft_segment *segment);
 void kraft_on_dns_message(const kraft_packet *packet, const kraft_segment *message);
 guint32 kraft_number_in_file(guint32 shown, gint64 offset, gboolean is_first_pass);
-void kraft_on_frame(guint32 frame, gint64 time_ns, gint64 since_start_ns);
+void kraft_on_frame(kraft_frame_time frame);
+gboolean kraft_has_second_pass(void);
+gboolean kraft_queue_header(const kraft_ip_packet *packet);
+gboolean kraft_queue_payload(guint32 connection, const kraft_segment *segment);
+expert_field *kraft_queue_frame_end(kraft_frame_time frame, gboolean may_be_last);
+kraft_batch_counts kraft_finish_queue(void);
 gboolean kraft_has_findings(guint32 frame);
 gboolean kraft_has_failure(guint32 frame);
+void kraft_set_preferences(guint32 session_timeout_ms, gboolean verifies_all_records, gboolean reassembles);
 void kraft_set_depth(gboolean analyzes, gboolean may_ask_for_report);
 gboolean kraft_reference_printed_fields(void);
 void kraft_skip_unused_analysis(gboolean shows_findings);
@@ -185,7 +201,6 @@ gboolean kraft_compute_marks(void);
 void kraft_paint_marks(kraft_pdu *frame);
 gboolean kraft_filter_reads_marks(const char *filter);
 void kraft_warn_of_early_marks(void);
-void kraft_begin_frame(void);
 guint32 kraft_revisit_frame(guint32 frame);
 gboolean kraft_frame_has_pdus(guint32 frame);
 gboolean kraft_may_start_kafka(const guint8 *captured, guint32 length);
@@ -237,6 +252,7 @@ const char *kraft_window_save(const char *path, const char *capture, gboolean is
 extern int proto_kraft;
 void kraft_register_plugin(void);
 gboolean kraft_is_tshark(void);
+gboolean kraft_exports_objects(void);
 void kraft_reference_field(int hf);
 void kraft_set_generated(proto_item *item);
 void kraft_set_hidden(proto_item *item);

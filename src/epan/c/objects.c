@@ -13,6 +13,19 @@ static int objects_tap;
 /* The last frame with a PDU. */
 static guint32 last_frame;
 
+/* Whether tshark has the option --export-objects for this protocol. */
+gboolean
+kraft_exports_objects(void)
+{
+    return kraft_is_tshark() && have_tap_listener(objects_tap);
+}
+
+void
+kraft_set_last_pdu_frame(guint32 frame)
+{
+    last_frame = frame;
+}
+
 void
 kraft_feed_objects(const kraft_pdu *pdu)
 {
@@ -70,7 +83,7 @@ on_file_open(void)
 {
     static gboolean is_listening;
 
-    if (is_listening || !kraft_is_tshark() || !have_tap_listener(objects_tap))
+    if (is_listening || !kraft_exports_objects())
         return;
     is_listening = TRUE;
     kraft_listen("kraft_eo", &tshark_list, NULL, NULL, finish_tshark_list);

@@ -19,6 +19,16 @@ kraft_nanoseconds(const nstime_t *time)
     return CLAMP((gint64)time->secs, -max_seconds, max_seconds) * 1000000000 + time->nsecs;
 }
 
+kraft_frame_time
+kraft_frame_time_of(const packet_info *pinfo)
+{
+    return (kraft_frame_time){
+        .frame = kraft_frame_of(pinfo),
+        .time_ns = kraft_nanoseconds(&pinfo->abs_ts),
+        .since_start_ns = kraft_nanoseconds(&pinfo->rel_ts),
+    };
+}
+
 /* The length in bytes of each address of a packet; 0 unless both are IPv4 or both are IPv6. */
 guint32
 kraft_ip_length(const packet_info *pinfo)

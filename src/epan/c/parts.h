@@ -89,7 +89,6 @@ typedef struct {
     kraft_bool verifies_all_records;
     const char *schema_folder;
     gboolean has_schema_folder; /* when the file was opened */
-    gboolean tcp_desegments;    /* the preference of TCP when the file was opened */
 } kraft_preferences;
 
 extern kraft_preferences kraft_prefs;
@@ -119,6 +118,7 @@ dissector_handle_t *kraft_tls_app_handle(const kraft_caller *caller, void *data)
 /* packets.c: describes the current packet for Rust */
 gboolean kraft_source_is_b(packet_info *pinfo);
 gint64 kraft_nanoseconds(const nstime_t *time);
+kraft_frame_time kraft_frame_time_of(const packet_info *pinfo);
 guint32 kraft_ip_length(const packet_info *pinfo);
 kraft_packet kraft_packet_of(packet_info *pinfo);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
@@ -130,7 +130,6 @@ void kraft_hand_over(packet_info *pinfo, const kraft_caller *caller, guint32 fir
 void kraft_fill_connection(kraft_pdu *pdu);
 void kraft_enable_postdissector(void);
 void kraft_clear_connection_cache(void);
-void kraft_report_frame(packet_info *pinfo);
 typedef void (*kraft_reclaimer)(packet_info *pinfo, guint16 source_port, guint16 destination_port);
 void kraft_register_tcp(dissector_t postdissector, kraft_reclaimer reclaimer);
 
@@ -154,6 +153,7 @@ void kraft_register_formats(void);
 void kraft_check_subdissectors(void);
 
 /* objects.c: File > Export Objects */
+void kraft_set_last_pdu_frame(guint32 frame);
 void kraft_feed_objects(const kraft_pdu *pdu);
 void kraft_register_objects(void);
 
@@ -165,6 +165,12 @@ gboolean kraft_is_reading(void);
 gboolean kraft_has_marks(const packet_info *pinfo);
 gboolean kraft_keeps_marks(void);
 void kraft_register_marks(void);
+
+/* queue.c: decides when the analysis may run in batches */
+void kraft_start_queue(void);
+gboolean kraft_may_queue(const packet_info *pinfo, const proto_tree *tree);
+void kraft_end_queued_frame(packet_info *pinfo);
+void kraft_register_queue(void);
 
 /* window.c: the Diagnosis window */
 void kraft_open_window(void);
@@ -182,6 +188,7 @@ void kraft_refresh_windows(guint32 frame);
 /* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
 int kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data);
 int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller);
+gboolean kraft_queue_segment(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller);
 void kraft_reset_first_pass(void);
 void kraft_register_statistics_tap(void);
 

@@ -114,8 +114,11 @@ dissect_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     const kraft_caller caller = kraft_caller_of(pinfo, data);
     const guint32 port = is_called_by_preference(pinfo->match_uint) ? pinfo->match_uint : 0;
-    const kraft_classification result = classify_segment(tvb, pinfo, caller.tcp, port);
+    kraft_classification result;
 
+    if (port == 0 && kraft_may_queue(pinfo, tree) && kraft_queue_segment(tvb, pinfo, &caller))
+        return tvb_captured_length(tvb);
+    result = classify_segment(tvb, pinfo, caller.tcp, port);
     if (result.protocol == KRAFT_OTHER)
         return 0;
     if (result.proxy_header > 0)

@@ -66,9 +66,10 @@ kraft_start_analysis(void)
         kraft_file_opened(controller_ports->ranges, controller_ports->nranges);
     else
         kraft_file_opened(NULL, 0);
-    kraft_prefs.tcp_desegments = does_tcp_desegment();
     kraft_prefs.has_schema_folder = kraft_prefs.schema_folder && kraft_prefs.schema_folder[0] != '\0';
     kraft_set_schema_folder(kraft_prefs.has_schema_folder ? kraft_prefs.schema_folder : NULL);
+    kraft_set_preferences(kraft_prefs.session_timeout_ms, kraft_prefs.verifies_all_records,
+        kraft_prefs.desegment && does_tcp_desegment());
 }
 
 /* Whether the preference contains a port. Wireshark itself keeps calling the dissector for ports that were removed. */

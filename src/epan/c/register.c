@@ -18,6 +18,7 @@ kraft_register_protocol(void)
     kraft_register_conversation_filters();
     kraft_register_objects();
     kraft_register_marks();
+    kraft_register_queue();
     kraft_register_window();
     kraft_register_reports();
 }

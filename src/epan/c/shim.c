@@ -102,7 +102,6 @@ frame_state_of(packet_info *pinfo, guint32 frame)
         if (first_pass_frame != frame) {
             first_pass_frame = frame;
             first_pass_state = (kraft_frame_state){ 0 };
-            kraft_begin_frame();
         }
         return &first_pass_state;
     }
@@ -235,14 +234,12 @@ pdu_of_segment(packet_info *pinfo, proto_tree *tree)
     if (first_pass_frame == 0) {
         limit_analysis(&pdu);
         kraft_warn_of_builtin_details();
+        kraft_start_queue();
     }
     if (pdu.needs_builtin_fields)
         check_builtin_fields(pdu.frame);
     kraft_fill_connection(&pdu);
     pdu.time_ns = kraft_nanoseconds(&pinfo->abs_ts);
-    pdu.session_timeout_ms = kraft_prefs.session_timeout_ms;
-    pdu.verifies_all_records = kraft_prefs.verifies_all_records;
-    pdu.is_reassembly_off = !kraft_prefs.desegment || !kraft_prefs.tcp_desegments;
     pdu.first_pass = !PINFO_FD_VISITED(pinfo);
     return pdu;
 }
@@ -347,8 +344,14 @@ kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, voi
     if (!has_run)
         kraft_warn_of_early_marks();
     has_run = TRUE;
+    if (kraft_may_queue(pinfo, tree)) {
+        kraft_end_queued_frame(pinfo);
+        /* The frame may turn out to have findings. */
+        kraft_tap_frame(pinfo);
+        return 0;
+    }
     if (!PINFO_FD_VISITED(pinfo))
-        kraft_report_frame(pinfo);
+        kraft_on_frame(kraft_frame_time_of(pinfo));
     has_findings = kraft_has_findings(frame);
     if (has_findings || kraft_has_failure(frame))
         kraft_tap_frame(pinfo);
@@ -460,6 +463,30 @@ dissect_exported_pdus(kraft_pdu *pdu, tvbuff_t *tvb, kraft_split split)
         col_set_str(pinfo->cinfo, COL_PROTOCOL, "KRaft");
         col_append_sep_str(pinfo->cinfo, COL_INFO, " ", "[First segment of a longer message]");
     }
+}
+
+/* Export Objects has to know the last frame with a PDU. */
+static int
+count_queued_pdu(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree _U_, void *data _U_)
+{
+    kraft_set_last_pdu_frame(kraft_frame_of(pinfo));
+    return tvb_captured_length(tvb);
+}
+
+/* Offers a segment to the queue. If that accepts it, TCP only has to learn how many bytes its last PDU lacks. */
+gboolean
+kraft_queue_segment(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
+{
+    const kraft_segment segment = kraft_segment_of(tvb, caller->tcp);
+    const gboolean reassembles = caller->layer == KRAFT_FROM_TCP && pinfo->can_desegment && kraft_prefs.desegment;
+
+    if (!reassembles || !kraft_queue_payload(kraft_connection_of(pinfo), &segment))
+        return FALSE;
+    if (is_one_pdu(&segment))
+        count_queued_pdu(tvb, pinfo, NULL, NULL);
+    else
+        tcp_dissect_pdus(tvb, pinfo, NULL, TRUE, SIZE_PREFIX, pdu_length, count_queued_pdu, NULL);
+    return TRUE;
 }
 
 /* Dissects a segment, and returns its captured length. */

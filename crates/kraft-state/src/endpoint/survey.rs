@@ -104,7 +104,7 @@ pub struct Survey {
 
 impl Survey {
     /// Whether a server speaks another protocol. Somebody may also try curl on a port that Kafka's clients use.
-    pub(crate) fn is_foreign(&self, server: SocketAddr) -> bool {
+    pub fn is_foreign(&self, server: SocketAddr) -> bool {
         self.foreign.get(&server).is_some() && self.tls.get(&server).is_none_or(|tls| tls.handshakes == 0)
     }
 

@@ -55,6 +55,8 @@ pub struct Groups {
     pub(crate) coordinator_commits: CoordinatorCommits,
     /// The rebalances of all groups.
     pub rebalances: Rebalances,
+    /// Whether the states and lags over time are left out, because nobody can ask for a chart.
+    pub skips_histories: bool,
 }
 
 impl Groups {
@@ -1140,8 +1142,11 @@ pub(crate) fn record_lag(name: Name, now: Timestamp, state: &mut State) {
     }
 }
 
-/// Returns a group after making sure that it has a history, or `None` if it is unknown or there are too many groups.
+/// Returns a group after making sure that it has a history, or `None` if it is unknown or gets none.
 fn group_with_history(groups: &mut Groups, name: Name) -> Option<&mut ConsumerGroup> {
+    if groups.skips_histories {
+        return None;
+    }
     let may_add_history = groups.all.len() <= MAX_HISTORIES;
     let group = groups.all.get_mut(&name)?;
     if group.history.is_none() {

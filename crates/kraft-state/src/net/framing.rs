@@ -79,6 +79,17 @@ impl<'a> Segment<'a> {
         })
     }
 
+    /// The PDUs from the start of the segment, up to the first one that is incomplete or has an implausible size.
+    pub fn whole_pdus(&self) -> impl Iterator<Item = &'a [u8]> {
+        let mut rest = self.captured;
+        std::iter::from_fn(move || {
+            let size = read_u32(rest).filter(|size| *size <= self.max_size)?;
+            let (pdu, after) = rest.split_at_checked(size.checked_add(SIZE_PREFIX_LENGTH)? as usize)?;
+            rest = after;
+            Some(pdu)
+        })
+    }
+
     /// The size prefix at `offset`. Returns `None` unless all four bytes were captured.
     fn size_prefix_at(&self, offset: usize) -> Option<u32> {
         read_u32(self.captured.get(offset..)?)
@@ -366,6 +377,25 @@ impl Framer {
         };
         let offset = self.advance_over_new_bytes(&rest, expected)?;
         Some(repeated + offset)
+    }
+
+    /// Processes the next segment if its size prefixes alone decide where its PDUs are, whatever the messages before it
+    /// contain. Otherwise, returns false and changes nothing.
+    pub fn advance_in_sync(&mut self, segment: &Segment) -> bool {
+        let Some(range) = segment.sequence else { return false };
+        let starts_with_pdu = self.state == FramingState::InSync
+            && self.partial_size.is_none()
+            && self.partial_pdu.is_none_or(|pdu| pdu.start == range.start)
+            && !self.follows_gap(segment)
+            && detect_foreign_protocol(segment.captured).is_none();
+        let whole_bytes: usize = segment.whole_pdus().map(<[u8]>::len).sum();
+        let has_valid_sizes = segment.size_prefix_at(whole_bytes) <= Some(segment.max_size);
+        if !starts_with_pdu || !has_valid_sizes || !segment.can_be_extended() {
+            return false;
+        }
+        self.next_seq = Some(range.end);
+        self.partial_pdu = segment.trailing_pdu(range.start, 0);
+        true
     }
 
     /// The number of bytes before the incomplete PDU in a segment that extends it. They were [deferred](Framer::defers).

@@ -178,6 +178,25 @@ impl HalfStream {
         analysis
     }
 
+    /// The sequence number after everything that was sent. Returns `None` before the first SYN or data.
+    pub(super) const fn exact_next_seq(&self) -> Option<u32> {
+        if self.is_next_seq_exact { self.next_seq } else { None }
+    }
+
+    /// Moves past the next bytes without storing them.
+    pub(super) fn skip(&mut self, range: SeqRange) -> PayloadAnalysis {
+        self.next_seq = Some(range.end);
+        PayloadAnalysis {
+            kind: if range.length() > 0 {
+                PayloadKind::New
+            } else {
+                PayloadKind::Empty
+            },
+            extension: range.length(),
+            ..PayloadAnalysis::default()
+        }
+    }
+
     /// The sequence number at which a segment should start. If nothing better is known, the direction continues at
     /// `start`, the number that the segment has.
     fn expected_seq(&mut self, start: u32) -> u32 {

@@ -24,6 +24,11 @@ impl Fingerprint {
     const fn slot(self) -> usize {
         (self.0 >> (u64::BITS - SLOT_BITS)) as usize
     }
+
+    /// The eight bits below those of the slot.
+    const fn tag(self) -> u8 {
+        (self.0 >> (u64::BITS - SLOT_BITS - u8::BITS)) as u8
+    }
 }
 
 /// The first copy of a packet.
@@ -42,20 +47,26 @@ pub(crate) struct RecentPacket {
 pub(crate) struct RecentPackets {
     /// Empty until the first packet.
     slots: Vec<Option<RecentPacket>>,
+    /// The tag of each slot. They rule out most packets, and are small enough to stay in the CPU's cache.
+    tags: Vec<u8>,
 }
 
 impl RecentPackets {
     /// The packet with this fingerprint. Returns `None` if there was none, or if it was replaced.
     pub(crate) fn get(&self, fingerprint: Fingerprint) -> Option<RecentPacket> {
-        let packet = *self.slots.get(fingerprint.slot())?;
-        packet.filter(|packet| packet.fingerprint == fingerprint)
+        if *self.tags.get(fingerprint.slot())? != fingerprint.tag() {
+            return None;
+        }
+        self.slots[fingerprint.slot()].filter(|packet| packet.fingerprint == fingerprint)
     }
 
     /// Remembers a packet.
     pub(crate) fn insert(&mut self, packet: RecentPacket) {
         if self.slots.is_empty() {
             self.slots = vec![None; 1 << SLOT_BITS];
+            self.tags = vec![0; 1 << SLOT_BITS];
         }
+        self.tags[packet.fingerprint.slot()] = packet.fingerprint.tag();
         self.slots[packet.fingerprint.slot()] = Some(packet);
     }
 }

@@ -94,6 +94,9 @@ pub struct TcpStream {
     pub connection: Option<ConnectionId>,
     /// Whether the survey knows what the connection carries, and needs no further segments.
     pub is_surveyed: bool,
+    /// Whether nobody needs more than the number of its bytes: it has another protocol, or is not dissected while the
+    /// analysis is off.
+    pub is_skipped: bool,
     /// The result of decryption in the offline reader. `None` without TLS or without any secrets, and in the plugin.
     pub decryption: Option<DecryptionOutcome>,
     /// The last frame that was no duplicate.
@@ -113,6 +116,7 @@ impl TcpStream {
             tcp: TcpTracker::default(),
             connection: None,
             is_surveyed: false,
+            is_skipped: false,
             decryption: None,
             last_frame: frame,
             addresses: match sender {
@@ -135,6 +139,14 @@ impl TcpStream {
     /// Whether the stream is the copy of another one, from the other side of a NAT.
     pub const fn is_copy(&self) -> bool {
         matches!(self.leg, NatLeg::Copy { .. })
+    }
+
+    /// The server's address behind a NAT, if the connection was also captured there.
+    pub const fn translated_server(&self) -> Option<SocketAddr> {
+        match self.leg {
+            NatLeg::Original { server } => Some(server),
+            NatLeg::Only | NatLeg::Copy { .. } => None,
+        }
     }
 
     /// The addresses of a segment from `sender`.
@@ -183,10 +195,7 @@ impl TcpStream {
             sender: segment.sender,
             client: self.tcp.client,
             addresses: self.addresses,
-            translated_server: match self.leg {
-                NatLeg::Original { server } => Some(server),
-                NatLeg::Only | NatLeg::Copy { .. } => None,
-            },
+            translated_server: self.translated_server(),
             is_tls: self.tcp.is_tls,
             has_proxy_header: self.tcp.has_proxy_header,
             sent: halves.map(|half| half.bytes_sent()),
@@ -226,6 +235,8 @@ pub struct TrackedSegment {
     pub analysis: SeqAnalysis,
     /// The connection of the other NAT leg, if that leg has become the copy with this segment.
     pub demoted: Option<ConnectionId>,
+    /// Whether the segment was only counted, because its connection [is skipped](TcpStream::is_skipped).
+    pub is_skipped: bool,
 }
 
 impl TrackedSegment {
@@ -250,6 +261,11 @@ impl TcpStreams {
         self.streams.get(index)
     }
 
+    /// The newest connection between these addresses, if there is one.
+    pub fn find(&self, key: StreamKey) -> Option<&TcpStream> {
+        self.get(*self.indexes.get(&key)?)
+    }
+
     /// All connections that were not evicted, with their indexes.
     pub fn iter(&self) -> impl Iterator<Item = (u32, &TcpStream)> {
         self.streams.iter()
@@ -266,7 +282,7 @@ impl TcpStreams {
     pub fn acks_unseen(&self, header: &TcpHeader) -> bool {
         let Some(ack) = header.ack else { return false };
         let (key, sender) = StreamKey::of(header);
-        match self.indexes.get(&key).and_then(|index| self.get(*index)) {
+        match self.find(key) {
             Some(stream) => stream.tcp.halves[sender.other() as usize].is_beyond_capture(ack),
             None => true,
         }
@@ -276,16 +292,39 @@ impl TcpStreams {
     pub fn on_segment(&mut self, header: &TcpHeader, frame: FrameRef, ports: &Ports) -> TrackedSegment {
         let (key, sender) = StreamKey::of(header);
         let index = self.find_or_add(key, header, sender, frame);
+        let stream = self.stream_mut(index);
         let mut segment = TrackedSegment {
             stream: index,
             sender,
             frame,
-            previous_frame: self.stream_mut(index).last_frame,
+            previous_frame: stream.last_frame,
             duplicate: None,
             translated_duplicate: None,
             analysis: SeqAnalysis::default(),
             demoted: None,
+            is_skipped: false,
         };
+        // The copy of a connection may have to take over from its original.
+        if stream.is_skipped && !stream.is_copy() {
+            if let Some(analysis) = stream.tcp.skip(header, sender, frame.time) {
+                stream.last_frame = frame;
+                segment.analysis = analysis;
+                segment.is_skipped = true;
+                return segment;
+            }
+        }
+        self.track(header, &mut segment, ports);
+        segment
+    }
+
+    /// Compares a segment with the earlier ones of its own connection, and of the other leg of a NAT.
+    fn track(&mut self, header: &TcpHeader, segment: &mut TrackedSegment, ports: &Ports) {
+        let TrackedSegment {
+            stream: index,
+            sender,
+            frame,
+            ..
+        } = *segment;
 
         // Each leg of a NAT may have duplicates of its own, so the second leg is stored under another fingerprint.
         let fingerprint = fingerprint_of(header);
@@ -294,9 +333,9 @@ impl TcpStreams {
             Some(earlier) if earlier.stream != index => (self.recent.get(of_second_leg), Some(earlier)),
             earlier => (earlier, None),
         };
-        segment.duplicate = on_same_stream.and_then(|earlier| self.as_duplicate(header, &segment, earlier));
+        segment.duplicate = on_same_stream.and_then(|earlier| self.as_duplicate(header, segment, earlier));
         if segment.duplicate.is_some() {
-            return segment;
+            return;
         }
 
         let stream = self.stream_mut(index);
@@ -310,17 +349,16 @@ impl TcpStreams {
 
         let mut is_second_leg = false;
         if let Some(earlier) = on_other_stream {
-            self.link_legs(header, &mut segment, earlier, ports);
+            self.link_legs(header, segment, earlier, ports);
             is_second_leg = self.stream_mut(index).leg != NatLeg::Only;
-            segment.translated_duplicate = self.as_translated_duplicate(header, &segment, earlier, ports);
+            segment.translated_duplicate = self.as_translated_duplicate(header, segment, earlier, ports);
         }
         self.recent.insert(RecentPacket {
             fingerprint: if is_second_leg { of_second_leg } else { fingerprint },
             time: frame.time,
             stream: index,
         });
-        self.promote_if_needed(header, &mut segment, ports);
-        segment
+        self.promote_if_needed(header, segment, ports);
     }
 
     /// The index of the connection of a segment, which is added if it is new.

@@ -101,15 +101,7 @@ pub struct TcpHeader {
 impl TcpHeader {
     /// Reads the header of a segment whose payload has `length` bytes on the wire.
     pub fn new(ip: IpHeader, tcp: &TcpSlice, length: u32) -> TcpHeader {
-        let mut scale = WindowScale::Off;
-        let mut tsval = None;
-        for option in tcp.options_iterator().map_while(Result::ok) {
-            match option {
-                TcpOptionElement::WindowScale(shift) => scale = WindowScale::Shift(shift),
-                TcpOptionElement::Timestamp(value, _) => tsval = Some(value),
-                _ => {}
-            }
-        }
+        let (scale, tsval) = read_options(tcp);
         let ack = tcp.acknowledgment_number();
         TcpHeader {
             source: SocketAddr::new(ip.source, tcp.source_port()),
@@ -130,6 +122,11 @@ impl TcpHeader {
         }
     }
 
+    /// Whether this is data or an ACK with the expected sequence number, and neither opens nor closes its connection.
+    pub fn continues_at(&self, next_seq: Option<u32>) -> bool {
+        next_seq == Some(self.seq) && !self.is_syn && !self.is_fin && !self.is_rst
+    }
+
     /// The sequence number of the first byte of the payload. A SYN takes up the number before it.
     pub const fn payload_seq(&self) -> u32 {
         if self.is_syn {
@@ -148,6 +145,24 @@ impl TcpHeader {
             end: start.wrapping_add(self.length).wrapping_add(fin_length),
         }
     }
+}
+
+/// Reads the window scale and the sender's clock.
+fn read_options(tcp: &TcpSlice) -> (WindowScale, Option<u32>) {
+    // Nearly all segments have two NOPs and the timestamps (RFC 7323, appendix A).
+    if let [1, 1, 8, 10, a, b, c, d, _, _, _, _] = *tcp.options() {
+        return (WindowScale::Off, Some(u32::from_be_bytes([a, b, c, d])));
+    }
+    let mut scale = WindowScale::Off;
+    let mut tsval = None;
+    for option in tcp.options_iterator().map_while(Result::ok) {
+        match option {
+            TcpOptionElement::WindowScale(shift) => scale = WindowScale::Shift(shift),
+            TcpOptionElement::Timestamp(value, _) => tsval = Some(value),
+            _ => {}
+        }
+    }
+    (scale, tsval)
 }
 
 /// The TCP state of a connection after a frame. Arrays are indexed by [`Side`].

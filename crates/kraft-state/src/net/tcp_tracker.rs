@@ -143,6 +143,28 @@ impl TcpTracker {
         analysis
     }
 
+    /// The sequence number that each side has to send next, if that is known.
+    pub fn next_seqs(&self) -> [Option<u32>; 2] {
+        self.halves.each_ref().map(HalfStream::exact_next_seq)
+    }
+
+    /// Only counts the bytes of a segment, so that tracking can resume at any time. Returns `None` and does nothing unless
+    /// the segment is the next one on a connection that has had data.
+    pub(super) fn skip(&mut self, header: &TcpHeader, sender: Side, time: Timestamp) -> Option<SeqAnalysis> {
+        let half = &mut self.halves[sender as usize];
+        if self.completeness & seen::DATA == 0 || !header.continues_at(half.exact_next_seq()) {
+            return None;
+        }
+        let ack = header.ack?;
+        let payload = half.skip(header.payload_range());
+        self.sent[sender as usize].add(header, &payload, time);
+        Some(SeqAnalysis {
+            payload,
+            ack: self.halves[sender.other() as usize].on_ack(ack, time),
+            ..SeqAnalysis::default()
+        })
+    }
+
     /// Whether a sequence number of `sender` is certainly outside of its peer's receive window. The peer ignores such
     /// an RST (RFC 9293, section 3.5.3).
     fn is_outside_window(&self, seq: u32, sender: Side) -> bool {

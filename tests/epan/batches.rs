@@ -1,0 +1,99 @@
+//! Tests that the analysis has the same results in batches. The first of two passes is batched, unless it has a read filter.
+
+use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::corpus::{every_capture, in_parallel, sample, sample_if_quick};
+use crate::support::produce;
+use crate::support::tshark::tshark;
+
+/// Returns the Info, the trees with their expert items, and the report. The numbers are those of the batched messages and
+/// of their batches.
+fn load(file: &str, options: &[&str]) -> (String, [u64; 2]) {
+    let common = [
+        "--log-level",
+        "info",
+        "-n",
+        "-2",
+        "-r",
+        file,
+        "-P",
+        "-O",
+        "kraft",
+        "-z",
+        "kraft,json",
+    ];
+    let (printed, log) = tshark().output_under(&["env", "KRAFT_TEST_PANIC=1"], &[&common, options].concat());
+    assert_eq!(
+        log.matches("panicked").count(),
+        log.matches("as asked").count(),
+        "{log}"
+    );
+    let (before, after) = log
+        .split_once(" messages were analyzed in ")
+        .expect("the log counts batches");
+    let counts = [before.rsplit(' ').next(), after.split(' ').next()];
+    (
+        printed,
+        counts.map(|count| count.and_then(|count| count.parse().ok()).expect("it is a number")),
+    )
+}
+
+/// Compares the output with and without batches. Returns the numbers of batched messages and of batches.
+fn compare(file: &str, options: &[&str]) -> [u64; 2] {
+    let (direct, counts) = load(file, &[options, &["-R", "frame"]].concat());
+    assert_eq!(counts, [0, 0]);
+    let (batched, counts) = load(file, options);
+    let difference = batched.lines().zip(direct.lines()).find(|(one, other)| one != other);
+    assert!(batched == direct, "{file} {options:?}: {difference:#?}");
+    counts
+}
+
+#[test]
+fn batches_change_nothing_in_a_recording() {
+    let mut captures = sample_if_quick(sample(every_capture(), 2));
+    captures.push("captures/tls/close-notify.pcapng".into());
+    let counts = in_parallel(&captures, |capture| compare(&tshark().readable_copy(capture), &[]));
+    assert!(counts.iter().any(|[messages, _]| *messages > 100));
+}
+
+#[test]
+fn batches_change_nothing_around_faults_of_framing() {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(50_000, 9092);
+    for id in 0..40 {
+        let request = produce::request(9, id, if id == 5 { "panic in dissect" } else { "shop" }, 200);
+        match id {
+            10 => connection.lose(End::Client, 50),
+            20 => _ = writer.send(&mut connection, End::Client, &[0xff; 9]),
+            30 => _ = writer.send(&mut connection, End::Client, &[0; 4]),
+            _ => {}
+        }
+        for part in request.chunks(if id % 4 == 3 { 3 + id as usize } else { request.len() }) {
+            writer.send(&mut connection, End::Client, part);
+        }
+        if id % 8 == 6 {
+            writer.retransmit(&mut connection, End::Client, request.len() as u32, &request);
+        }
+        writer.send(&mut connection, End::Server, &produce::response(9, id, 1));
+    }
+    let file = tshark().write("batches-with-faults.pcap", &writer.finish());
+    for preference in [
+        "kraft.analyze:TRUE",
+        "kraft.analyze:FALSE",
+        "tcp.analyze_sequence_numbers:FALSE",
+    ] {
+        let [messages, _] = compare(&file, &["-o", preference]);
+        assert!(messages > 60, "{preference}: {messages}");
+    }
+}
+
+#[test]
+fn a_steady_connection_fills_bounded_batches() {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(50_000, 9092);
+    for id in 0..1000 {
+        writer.send(&mut connection, End::Client, &produce::request(9, id, "shop", 20));
+        writer.send(&mut connection, End::Server, &produce::response(9, id, 1));
+    }
+    let file = tshark().write("full-batches.pcap", &writer.finish());
+    expect_test::expect!["[1997, 4]"].assert_eq(&format!("{:?}", compare(&file, &[])));
+}
