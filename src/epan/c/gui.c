@@ -50,5 +50,10 @@ same_file(capture_file *file, void *data _U_)
 capture_file *
 kraft_gui_file(void)
 {
-    return kraft_gui.get_capture_file ? kraft_gui.get_capture_file(same_file, NULL) : NULL;
+    static capture_file *file;
+
+    /* Wireshark leaks a few bytes whenever it is asked. */
+    if (!file && kraft_gui.get_capture_file && !kraft_is_tshark())
+        file = kraft_gui.get_capture_file(same_file, NULL);
+    return file;
 }
