@@ -19,7 +19,7 @@ rules! {
     symptom MEMBER_CHURN = "member_churn", "Consumers keep leaving their group soon after they have joined", restates("member_timed_out");
 }
 
-const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that has not rejoined: one that is busy (up to `max.poll.interval.ms`) or has exited without leaving (up to `session.timeout.ms`)";
+const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that has not rejoined: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)";
 const SEE_LOGS: &str = "Check the logs of the member and of the group coordinator";
 const NO_ASSIGNMENT: &str = "Members have joined, but none gets an assignment: check the group leader's log";
 
