@@ -184,7 +184,7 @@ extern "C" fn kraft_reference_printed_fields() -> c_int {
     prints_only_fields.unwrap_or(false).into()
 }
 
-/// Sets the depth of the analysis for the open file, before its first frame. `analyzes` is the preference `kraft.analyze`.
+/// Sets the depth of the analysis for the open file, before its first frame. `analyzes` is false if the user has turned it off.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_set_depth(analyzes: c_int, may_ask_for_report: c_int) {
     // SAFETY: the function only looks for a listener.

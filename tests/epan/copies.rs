@@ -35,6 +35,20 @@ fn duplicates_and_nat_change_no_number() {
 }
 
 #[test]
+fn a_nat_leg_that_begins_late_counts_once_without_the_analysis() {
+    let once = frames("captures/faults/slow-sync-send.pcap");
+    let (early, late) = once.split_at(once.len() / 2);
+    let with_nat = [early, &through_nat(late, End::Client)].concat();
+    let file = tshark().write("late-nat.pcap", &pcap(&with_nat));
+    let originals = "kraft.api_key == 0 and kraft.request and not kraft.copy";
+    let found = tshark().run(&["-o", "kraft.analyze:FALSE", "-r", &file, "-Y", originals]);
+    assert_eq!(
+        found.lines().count(),
+        count_frames(&case("slow-sync-send.pcap"), originals)
+    );
+}
+
+#[test]
 fn packet_loss_is_found_without_the_tcp_analysis_of_wireshark() {
     let file = case("slow-packet-loss.pcap");
     let report = report_with(&file, &["-o", "tcp.analyze_sequence_numbers:FALSE"]);

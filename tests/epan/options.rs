@@ -56,6 +56,20 @@ const NOT_IN_FIRST_PASS: &str = "the first pass did not see these bytes";
 const ARBITRARY_HALF: &str = "tcp.seq_raw & 2";
 
 #[test]
+fn a_disabled_protocol_diagnoses_no_dns_and_says_why() {
+    let file = tshark().readable_copy(&bundled("dns-blocked.pcap"));
+    let report = |option| tshark().run(&["-q", "-r", &file, option, "kraft", "-z", "kraft,report"]);
+    assert!(report("--enable-protocol").contains("DNS"));
+    expect_test::expect![[r#"
+        No diagnosis: the analysis is turned off.
+
+        Not read
+          The preference kraft.analyze or the protocol KRaft is turned off, so nothing was diagnosed or counted.
+          See Edit > Preferences > Protocols > KRaft (-o kraft.analyze:TRUE), and Analyze > Enabled Protocols (--enable-protocol kraft).
+    "#]].assert_eq(&report("--disable-protocol"));
+}
+
+#[test]
 fn a_read_filter_does_not_change_the_frames_that_it_keeps() {
     let cases: [(&str, &[&str]); 4] = [
         ("sasl-kafka-4.4.pcap", &["tcp.dstport == 9093", "kraft.response_to"]),
@@ -273,7 +287,10 @@ fn each_report_table_and_export_says_that_the_analysis_is_off() {
     ] {
         let (stdout, stderr) = output(&["-q", "-z", &format!("kraft,{name}")]);
         let text = stdout + &stderr;
-        assert!(text.contains("preference kraft.analyze is off"), "{name}: {text}");
+        assert!(
+            text.contains("preference kraft.analyze or the protocol KRaft is turned off"),
+            "{name}: {text}"
+        );
         assert!(!text.contains("No problems"), "{name}: {text}");
         assert!(!text.contains("none in this capture"), "{name}: {text}");
     }
@@ -290,7 +307,7 @@ fn each_report_table_and_export_says_that_the_analysis_is_off() {
     assert_eq!(marked, "");
     let (_, advice) = output(&["-Y", "kraft.problem"]);
     assert!(
-        advice.contains("kraft.analyze is off, so kraft.problem is empty"),
+        advice.contains("kraft.analyze or the protocol KRaft is turned off, so kraft.problem is empty"),
         "{advice}"
     );
 }

@@ -63,12 +63,12 @@ pub fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead
     entries
 }
 
-/// The entry for an output while the preference `kraft.analyze` is off. `effect` says what the output lacks.
+/// The entry for an output while the analysis is off. `effect` says what the output lacks.
 pub fn describe_analysis_off(effect: &str) -> NotRead {
     NotRead {
         reason: NotReadReason::AnalysisOff,
-        text: format!("The preference kraft.analyze is off, so {effect}").into(),
-        remedy: "Turn it on under Edit > Preferences > Protocols > KRaft, or with -o kraft.analyze:TRUE".to_owned(),
+        text: format!("The preference kraft.analyze or the protocol KRaft is turned off, so {effect}").into(),
+        remedy: "See Edit > Preferences > Protocols > KRaft (-o kraft.analyze:TRUE), and Analyze > Enabled Protocols (--enable-protocol kraft)".to_owned(),
         count: 1,
     }
 }

@@ -12,7 +12,7 @@ static int
 dissect_dns_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     /* An ICMP error only quotes a message. */
-    if (!PINFO_FD_VISITED(pinfo) && !pinfo->flags.in_error_pkt && kraft_prefs.analyzes && kraft_is_enabled()) {
+    if (!PINFO_FD_VISITED(pinfo) && !pinfo->flags.in_error_pkt && kraft_analyzes()) {
         const kraft_segment message = kraft_segment_of(tvb, NULL);
         const kraft_packet packet = kraft_packet_of(pinfo);
 

@@ -84,7 +84,6 @@ on_first_pass_done(void)
 gboolean
 kraft_keeps_marks(void)
 {
-    /* Wireshark leaks a few bytes whenever it is asked for its file. */
     const capture_file *file = marks.await_redissection ? kraft_gui_file() : NULL;
 
     return file && file->redissecting;

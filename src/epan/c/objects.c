@@ -30,7 +30,7 @@ void
 kraft_feed_objects(const kraft_pdu *pdu)
 {
     if (pdu->first_pass)
-        last_frame = pdu->frame;
+        kraft_set_last_pdu_frame(pdu->frame);
     if (!have_tap_listener(objects_tap))
         return;
     kraft_objects_pdu(pdu);

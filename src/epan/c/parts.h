@@ -92,6 +92,7 @@ typedef struct {
 } kraft_preferences;
 
 extern kraft_preferences kraft_prefs;
+gboolean kraft_analyzes(void);
 void kraft_register_preferences(void);
 void kraft_start_analysis(void);
 gboolean kraft_is_controller_port(guint32 port);

@@ -72,6 +72,13 @@ kraft_start_analysis(void)
         kraft_prefs.desegment && does_tcp_desegment());
 }
 
+/* Whether the analysis runs. The user can turn it off with its preference, or by disabling the protocol. */
+gboolean
+kraft_analyzes(void)
+{
+    return kraft_prefs.analyzes && kraft_is_enabled();
+}
+
 /* Whether the preference contains a port. Wireshark itself keeps calling the dissector for ports that were removed. */
 gboolean
 kraft_is_controller_port(guint32 port)

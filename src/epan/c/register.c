@@ -28,7 +28,7 @@ static void
 on_file_open(void)
 {
     kraft_start_analysis();
-    kraft_set_depth(kraft_prefs.analyzes, kraft_may_ask_for_report());
+    kraft_set_depth(kraft_analyzes(), kraft_may_ask_for_report());
     /* A report needs the time of every frame, and its evidence may be a frame of any protocol. */
     if (kraft_may_ask_for_report() && kraft_is_enabled())
         kraft_enable_postdissector();

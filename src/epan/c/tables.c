@@ -329,7 +329,7 @@ start_option(printed_option *option, const char *argument)
     }
     /* tshark has opened the file, but reads no frame until it has started its options. */
     has_printed_option |= !is_export;
-    kraft_set_depth(kraft_prefs.analyzes, kraft_may_ask_for_report());
+    kraft_set_depth(kraft_analyzes(), kraft_may_ask_for_report());
     /* The report says how long the capture is, also if there is no Kafka in it. */
     kraft_enable_postdissector();
     return TRUE;

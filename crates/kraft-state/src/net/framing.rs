@@ -369,6 +369,9 @@ impl Framer {
     /// Processes the next segment, and returns the offset of the first PDU that starts in it, or `None` if none does.
     /// This changes the state, so call it only in the first pass.
     pub(crate) fn advance(&mut self, segment: &Segment, expected: &ExpectedPdus) -> Option<u32> {
+        if self.advance_in_sync(segment) {
+            return Some(0);
+        }
         let repeated = self.repeated_stray_bytes(segment);
         let rest = if repeated == 0 {
             *segment
@@ -380,7 +383,7 @@ impl Framer {
     }
 
     /// Processes the next segment if its size prefixes alone decide where its PDUs are, whatever the messages before it
-    /// contain. Otherwise, returns false and changes nothing.
+    /// contain. Otherwise, returns false and changes nothing. The queue calls this on a copy, to learn what the analysis will do.
     pub fn advance_in_sync(&mut self, segment: &Segment) -> bool {
         let Some(range) = segment.sequence else { return false };
         let starts_with_pdu = self.state == FramingState::InSync
