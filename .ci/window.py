@@ -357,11 +357,11 @@ class Window(unittest.TestCase):
         self.until("the log", log.exists)
 
         def loads():
-            return re.findall(r"(\d+) messages were analyzed in (\d+) batches. Severity so far: (\w+)", log.read_text())
+            return re.findall(r"(\d+) messages were analyzed in (\d+) batches. Errors so far: (\w+)", log.read_text())
 
-        [(messages, batches, severity)] = self.until("the end of the load", loads)
+        [(messages, batches, has_errors)] = self.until("the end of the load", loads)
         self.assertGreater(int(messages), 2 * int(batches))
-        self.assertEqual(severity, "Error")
+        self.assertEqual(has_errors, "yes")
         self.press("duplicate.pcap", "ctrl+r")
         self.assertEqual(self.until("the reload", lambda: loads()[1:]), loads()[:1])
         self.open_diagnosis("duplicate.pcap")

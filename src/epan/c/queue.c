@@ -76,8 +76,8 @@ on_first_pass_done(void)
 {
     const kraft_batch_counts counts = kraft_finish_queue();
 
-    ws_log("KRaft", LOG_LEVEL_INFO, "%" PRIu64 " messages were analyzed in %" PRIu64 " batches. Severity so far: %s",
-        counts.messages, counts.batches, val_to_str_const(expert_get_highest_severity(), expert_severity_vals, "none"));
+    ws_log("KRaft", LOG_LEVEL_INFO, "%" PRIu64 " messages were analyzed in %" PRIu64 " batches. Errors so far: %s",
+        counts.messages, counts.batches, expert_get_highest_severity() == PI_ERROR ? "yes" : "no");
 }
 
 void
