@@ -37,7 +37,7 @@ pub(super) enum AliasSource {
 /// Filter names, each with the origins of its values.
 type AliasTable = [(&'static str, &'static [AliasSource])];
 
-/// The everyday names of `packet-kafka.c`. `docs/built-in.md` lists them.
+/// The everyday names of `packet-kafka.c`. `docs/fields.md` lists them.
 const BUILTIN_NAMES: &AliasTable = &[
     ("kafka", &[AnyPdu]),
     ("kafka.len", &[Field("kraft.length")]),
@@ -161,7 +161,7 @@ const BUILTIN_NAMES: &AliasTable = &[
 /// A filter name that this Wireshark has, and the origins of its values.
 pub(super) struct Alias {
     pub(super) hf: HeaderField,
-    /// For a short name: the filter of which it has all values, decoded or generated.
+    /// For a short name: the full filter name. The alias repeats all values of that field, decoded or generated.
     long_name: Option<FilterId>,
     pub(super) sources: &'static [AliasSource],
 }
@@ -218,7 +218,8 @@ impl Alias {
         self.long_name == Some(filter) || self.sources.iter().any(is_source)
     }
 
-    /// Whether records have to be decoded for an alias of the built-in dissector. The registry knows it for the others.
+    /// Whether records have to be decoded for an alias of the built-in dissector. For the short names, the registry
+    /// decides that.
     pub(super) fn needs_records(&self) -> bool {
         self.sources.iter().any(|source| matches!(source, RecordField(_)))
     }
@@ -245,7 +246,7 @@ extern "C" fn kraft_warn_of_unfilled_fields(protocol: c_int) {
         let mut names = referenced_names(protocol);
         names.retain(|name| !reported.contains(name) && BUILTIN_NAMES.iter().all(|(alias, _)| alias != name));
         reported.extend(&names);
-        // A message box lets Wireshark dissect other frames.
+        // Unlock first: while a message box is open, Wireshark may dissect other frames and call this function again.
         drop(reported);
         if !names.is_empty() {
             demand::warn(&format!(

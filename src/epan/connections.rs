@@ -59,8 +59,8 @@ extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> sys::
     hint.unwrap_or(sys::KRAFT_NO_HINT)
 }
 
-/// The connection to which the payload of the current segment belongs in the first pass: `connection`, unless that has
-/// had the bytes before.
+/// The connection to which the payload of the current segment belongs in the first pass: usually `connection`, but
+/// repeated bytes go to a separate connection.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_route_payload(connection: u32) -> u32 {
     match with_plugin(|plugin| plugin.analysis.connection_of_payload(connection_id(connection))) {

@@ -64,10 +64,12 @@ impl sys::kraft_pdu {
         shown
     }
 
-    /// Returns a function that says which records are needed. Records are only decoded if somebody uses them. A list of
-    /// expert items only scans them, with lower limits. A filter must find what the full tree has, so it gets all.
-    /// The records of coordinators share fields such as `kraft.group_id` with many messages. Any filter gets these
-    /// records, so that a filter on such a field does not need those of other topics.
+    /// Returns a function that says which records are needed. Records are only decoded if somebody uses them. A tap
+    /// that lists expert items only needs a scan for faults, which has lower limits. A filter on expert items must find
+    /// the same faults as the full tree, so it needs all records.
+    ///
+    /// The records of coordinators share fields such as `kraft.group_id` with many messages. These records are decoded
+    /// for any filter, so that a filter on such a field does not require decoding the records of all other topics.
     fn records_wanted(&self) -> fn() -> RecordsWanted {
         fn for_filter(needs_faults: bool) -> RecordsWanted {
             if registry().is_some_and(Registry::is_record_field_referenced) {

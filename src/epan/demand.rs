@@ -45,7 +45,7 @@ static PRINTED_FIELDS: LazyLock<Vec<c_int>> = LazyLock::new(|| {
 });
 
 /// The number of times that tshark has discarded the analysis of earlier frames: at each new file of a ring buffer
-/// (`-b`), and with `-M`. Wireshark only does so for another capture, which is no loss.
+/// (`-b`), and with `-M`. Always 0 in the GUI, where a new session loses nothing of the open capture.
 pub(super) fn session_resets() -> u64 {
     if TSHARK.is_some() { closed_sessions() } else { 0 }
 }

@@ -39,7 +39,7 @@ pub(super) struct DiagnosisWindow {
 }
 
 impl DiagnosisWindow {
-    /// Whether a report has another verdict, or other problems or warnings, than the one that is shown.
+    /// Whether a report differs from the shown report in its verdict, problems or warnings.
     pub(super) fn is_outdated_by(&self, new: &Report) -> bool {
         let Some(Ok(old)) = &self.report else { return true };
         let are_same = |old: &[Entry], new: &[Entry]| {

@@ -161,7 +161,7 @@ impl Exports {
             // A selected client or topic is not in the capture.
             Some(Err(error)) if error.kind() == ErrorKind::InvalidInput => vec![error.to_string()],
             Some(Err(error)) => vec![format!("The output cannot be written: {error}")],
-            // A panic has lost the export, or the option was given twice.
+            // The export is no longer running, for example because it was lost in a panic.
             None => vec!["The output may be incomplete. Use kraftshark".to_owned()],
         }
     }
@@ -237,7 +237,7 @@ impl RecordPrinter {
         self.export.restart();
     }
 
-    /// Prints the remaining records, and adds what it could not read to the defects of the capture.
+    /// Prints the remaining records, and returns `of_capture` together with what the export itself could not read.
     fn finish(mut self, of_capture: Vec<NotRead>, state: &State) -> io::Result<Vec<NotRead>> {
         self.export.finish(state);
         self.print();

@@ -107,7 +107,7 @@ impl FrameNumbers {
         !self.after_drops.is_empty()
     }
 
-    /// The number of dropped frames before the first `count` entries of `after_drops`.
+    /// The total number of frames that were dropped before `after_drops[count - 1]`; 0 if `count` is 0.
     fn dropped_in(&self, count: usize) -> u32 {
         match self.after_drops[..count].last() {
             Some(frame) => frame.in_file - frame.shown,

@@ -41,7 +41,8 @@ impl ObjectList {
             .extend(self.export.read_pdu(summary, pdu, tape, &analysis.state));
     }
 
-    /// Adds the batches of the current packet. An earlier frame than before begins a new list.
+    /// Adds the batches of the current packet. If the frame number has not increased, a new pass has begun, and the
+    /// list starts over.
     pub(super) fn on_tapped_frame(&mut self, frame: u32, analysis: &Analysis) {
         let transfers = mem::take(&mut self.transfers);
         if frame <= self.frame {
@@ -56,7 +57,7 @@ impl ObjectList {
         }
     }
 
-    /// Gives up the Produce requests that have no response.
+    /// Stops waiting for outstanding Produce responses, so that the records of these requests can be listed.
     pub(super) fn finish(&mut self, analysis: &Analysis) {
         self.export.finish(&analysis.state);
     }

@@ -191,7 +191,7 @@ impl Plugin {
         }
     }
 
-    /// Looks at the expert items that painting the last PDU would add.
+    /// Updates `worst_queued_expert` with the expert items that painting the last PDU would add.
     fn keep_worst_expert(&mut self, pdu: &Pdu) {
         let worst = &mut self.worst_queued_expert;
         let Some(summary) = &self.summary else {
@@ -271,7 +271,8 @@ pub(super) fn without_running_queue<T>(body: impl FnOnce(&mut Plugin) -> T) -> O
 
 static CLOSED_SESSIONS: AtomicU64 = AtomicU64::new(0);
 
-/// The number of sessions of epan that have ended after a frame. In a live capture, tshark also ends one before any.
+/// The number of epan sessions that have ended and had at least one frame. In a live capture, tshark also ends a
+/// session before the first frame, which does not count.
 pub(super) fn closed_sessions() -> u64 {
     CLOSED_SESSIONS.load(Ordering::Relaxed)
 }

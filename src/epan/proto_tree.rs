@@ -78,7 +78,8 @@ impl<'p> Packet<'p> {
         }
     }
 
-    /// The text of `write`, with NUL at its end. A NUL inside it, which Kafka's strings may contain, becomes its symbol.
+    /// The text of `write`, with NUL at its end. A NUL inside it, which Kafka's strings may contain, is replaced with
+    /// U+2400 (SYMBOL FOR NULL).
     fn c_text(&self, write: impl FnOnce(&mut String)) -> RefMut<'_, String> {
         let mut text = self.text.borrow_mut();
         text.clear();

@@ -74,7 +74,8 @@ fn option_names() -> impl Iterator<Item = (&'static str, u32)> {
     Report::table_names().zip(0..).chain(reports).chain(EXPORTS)
 }
 
-/// Describes a window for each section, in the order of the menu. One that several tables have gets only one.
+/// Describes a window for each section, in the order of the menu. A section that several tables share gets only one
+/// window.
 fn describe_windows() -> Vec<(TapId, sys::kraft_table)> {
     let mut names = Vec::new();
     let mut windows = Vec::new();
@@ -145,7 +146,7 @@ extern "C" fn kraft_report_packet(tap: u32, frame: u32) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_show(table: u32) {
     let result = with_plugin(|plugin| {
-        // The diagnosis can use the memory of the last message.
+        // Free the tape of the last message, so that the diagnosis can reuse its memory.
         plugin.tape = Tape::new();
         if !plugin.analysis.engine.depth.diagnoses() {
             show_message(table, describe_analysis_off("nothing was counted").to_string());
@@ -159,7 +160,7 @@ extern "C" fn kraft_table_show(table: u32) {
     }
 }
 
-/// Resets a table. It may never get a packet.
+/// Resets a table, and clears its rows at once, because no packet may match its filter.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_reset(table: u32) {
     with_plugin(|plugin| {
@@ -207,7 +208,7 @@ extern "C" fn kraft_print_report(name: *const c_char, tap: u32) {
 
 /// Closes a tap, and returns its report.
 fn take_report(plugin: &mut Plugin, tap: u32, narrowing: &Narrowing) -> io::Result<Report> {
-    // The report can use the memory of the last message.
+    // Free the tape of the last message, so that the report can reuse its memory.
     plugin.tape = Tape::new();
     let scope = if plugin.analysis.engine.depth.diagnoses() {
         Scope::new(narrowing, &plugin.analysis.state)?

@@ -30,7 +30,7 @@ extern "C" fn kraft_window_packet(frame: u32) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_window_update(frame: u32, is_forced: c_int) -> c_int {
     let is_updated = with_plugin(|plugin| {
-        // A report on a part of the frames that the analysis knows would be wrong.
+        // The report would be wrong if the window's tap has seen fewer frames than the analysis.
         if frame < plugin.frames.last_shown() {
             return false;
         }

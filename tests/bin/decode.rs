@@ -343,7 +343,7 @@ fn the_json_has_the_documented_keys() {
         ("fields", &message["fields"][0]),
         ("diagnostics", &message["diagnostics"][0]),
     ] {
-        let (_, rest) = include_str!("../../docs/report.md")
+        let (_, rest) = include_str!("../../docs/reference/output.md")
             .split_once(&format!("# {heading}\n"))
             .expect(heading);
         let rows = rest.lines().take_while(|line| !line.starts_with('#'));

@@ -87,7 +87,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Controller [::]:9093 belongs to another cluster: it has the id AAAAAAAAQACAAAAAAAAAAQ, not \
-               3iGUV1m1HTdSD1vw6s_3qA. Check its address, or empty a new node and format it with the controller's id",
+               3iGUV1m1HTdSD1vw6s_3qA. Check its address, or empty and format a new node with the controller's cluster id",
     },
     Pair {
         rule: "wrong_cluster",
@@ -180,7 +180,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Controller [::]:9093 belongs to another cluster: it has the id 3iGUV1m1HTdSD1vw6s_3qA, not \
-               AAAAAAAAQACAAAAAAAAAAQ. Check its address, or empty a new node and format it with the controller's id",
+               AAAAAAAAQACAAAAAAAAAAQ. Check its address, or empty and format a new node with the controller's cluster id",
     },
     Pair {
         rule: "wrong_cluster",
@@ -270,7 +270,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Controller [::]:9093 belongs to another cluster: it has the id 3iGUV1m1HTdSD1vw6s_3qA, not \
-               AAAAAAAAQACAAAAAAAAAAQ. Check its address, or empty a new node and format it with the controller's id",
+               AAAAAAAAQACAAAAAAAAAAQ. Check its address, or empty and format a new node with the controller's cluster id",
     },
     Pair {
         rule: "wrong_cluster",

@@ -20,7 +20,7 @@ fn report(scene: &str) -> Report {
 fn one_mistake_is_one_entry_with_the_node_its_step_and_its_own_setting() {
     #[rustfmt::skip]
     let scenes = [
-        ("bound-to-localhost", "10.82.0.12, stuck at connecting", "listeners not only on localhost"),
+        ("bound-to-localhost", "10.82.0.12, stuck at connecting", "listening only on localhost"),
         ("plaintext-to-sasl", "node 2 (10.82.0.12), stuck at SASL authentication", "in listener.security.protocol.map"),
         ("scram-password", "10.82.0.12, stuck at SASL authentication", "<mechanism>.sasl.jaas.config"),
         ("no-majority", "the quorum, stuck at finding the leader", "Start those that are down"),
@@ -166,7 +166,7 @@ fn a_leader_that_cuts_back_its_own_epoch_has_lost_records() {
     assert_eq!(report.problems[0].rule, "controllers_lost_log");
     assert_eq!(
         only_alarm(&report).text,
-        "The leader of epoch 1 cut the metadata log of node 2 in that epoch, from offset 1631 to 162"
+        "The leader of epoch 1 truncated the metadata log of node 2 in that epoch, from offset 1631 to 162"
     );
 }
 

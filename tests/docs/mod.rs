@@ -4,6 +4,5 @@ mod example;
 #[cfg(feature = "plugin")]
 pub mod pages;
 mod readme;
-mod regression_example;
 mod rules;
 pub mod testing_page;

@@ -60,7 +60,7 @@ fn the_pages_show_real_output() {
 
 /// Returns the Markdown files in the repository root and in `docs`.
 fn pages() -> Vec<PathBuf> {
-    let folders = [root(), root().join("docs")];
+    let folders = [root(), root().join("docs"), root().join("docs/reference")];
     let files = folders.iter().flat_map(|folder| files(folder));
     files
         .filter(|path| path.extension().is_some_and(|e| e == "md"))
@@ -79,13 +79,28 @@ fn links_in_the_pages_work() {
             .map(|(link, _)| link);
         let folder = page.parent().expect("a page should be in a directory");
         for link in links {
-            let target = link.split('#').next().unwrap_or_default();
-            if !link.contains("://") && !folder.join(target).exists() {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() {
+                page.clone()
+            } else {
+                folder.join(file)
+            };
+            let exists = target.exists() && (anchor.is_empty() || has_anchor(&read(&target), anchor));
+            if !link.contains("://") && !exists {
                 missing.push(format!("{}: {link}", page.display()));
             }
         }
     }
     assert!(missing.is_empty(), "{missing:#?}");
+}
+
+/// Whether a page has a heading to which GitHub gives this anchor.
+fn has_anchor(page: &str, anchor: &str) -> bool {
+    page.lines().filter(|line| line.starts_with('#')).any(|line| {
+        let mut heading = line.trim_start_matches(['#', ' ']).to_lowercase().replace(' ', "-");
+        heading.retain(|letter| letter.is_alphanumeric() || "-_".contains(letter));
+        heading == anchor
+    })
 }
 
 /// Covers commands with a placeholder file, and inline options such as `-d tcp.port==29093,kraft`.
@@ -112,10 +127,7 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
         arguments_found.extend(texts.map(|text| text.trim_start_matches("tshark ").replace("FILTER", "kraft")));
     }
     for text in &arguments_found {
-        let text = text
-            .replace("kraft.pcap", &capture)
-            .replace("FILE", &capture)
-            .replace("\"$file\"", &capture);
+        let text = text.replace("kafka.pcap", &capture).replace("FILE", &capture);
         let file: &[&str] = if text.contains("-r ") { &[] } else { &["-r", &capture] };
         let arguments = [file, &text.split(' ').collect::<Vec<_>>()].concat();
         assert!(!tshark().run(&arguments).is_empty(), "tshark {text} prints nothing");
@@ -126,7 +138,7 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
 /// The rows of the page have the form `| [question](capture) | filter |`.
 #[test]
 fn each_example_filter_matches_in_its_linked_capture() {
-    let page = read(&root().join("docs/packets.md"));
+    let page = read(&root().join("docs/wireshark.md"));
     let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| [")?.strip_suffix("` |")?.split_once(") | `"));
@@ -137,7 +149,7 @@ fn each_example_filter_matches_in_its_linked_capture() {
         assert!(!found.is_empty(), "{question} {filter} finds nothing in {capture}");
         checked += 1;
     }
-    assert!(checked > 30, "only {checked} questions");
+    assert_eq!(checked, 16, "the number of questions");
 }
 
 #[test]
@@ -173,7 +185,6 @@ fn regenerate(page: &str) -> String {
             match name {
                 "preferences" => preferences(&mut out),
                 "fields" => fields(&mut out),
-                "thresholds" => thresholds(&mut out),
                 _ => panic!("no table is called {name}"),
             }
             let _ = writeln!(out, "{TABLE_END}");
@@ -283,7 +294,7 @@ fn preferences(out: &mut String) {
         &[
             "`kraft.tcp.port`",
             "9093",
-            "TCP ports of your controllers. Needed for connections whose start was not captured",
+            "The ports of your KRaft controllers, to which the diagnosis applies other rules than to brokers. For a broker's port, use [Decode As](faq.md#why-is-nothing-decoded).",
         ],
     );
     row(
@@ -291,7 +302,7 @@ fn preferences(out: &mut String) {
         &[
             "`kraft.tls.port`",
             "9093",
-            "Ports at which TLS is taken for Kafka's, besides 9092, 9094, 9096, 9098 and those of the controllers",
+            "Ports on which TLS is [assumed to carry Kafka](tls.md#what-can-i-see-without-the-keys), even without keys.",
         ],
     );
     let text = tshark().run(&["-G", "defaultprefs"]);
@@ -438,26 +449,6 @@ fn registered() -> BTreeSet<String> {
     let fields = text.lines().map(|line| line.split('\t').collect::<Vec<_>>());
     let ours = fields.filter(|columns| columns[0] == "F" && columns.get(4) == Some(&"kraft"));
     ours.map(|columns| columns[2].to_owned()).collect()
-}
-
-/// Writes the table of thresholds, from the constants in the source file and their doc comments.
-fn thresholds(out: &mut String) {
-    header_row(out, &["name", "value", "meaning"]);
-    let source = read(&root().join("crates/kraft-state/src/thresholds/mod.rs"));
-    let mut doc = Vec::new();
-    for line in source.lines() {
-        doc.extend(line.strip_prefix("/// "));
-        let Some((_, constant)) = line.split_once(" const ") else {
-            continue;
-        };
-        let (name, _) = constant.split_once(':').expect("a constant has a type");
-        let (_, value) = constant.split_once(" = ").expect("a constant has a value");
-        let unit = if value.contains("from_millis") { " ms" } else { " s" };
-        let number = value.rsplit_once('(').map_or(value, |(_, number)| number);
-        let value = number.replace(')', unit);
-        row(out, &[&code(name), value.trim_end_matches(';'), &doc.join(" ")]);
-        doc.clear();
-    }
 }
 
 // The profile.
@@ -688,24 +679,6 @@ fn the_reference_of_the_rules_has_the_expert_filters_that_wireshark_has() {
     let mut in_wireshark = registered();
     in_wireshark.retain(|name| name.starts_with("kraft.expert."));
     assert_eq!(in_wireshark, documented);
-}
-
-#[test]
-fn the_exception_table_names_only_existing_rules() {
-    let page = read(&root().join("docs/findings.md"));
-    let section = page
-        .split("\n## ")
-        .find(|section| section.starts_with("From an exception"))
-        .expect("the section should exist");
-    let rows = section.lines().filter(|line| line.starts_with("| `"));
-    let named: Vec<&str> = rows
-        .flat_map(|row| row.rsplit('|').nth(1).unwrap_or_default().split('`').skip(1).step_by(2))
-        .collect();
-    let known = rule_names();
-    assert!(named.len() > 50, "{named:?}");
-    for name in &named {
-        assert!(known.contains(name), "there is no rule named {name}");
-    }
 }
 
 #[test]

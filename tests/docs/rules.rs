@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::path::Path;
 use std::{env, fs, iter};
 
-use kraft::{Entry, RuleName, Severity, Status};
+use kraft::{Entry, RuleName, Severity};
 use kraft_analysis::RuleWords;
 use kraft_diagnosis::checks::{SUBJECTS, Subject};
 use kraft_diagnosis::{Rule, RuleRole};
@@ -126,13 +126,12 @@ fn write_rule(rule: &Rule, out: &mut String) {
         let _ = writeln!(out, ">\n> {}", sentence(&words.remedy));
     }
 
-    let mut details = vec![format!("Role: {}.", role_name(rule.role))];
+    let mut details = Vec::new();
+    if rule.role == RuleRole::Lint {
+        details.push("This is never a problem or a warning.".to_owned());
+    }
     if rule.has_expert_item {
-        details.push(format!(
-            "Filter: `{}` (severity *{}*).",
-            filter(rule),
-            severity_name(rule.severity)
-        ));
+        details.push(format!("Filter: `{}`.", filter(rule)));
     }
     if let Some(ExampleSource::Capture(path)) = example.map(|example| &example.source) {
         details.push(format!("Capture: [{}](../{path}).", name(Path::new(path))));
@@ -140,7 +139,9 @@ fn write_rule(rule: &Rule, out: &mut String) {
             details.push(format!("Its report has this under [`{other}`](#{other})."));
         }
     }
-    let _ = writeln!(out, "\n{}", details.join(" "));
+    if !details.is_empty() {
+        let _ = writeln!(out, "\n{}", details.join(" "));
+    }
 }
 
 /// The rule of the entry that has `rule` as its symptom, or as related. Returns `None` if `rule` has an entry of its own, or
@@ -174,16 +175,6 @@ fn write_other_expert_items(out: &mut String) {
     for item in other_expert_items() {
         let severity = severity_name(item.severity);
         let _ = writeln!(out, "| `{}` | {severity} | {} |", filter(item), item.summary);
-    }
-}
-
-const fn role_name(role: RuleRole) -> &'static str {
-    match role {
-        RuleRole::Symptom(Status::Failing) => "symptom",
-        RuleRole::Symptom(Status::Degraded) => "warning",
-        RuleRole::Symptom(_) => "note",
-        RuleRole::Cause => "cause",
-        RuleRole::Lint => "lint",
     }
 }
 

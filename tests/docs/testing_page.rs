@@ -1,4 +1,4 @@
-//! Runs the examples in the guides to testing. A script stands in for dumpcap, which needs privileges.
+//! Runs the examples in the guide to testing. A script stands in for dumpcap, which needs privileges.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -6,12 +6,11 @@ use std::{env, fs};
 
 use crate::support::command::{Outcome, wait_for};
 
-const CLIENTS: &str = include_str!("../../docs/testing-clients.md");
-const REGRESSIONS: &str = include_str!("../../docs/regression-tests.md");
+const PAGE: &str = include_str!("../../docs/testing.md");
 
-/// The last example of a page in this language.
-fn example(page: &'static str, language: &str) -> &'static str {
-    let (_, rest) = page
+/// The last example of the page in this language.
+fn example(language: &str) -> &'static str {
+    let (_, rest) = PAGE
         .rsplit_once(&format!("```{language}\n"))
         .expect("the page has the example");
     rest.split_once("```").expect("the example ends").0
@@ -41,37 +40,20 @@ fn run_in(folder: &Path, program: &str, arguments: &[&str]) -> Outcome {
 }
 
 #[test]
-fn the_rust_examples_are_modules_of_these_tests() {
-    assert_eq!(example(CLIENTS, "rust"), include_str!("example.rs"));
-    assert_eq!(example(REGRESSIONS, "rust"), include_str!("regression_example.rs"));
-}
-
-#[test]
-fn the_pytest_example_passes_and_fails_for_a_broken_broker() {
-    let folder = empty_folder("pytest");
-    let broken = example(CLIENTS, "python").replace(">hihhh", ">hhhhh");
-    fs::write(folder.join("test_good.py"), example(CLIENTS, "python")).expect("the folder is writable");
-    fs::write(folder.join("test_broken.py"), broken).expect("the folder is writable");
-    let outcome = run_in(&folder, "pytest", &["-v"]);
-    for expected in [
-        "test_good.py::test_the_broker_offers_metadata PASSED",
-        "test_broken.py::test_the_broker_offers_metadata FAILED",
-        "(count_too_large)",
-    ] {
-        assert!(outcome.stdout.contains(expected), "{outcome:?}");
-    }
+fn the_rust_example_is_a_module_of_these_tests() {
+    assert_eq!(example("rust"), include_str!("example.rs"));
 }
 
 #[test]
 fn the_pytest_example_of_a_regression_fails_for_a_changed_release() {
     let folder = empty_folder("pytest-regression");
-    let same = example(REGRESSIONS, "python").replace("captures/", concat!(env!("CARGO_MANIFEST_DIR"), "/captures/"));
+    let same = example("python").replace("captures/", concat!(env!("CARGO_MANIFEST_DIR"), "/captures/"));
     let changed = same.replace("checkout-2", "checkout-changed");
     fs::write(folder.join("test_same.py"), same).expect("the folder is writable");
     fs::write(folder.join("test_changed.py"), changed).expect("the folder is writable");
     let outcome = run_in(&folder, "pytest", &["-v"]);
     for expected in [
-        "test_changed.py::test_the_programs_behave_as_before FAILED",
+        "test_changed.py::test_the_client_behaves_as_before FAILED",
         "test_changed.py::test_each_write_waits_for_all_replicas FAILED",
         "2 failed, 4 passed",
     ] {
@@ -85,7 +67,7 @@ fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_change
     // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
     // Like the real one, this dumpcap runs until it is stopped.
     const WRITE_DUMPCAP: &str = r#"printf '#!/bin/sh\ncat "%s"\nexec sleep 60\n' "$0" >dumpcap && chmod +x dumpcap"#;
-    let mut steps = example(REGRESSIONS, "yaml").lines();
+    let mut steps = example("yaml").lines();
     let last_step = steps.rfind(|line| line.contains("- run: "));
     let (_, command) = last_step
         .and_then(|step| step.split_once(": "))
@@ -103,7 +85,7 @@ fn the_ci_job_fails_if_the_tests_fail_or_the_traffic_has_a_problem_or_has_change
         ),
     ] {
         let folder = empty_folder("shell");
-        fs::write(folder.join("check-traffic.sh"), example(REGRESSIONS, "sh")).expect("the folder is writable");
+        fs::write(folder.join("check-traffic.sh"), example("sh")).expect("the folder is writable");
         fs::copy("captures/runs/checkout.baseline", folder.join("kafka.baseline")).expect("the baseline is bundled");
         let capture = format!("{}/captures/{capture}", env!("CARGO_MANIFEST_DIR"));
         assert_eq!(run_in(&folder, "sh", &["-c", WRITE_DUMPCAP, &capture]).status, 0);

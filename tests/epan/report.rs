@@ -1,4 +1,4 @@
-//! Tests the report that tshark prints with `-z kraft,json`: it matches `docs/report.md`, its filters work, and the tables
+//! Tests the report that tshark prints with `-z kraft,json`: it matches `docs/reference/output.md`, its filters work, and the tables
 //! agree with it.
 
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ use crate::support::scenes::producers::three_producers;
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::json_of;
 
-const PAGE: &str = include_str!("../../docs/report.md");
+const PAGE: &str = include_str!("../../docs/reference/output.md");
 
 /// The JSON key of each list of entries.
 const LISTS: [&str; 4] = ["problems", "warnings", "resolved", "notes"];
@@ -34,7 +34,7 @@ fn the_report_has_the_keys_that_its_page_lists() {
         );
         assert_eq!(keys(&report["capture"]), documented_keys("capture"));
         for entry in entries(report) {
-            assert_eq!(keys(entry), documented_keys("Entries"));
+            assert_eq!(keys(entry), documented_keys("Problems, warnings and notes"));
             for proof in list(&entry["proof"]) {
                 assert_eq!(keys(proof), documented_keys("proof"));
             }
@@ -315,7 +315,7 @@ fn with_related(entry: &Value) -> impl Iterator<Item = &Value> {
     std::iter::once(entry).chain(list(&entry["related"]))
 }
 
-/// Returns the rows of the table under a heading of `docs/report.md`.
+/// Returns the rows of the table under a heading of `docs/reference/output.md`.
 fn rows_under(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
     let (_, rest) = PAGE
         .split_once(&format!("# {heading}\n"))

@@ -121,7 +121,7 @@ fn the_command_is_installed_even_if_the_packages_for_the_plugin_are_refused() {
 fn on_macos_the_installer_points_to_the_steps() {
     let output = install_error("uname() { echo Darwin; }; export -f uname; bash install.sh --help");
     assert!(output.contains("docs/install.md, under \"macOS\""), "{output}");
-    assert!(include_str!("../../docs/install.md").contains("\n### macOS\n"));
+    assert!(include_str!("../../docs/install.md").contains("\n## macOS\n"));
 }
 
 #[test]

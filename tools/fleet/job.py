@@ -1,6 +1,6 @@
 """Reads many captures with kraftshark on Spark, and writes their problems as Parquet.
 
-The table has a row for each problem, and one for each file that has none or cannot be read. docs/command.md explains it.
+The table has a row for each problem, and one for each file that has none or cannot be read. docs/recipes.md explains it.
 """
 # PySpark is imported where it is used, so that --help works before it is installed.
 import argparse
@@ -23,7 +23,7 @@ REPORT_FORMAT = 3
 CAPTURES_IN_A_PARQUET_FILE = 10_000
 SUMMARY_LINES = 5
 
-# The columns and their types. Those of a capture and of a problem are keys of the report (docs/report.md).
+# The columns and their types. Those of a capture and of a problem are keys of the report (docs/reference/output.md).
 FILE_COLUMNS = {"file": "string not null", "host": "string not null", "error": "string", "verdict": "string",
                 "not_read": "array<struct<reason: string, text: string, remedy: string, count: long>>"}
 CAPTURE_COLUMNS = {"start": "timestamp", "end": "timestamp", "frames": "long", "messages": "long"}

@@ -89,7 +89,7 @@ class WithoutSpark(InFolder):
 
 class WithSpark(InFolder):
     def test_the_example_of_the_page_is_true_and_does_not_overwrite(self):
-        page = (ROOT / "docs/command.md").read_text()
+        page = (ROOT / "docs/recipes.md").read_text()
         line, printed = re.search(r"```sh\ntools/fleet/run (.*)\n```\n\n```text\n([^`]*)```", page).groups()
         (self.folder / "captures").symlink_to(CAPTURES)
         (self.bin / "kraftshark").symlink_to(COMMAND)

@@ -1,4 +1,4 @@
--- Decodes the values of Kafka topics as Protobuf messages. See docs/records.md.
+-- Decodes the values of Kafka topics as Protobuf messages. See docs/recipes.md.
 
 -- Each of your topics, and the full name of its message type.
 local types = {

@@ -17,7 +17,7 @@ use super::conversation::is_expected_response;
 pub enum SegmentProtocol {
     /// Kafka. The data is split into PDUs.
     Kafka,
-    /// TLS. The data is split into TLS records, like all that follows on its connection.
+    /// TLS. The data is split into TLS records, as is all later data on the connection.
     Tls,
     /// Another protocol. The data is left to other dissectors.
     Other,
@@ -78,8 +78,8 @@ impl Analysis {
         self.may_continue_request(route) && find_produce(segment.captured, segment.max_size).is_some()
     }
 
-    /// Whether a segment may start in the middle of a request. The search for the next one costs time for each byte, so it
-    /// is only done if the receiver is likely to be a broker.
+    /// Whether a segment may start in the middle of a request. The search for the next request costs time for each
+    /// byte, so it is only done if the receiver is likely to be a broker.
     fn may_continue_request(&self, route: &Route) -> bool {
         let port = route.ports[route.sender.other() as usize];
         route.server_port.is_none()

@@ -143,7 +143,8 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
     }
 }
 
-/// Records what the first request on a connection shows about its hosts, and what the first workload request does.
+/// At the first request on a connection, and at its first workload request: marks the two hosts as related, and records
+/// that they exchange requests or have finished bootstrapping.
 fn record_hosts(pdu: &Pdu, (key, _): (i16, i16), state: &mut State) {
     let connection = state.connection(pdu.connection);
     let begins_work = connection.usage.activity.is_none() && is_workload_api(key);
@@ -214,7 +215,7 @@ fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection:
     }
 }
 
-/// Updates the state of the client and the server from the header of a PDU that is no copy.
+/// Updates the state of the client and the server from the header of a PDU that is not a copy of another PDU.
 pub(crate) fn count_header(summary: &Summary, id: PduId, pdu: &Pdu, state: &mut State) {
     let Some(api) = summary.api else { return };
     match summary.direction {

@@ -1,7 +1,8 @@
 //! Decides whether a PDU is a copy of another one.
 //!
-//! The TCP headers show which connections are copies from the other side of a NAT. That a host is a TCP proxy, only a
-//! complete exchange can prove (see [`RelayOutcome`]). Until then, what it forwards is merely suspected.
+//! The TCP headers show which connections are copies from the other side of a NAT. Only a complete request and response
+//! can prove that a host is a TCP proxy (see [`RelayOutcome`]). Until then, the PDUs that the host forwards are only
+//! suspected to be copies.
 
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, PduId};
@@ -63,8 +64,9 @@ pub(crate) fn classify(
 
 /// Whether all clients of one kind open their connections with the same request of this API, and get the same response.
 ///
-/// The nodes of a cluster are clients of each other, so such an exchange may be nested in another one by chance. It
-/// proves nothing there. Diagnosing it twice does no harm, because it only describes its own connection.
+/// The nodes of a cluster are clients of each other, so such an exchange may be nested in another one by chance.
+/// Between nodes, it therefore does not prove a proxy. Diagnosing such an exchange twice does no harm, because it only
+/// describes its own connection.
 fn is_same_for_all_clients(key: i16) -> bool {
     key == API_VERSIONS_REQUEST.key || key == SASL_HANDSHAKE_REQUEST.key
 }
@@ -147,8 +149,9 @@ pub(crate) fn classify_client_hello(captured: &[u8], connection: ConnectionId, c
 
 /// Whether two identical requests may be those of one program that uses two clusters, at least one on its own host.
 ///
-/// Two new clusters also give identical responses, so only Metadata tells them from the legs of a proxy: those name the
-/// same cluster, which advertises only one of them. Connections that began before the capture need not show that.
+/// Two new clusters also give identical responses, so only Metadata responses tell two clusters from the two legs of a
+/// proxy: both legs report the same cluster id, and that cluster advertises only one of the two server addresses. A
+/// connection that began before the capture may have no Metadata response.
 fn may_be_dual_write(inbound: &WatchedRequest, outbound: &WatchedRequest, state: &State) -> bool {
     let has_same_sender = inbound.sender == outbound.sender;
     if !has_same_sender && inbound.sender != ProxyHost::Loopback {
@@ -162,14 +165,16 @@ fn may_be_dual_write(inbound: &WatchedRequest, outbound: &WatchedRequest, state:
     }
 }
 
-/// Returns the status of a response, which is that of its request. The response may also decide about another leg.
+/// Returns the copy status of a response, which is the same as that of its request. The response may also confirm or
+/// refute that another connection is the outbound leg of a proxy.
 fn classify_response(exchange: &Exchange<PendingRequest>, pdu: &Pdu, state: &mut State) -> CopyStatus {
     if let Some(hash) = exchange.fact.hash {
         let request = watched_request(exchange.request, hash, pdu.connection, pdu.sender.other(), state);
         let (key, _) = exchange.api;
         let host = request.receiver;
         match state.connections.copies.relayed.on_response(&request, pdu.captured) {
-            // Nodes on different hosts do not reach each other by a loopback address, so there any exchange is a proof.
+            // Nodes on different hosts do not reach each other by a loopback address, so if the proxy receives on
+            // loopback and sends from another address, a nested exchange of any API proves it.
             Some(RelayOutcome::Nested(sender)) if sender != host || !is_same_for_all_clients(key) => {
                 state.confirm_proxy(host, sender);
             }

@@ -174,7 +174,7 @@ fn may_be_other_protocol(connection: &Connection) -> bool {
         && connection.transport.gaps.holes == 0
 }
 
-/// Records that a message has arrived in full, and returns the first data to keep if it is a request.
+/// Records that a message has arrived in full, and returns the initial `PendingRequest`, which the later steps fill in.
 fn begin_pending(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &mut State) -> PendingRequest {
     let connection = state.connection_mut(pdu.connection);
     let is_plaintext = connection.is_plaintext();
@@ -579,7 +579,8 @@ impl<'a> MessageContext<'a> {
         }
     }
 
-    /// Applies the offsets of a Fetch request, or keeps them until its response if that is not the next one.
+    /// Applies the offsets of a Fetch request, unless an earlier request is still in flight. The offsets of such a
+    /// pipelined request are kept in `pending` until its response arrives.
     fn record_fetch_offsets(&self, request: FetchRequest, pending: &mut PendingRequest, state: &mut State) {
         let requested = self
             .partitions

@@ -95,8 +95,8 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
     }
 }
 
-/// The server's close, if that has come before the first request in `frame` showed that the connection is Kafka's. A proxy
-/// without a backend is that fast.
+/// Returns a `Closed` event for a server that closed the connection before the first request, which is in `frame`,
+/// identified it as Kafka. A proxy without a backend closes that quickly.
 fn close_before_request(frame: &TcpFrame, connection: &Connection) -> Option<TcpFrame> {
     let server = frame.client?.other();
     let is_missed = frame.has(seen::FIN | seen::RST) && frame.event.is_none() && !connection.is_closed();
@@ -180,7 +180,8 @@ fn record_unreachable(client_host: Name, server: Endpoint, is_refused: bool, at:
     state.clients.lost_requests.remove(&(client_host, server));
     state.record_failed_connection(server, at.time);
     if let Some(advertised) = state.advertised_to(client_host, server) {
-        // A connection to localhost comes from localhost, so only the advertised name leads to its client.
+        // A connection to localhost comes from localhost, so the source address does not identify the client. The
+        // failure is therefore also recorded for the advertised host name.
         for host in [client_host, advertised.address.host] {
             state.host_facts_mut(host).has_failed_connection = true;
         }

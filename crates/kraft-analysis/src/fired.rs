@@ -1,5 +1,5 @@
-//! The rules that have fired, with their own words, for the tests and `docs/rules.md`. A report does not tell: it has no
-//! lints, and a cause replaces the remedy of its symptom.
+//! The rules that have fired, with their own texts, for the tests and `docs/rules.md`. A report cannot provide this
+//! list: it has no lints, and a cause replaces the remedy of its symptom.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use kraft_diagnosis::{Certainty, LoggedFinding};
 
 use super::Analysis;
 
-/// The words of a rule about one place in a capture.
+/// The texts that a rule has produced for one finding.
 #[derive(Clone, Debug, Default)]
 pub struct RuleWords {
     /// The observation or the cause.

@@ -30,7 +30,7 @@ pub enum Visibility {
     IfReferenced,
     /// Never, but exports of the whole tree have it.
     Hidden,
-    /// Never, and it is only found by its name.
+    /// Never, not even in exports of the whole tree. The field is only added if a filter, a column or `-e` names it.
     ByName,
 }
 
@@ -132,7 +132,7 @@ impl<'a> AnnotatedPdu<'a> {
 
     fn list_fields_of_bytes(&self, node: &FieldNode, sink: &mut impl FieldSink) {
         match (node.id, node.filter_value()) {
-            // The messages of magic 0 and 1 also have the names of the current format.
+            // The messages of magic 0 and 1 also get the filter names of the current record format.
             (SET_KEY, key @ Bytes(_)) => sink.offer(FilterId::of(RECORD_KEY), Hidden, || Some(key)),
             (SET_VALUE, value @ Bytes(_)) => sink.offer(FilterId::of(RECORD_VALUE), Hidden, || Some(value)),
             (_, Uuid(id)) => {
@@ -228,7 +228,7 @@ impl<'a> AnnotatedPdu<'a> {
             match (subject, value) {
                 // Each error code is listed only once, and success not at all.
                 (FieldSubject::Error, Int(code)) => sink.offer(filter, Shown, || errors.insert(code).then_some(value)),
-                // The name goes with the topic id.
+                // `list_fields_of_bytes` adds the topic name, below the topic id.
                 (_, Uuid(_)) => {}
                 _ if field.filter == Some(filter) => {}
                 _ => sink.offer(filter, visibility, || Some(value)),
@@ -322,7 +322,8 @@ impl Analysis {
         topic_ids(pdu, tape).find(|id| self.read_topic_name(*id, |_| ()).is_none())
     }
 
-    /// Calls `read` with the name of a topic id, which the name table only lends. Returns `None` if the name is unknown.
+    /// Calls `read` with the name of a topic id. This takes a closure because the name is borrowed from the name table.
+    /// Returns `None` if the name is unknown.
     pub fn read_topic_name<T>(&self, id: [u8; 16], read: impl FnOnce(&[u8]) -> T) -> Option<T> {
         let names = self.state.topic_names();
         match names.topic_name(id) {

@@ -71,7 +71,8 @@ pub struct Analysis {
     recent_dns: RecentDnsMessages,
     /// Whether departed clients and empty groups are evicted. The plugin keeps them, because a later pass reads them.
     pub evicts_departed: bool,
-    /// The [population](State::population) beyond which the departed are counted again.
+    /// The [population](State::population) above which `limit_departed` next looks for departed clients and empty
+    /// groups.
     population_to_check: usize,
 }
 
@@ -144,7 +145,7 @@ impl Analysis {
         self.limit_departed();
     }
 
-    /// Returns to the time that the capture has reached, after data from earlier frames was dissected.
+    /// Resets `state.now` to the current time of the capture clock, after data from earlier frames was dissected.
     pub fn catch_up(&mut self) {
         self.state.now = self.state.capture.clock.now().unwrap_or(self.state.now);
     }

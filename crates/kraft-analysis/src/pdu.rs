@@ -93,8 +93,8 @@ impl Summary {
         }
     }
 
-    /// Lets the name table intern names in the cluster of this PDU. A response has the names of its request, unless it
-    /// tells the cluster itself.
+    /// Tells the name table which cluster the names in this PDU belong to. A response uses the cluster of its request,
+    /// except for a Metadata response, which contains the cluster id.
     pub fn set_name_origin(&self, connection: ConnectionId, state: &State) {
         let (Some(id), Some((key, _))) = (self.id, self.api) else {
             return;
@@ -125,8 +125,9 @@ impl Summary {
         Some(view)
     }
 
-    /// Whether the throttle time of this response may be used as evidence. If the response has trailing bytes, it may
-    /// have been misread, so a client must have paused for an earlier one.
+    /// Whether the throttle time of this response may be used as evidence. If the response has trailing bytes, the
+    /// throttle time may have been misread. It then only counts if the client has paused for an earlier throttle time
+    /// on this connection.
     pub fn has_credible_throttle(&self, tape: &Tape, connection: &Connection) -> bool {
         if let ThrottleDoubt::ConfirmedBy(request) = connection.validation.throttle_doubt {
             if self.id > Some(request) {

@@ -23,7 +23,8 @@ const MAX_PAYLOAD: u32 = 16 * 1024;
 /// A deferred call to the analysis.
 #[derive(Debug)]
 pub enum QueuedInput {
-    /// The arguments of [`Analysis::on_tcp_segment`]. Neither the survey nor the heuristics need a payload.
+    /// The arguments of [`Analysis::on_tcp_segment`]. A header is only queued if neither the survey nor the heuristics
+    /// need the payload of its segment.
     Header(TcpHeader, FrameRef),
     /// Plaintext Kafka that starts with a PDU.
     Payload(QueuedPayload),
@@ -170,7 +171,7 @@ impl Queue {
         }
     }
 
-    /// Forgets all input, after the analysis has had it.
+    /// Empties the queue, after the analysis has processed its input.
     pub fn clear(&mut self) {
         self.inputs.clear();
         self.bytes.clear();

@@ -10,14 +10,15 @@ use kraft_state::{Connection, State, UnreadExample, UnreadReason};
 use super::pdu::{Pdu, Summary};
 use super::violations::DecodedPdu;
 
-/// Settles the bytes of a PDU that is a copy of another one.
+/// Counts the bytes of a PDU as a copy of another PDU.
 pub(crate) fn settle_copy(pdu: &Pdu, state: &mut State) {
     let bytes = pdu.captured.len() as u64;
     state.connection_mut(pdu.connection).transport.read[pdu.sender as usize].settled += bytes;
     state.capture.coverage.settled.copies += bytes;
 }
 
-/// Settles the bytes of a PDU after its checks. If they are no known message, only the end of the capture tells why.
+/// Counts the bytes of a checked PDU as decoded, unread or cut off. Bytes that belong to no known message stay
+/// unsettled, because the reason is only known at the end of the capture.
 pub(crate) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
     let DecodedPdu { summary, pdu, .. } = *decoded;
     let bytes = pdu.captured.len() as u64;
@@ -61,7 +62,8 @@ pub(crate) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State)
     state.connection_mut(pdu.connection).transport.read[sender].settled += bytes;
 }
 
-/// The number of unsettled bytes before the first identified message of a direction, if they may be cut off.
+/// The number of unsettled bytes before the first identified message of a direction, if they may belong to a message
+/// that the start of the capture has cut off. Otherwise 0.
 fn bytes_before_first_message(summary: &Summary, pdu: &Pdu, state: &State) -> u32 {
     let connection = state.connection(pdu.connection);
     let Some(stream) = connection
@@ -71,7 +73,7 @@ fn bytes_before_first_message(summary: &Summary, pdu: &Pdu, state: &State) -> u3
     else {
         return 0;
     };
-    // The response to an earlier request of the capture must have been among them.
+    // An earlier captured request is still unanswered, so these bytes must have included its response.
     if connection
         .exchanges
         .first()
@@ -94,7 +96,8 @@ fn is_foreign_response(summary: &Summary, pdu: &Pdu, connection: &Connection) ->
 /// Whether a PDU without a known request is the response to one that was sent before the capture.
 fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> bool {
     let is_response = decoded.summary.direction == Direction::Response && decoded.new_pdu.correlation_id.is_some();
-    // A server responds in order, and a client would not wait for ever behind earlier requests.
+    // A server responds in order, so responses to uncaptured requests come first. That explanation is no longer
+    // plausible once the oldest captured request has waited longer than `PATIENCE`.
     let oldest = connection.exchanges.first();
     let is_overdue = oldest.is_some_and(|oldest| decoded.pdu.frame.time - oldest.sent_at > PATIENCE);
     is_response && !is_overdue && connection.transport.gaps.lacks_start && !connection.exchanges.has_seen_response()

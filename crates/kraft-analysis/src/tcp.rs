@@ -27,8 +27,8 @@ impl CurrentSegment {
         self.tracked.frame
     }
 
-    /// Whether the time of the frame shows how far the capture has come. A duplicate from another machine has another
-    /// clock.
+    /// Whether the timestamp of the frame may advance the capture clock. A duplicate may have been captured on another
+    /// machine, with a different clock.
     pub(crate) const fn tells_time(&self) -> bool {
         !self.is_duplicate() && self.tracked.translated_duplicate.is_none() && !self.tracked.analysis.is_old
     }
@@ -149,7 +149,8 @@ impl Analysis {
         let connection = state.connection_mut(connection);
         connection.transport.stream = Some(segment.tracked.stream);
         connection.transport.has_proxy_header = has_proxy_header;
-        // The heuristics may only recognize a later request. The bytes of a TLS handshake are none.
+        // The heuristics may only recognize a later request. Earlier bytes then mean that the start was missed, except
+        // with TLS, where the handshake comes first.
         connection.transport.gaps.lacks_start |=
             !is_tls && total_sent > u64::from(segment.header.payload_range().length());
         apply_to_connection(segment, state);
@@ -229,7 +230,7 @@ impl Analysis {
     }
 }
 
-/// Whether the server of a stream has shown another protocol, at an address where nobody expects Kafka.
+/// Whether the server of a stream has shown another protocol, and nothing suggests that its address is a Kafka server.
 fn is_foreign(index: u32, state: &State) -> bool {
     let Some(stream) = state.connections.streams.get(index) else {
         return false;
@@ -254,7 +255,7 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     let Some(id) = stream.connection else { return };
     let scale = stream.window_scale(tracked.sender);
 
-    // A leg that has just become the copy has already had this segment.
+    // If the other NAT leg has just been demoted to a copy, this segment was already processed on that leg.
     let is_duplicate = stream.is_copy() || tracked.demoted.is_some();
     let connection = state.connection_mut(id);
     connection.copy.is_duplicate = is_duplicate;

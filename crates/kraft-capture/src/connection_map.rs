@@ -13,9 +13,9 @@ use kraft_state::{Connection, State};
 
 use super::dissect::FrameContent;
 
-/// Stands for the connection of a frame that has none.
+/// The stream index for a frame that belongs to no connection.
 const NO_STREAM: u32 = u32::MAX;
-/// Stands for the connection of all DNS messages.
+/// The stream index that all DNS messages share, so that they can be selected like one connection.
 const DNS_STREAM: u32 = u32::MAX - 1;
 
 /// The maximum number of pairs of a client and a topic id. Beyond it, an extract may have more connections than it needs,
@@ -63,11 +63,12 @@ pub(crate) struct ConnectionMap {
     clients: HashSet<(u32, ClientKey)>,
     /// The connections that brokers and controllers have opened.
     nodes: HashSet<u32>,
-    /// The hosts from which they were opened.
+    /// The hosts that have opened the connections in `nodes`.
     node_hosts: HashSet<Name>,
     /// The topic ids in the messages of each client, and whether a response to that client has named them.
     topic_ids: Cache<(ClientKey, TopicId), bool, MAX_TOPIC_PAIRS>,
-    /// A connection that has named each topic id, if possible one without secrets.
+    /// For each topic id, a connection with a message that has the topic's name. A connection that is not in
+    /// `with_secrets` is preferred.
     namers: Cache<TopicId, u32, MAX_TOPIC_PAIRS>,
     /// The connections that may have a SASL exchange, or can only be read with their TLS secrets.
     with_secrets: HashSet<u32>,
@@ -156,8 +157,8 @@ impl ConnectionMap {
         selected.0.extend(&self.nodes);
     }
 
-    /// Selects the connections from a host to a server, and those between the nodes if that host is one. Does nothing
-    /// unless both are IP addresses.
+    /// Selects the connections from a host to a server. If a broker or controller runs on that host, also selects all
+    /// connections between nodes. Does nothing unless both hosts are given as IP addresses.
     pub(crate) fn add_path(&self, selected: &mut StreamSet, client_name: Name, server: Endpoint, names: &NameTable) {
         let parse = |host| String::from_utf8_lossy(&names.bytes(host)).parse::<IpAddr>().ok();
         if let (Some(client), Some(host)) = (parse(client_name), parse(server.host)) {
@@ -181,8 +182,9 @@ impl ConnectionMap {
         selected.0.extend(streams);
     }
 
-    /// Selects the connections that name the topic ids of the selected clients, unless one of those has learned the name.
-    /// A name is not worth somebody else's password, so this returns the number of topics that stay without one.
+    /// For each topic id that the selected clients use without ever receiving its name, selects a connection that has
+    /// the name. A connection in `with_secrets` is not added, because that could expose another client's credentials.
+    /// Returns the number of topics that stay unnamed for this reason.
     pub(crate) fn add_topic_namers(&self, selected: &mut StreamSet) -> usize {
         let clients = self.clients_of(&selected.0);
         let mut is_named: HashMap<TopicId, bool> = HashMap::default();

@@ -18,7 +18,7 @@ use super::guess::{self, PREFIX_LENGTH};
 const CLIENT: Side = Side::A;
 const SERVER: Side = Side::B;
 
-/// The memory in bytes that the trees may take for each byte of the input, and for the smallest input.
+/// The memory budget for the object trees, in bytes per byte of input. The total is at least `MIN_TREE_BUDGET`.
 const TREE_BYTES_PER_BYTE: usize = 24;
 const MIN_TREE_BUDGET: usize = 24 << 20;
 
@@ -194,7 +194,7 @@ impl PastedConversation {
         if size.is_none() && self.frame > 0 && !guess::has_client_id(content) {
             next = NextMessage::Unknown;
         }
-        // Without a message, nothing says that the next size prefix is where this one points.
+        // If the bytes are not a message, their size prefix cannot be trusted, so all remaining input becomes one PDU.
         let (Some(size), false) = (size, next == NextMessage::Unknown) else {
             return self.decode_pdu(next, rest, rest.len());
         };
@@ -261,7 +261,8 @@ impl PastedConversation {
 
         let is_request = guess::looks_like_request(content);
         let Some(api) = self.api_of_response(content) else {
-            // After a first message, bytes that only resemble a request are more likely a response that nobody awaits.
+            // After a first message, bytes that only resemble a request are more likely a response without a pending
+            // request.
             let may_be_response = self.frame > 0 && content[0] == 0;
             let is_certain_request =
                 guess::has_client_id(content) || guess::request_length(content) == Some(content.len());
@@ -309,7 +310,7 @@ impl PastedConversation {
         message
     }
 
-    /// Adds the violations of the protocol that are no faults of the decoder.
+    /// Adds the protocol violations that the rules have found. The message already has the faults from decoding.
     fn add_violations(&self, summary: &Summary, message: &mut DecodedMessage) {
         let findings = summary.id.map_or(&[][..], |id| self.analysis.engine.log.items_of(id));
         for finding in findings.iter().filter(|finding| finding.rule.violation.is_some()) {
@@ -387,8 +388,8 @@ impl PastedConversation {
     }
 }
 
-/// Hides the bytes that were not decoded, and in a damaged message also the strings that extend over binary data. If the
-/// start or the size of a message is wrong, they are those of another message, which may have a password.
+/// Hides the bytes that were not decoded, and in a damaged message also the strings that extend over binary data. If
+/// the start or the size of a message is wrong, these bytes belong to another message, and may contain a password.
 fn hide_foreign_bytes(tape: &mut Tape, pdu: &[u8]) {
     let is_damaged = tape.stop().is_some() || tape.faults().next().is_some();
     let mut position = 0;

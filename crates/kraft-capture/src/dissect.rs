@@ -18,7 +18,8 @@ use super::tls::SecretsId;
 use super::tls::secrets::TlsSecrets;
 use super::tls::stream::TlsStream;
 
-/// TLS on an unknown port is another protocol if its sides have taken this many turns without a Kafka request.
+/// A TLS connection on an unknown port is given up if the sender of its plaintext has changed this many times without a
+/// Kafka request.
 const MAX_UNRECOGNIZED_TURNS: u32 = 64;
 
 /// Receives each PDU after it was dissected.
@@ -39,7 +40,8 @@ pub trait PduObserver {
         false
     }
 
-    /// Whether the analysis may evict departed clients and empty groups, because this observer says what it lacks.
+    /// Whether the analysis may evict departed clients and empty groups. An observer that allows this has to report the
+    /// evictions.
     fn evicts_departed(&self) -> bool {
         false
     }
@@ -418,7 +420,8 @@ impl PduSplitter<'_, '_> {
                 frame: chunk.frame_ref,
                 sender: self.sender,
             });
-            // Messages count after a close, too, and on a connection whose client is unknown.
+            // With secrets, keep reading even if the analysis needs no more TLS records: there may still be messages to
+            // decrypt after a close, or on a connection whose client is unknown.
             if !needs_more && !has_secrets {
                 self.stream.dissect_as = DissectAs::Nothing;
                 return None;

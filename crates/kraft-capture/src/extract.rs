@@ -50,7 +50,7 @@ pub struct Extract {
     pub frames: u32,
     /// The number of TCP connections that were written.
     pub connections: usize,
-    /// The number of those whose TLS secrets were written.
+    /// The number of connections whose TLS secrets were written.
     pub connections_with_secrets: usize,
     /// The number of topics that only have an id, because the other clients' connections that name them use SASL or TLS.
     pub unnamed_topics: usize,
@@ -62,7 +62,8 @@ pub struct Extract {
 
 impl Extract {
     /// Compares the report of the written capture with that of its source. Returns a sentence for each problem that it
-    /// lacks or adds, and for each new part that is not read. A problem may need traffic that belongs to nobody in it.
+    /// lacks or adds, and for each new part that is not read. The reports can differ because a diagnosis may depend on
+    /// the traffic of clients that the problem does not name.
     pub fn differences(&self, written: &Report) -> Vec<String> {
         let mut sentences = Vec::new();
         for entry in &self.problems {
@@ -285,7 +286,8 @@ impl StreamSelection<'_> {
         }
     }
 
-    /// Adds the connections between the nodes, and all that have failed: often nothing else shows that a node is gone.
+    /// Adds the connections between the nodes, and all failed connections: often nothing else shows that a node is
+    /// gone.
     fn add_cluster(&mut self) {
         self.map.add_nodes(&mut self.streams);
         for failed in &self.judged.failed_connections {
@@ -293,7 +295,8 @@ impl StreamSelection<'_> {
         }
     }
 
-    /// Adds the connections from a host to a server, if the component stands for those. Most have no message.
+    /// If the component is a pair of a client host and a server, adds all connections between the two. They are
+    /// selected by address, because most of them have no Kafka message.
     fn add_path(&mut self, component: Component) {
         if let Component::Endpoint { client_host, server } = component {
             self.map
@@ -301,7 +304,8 @@ impl StreamSelection<'_> {
         }
     }
 
-    /// Adds the traffic on which a cause rests if it blames a node or an address.
+    /// Adds the connections between the nodes if the problem's headline mentions a node, and the DNS messages if it
+    /// mentions an address.
     fn add_mentioned(&mut self, problem: &Diagnosed) {
         for (_, argument) in problem.headline.text.values() {
             match argument {
@@ -312,8 +316,8 @@ impl StreamSelection<'_> {
         }
     }
 
-    /// Adds the connections of the proof and of the occurrences, with the other ones of their clients. A client with only
-    /// some of its connections would look as if it had stopped halfway.
+    /// Adds the connections that have the evidence and the occurrences of an entry, and all other connections of their
+    /// clients. A client with only some of its connections would look as if it had stopped halfway.
     fn add_proof(&mut self, group: &EntryGroup, entry: &Entry) {
         let mut frames: Vec<u32> = entry.proof.iter().map(|item| item.frame).collect();
         for member in &group.members {

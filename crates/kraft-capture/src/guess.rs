@@ -113,7 +113,8 @@ pub(crate) fn has_size_prefixes(input: &[u8], response_api: Option<(i16, i16)>) 
     if has_length(after_prefix, size) {
         return true;
     }
-    // A response that lacks an int32 fits without its prefix. That is more likely than a correlation id that equals the size.
+    // A response with a size prefix and a missing int32 field also decodes as a complete response without a prefix. If
+    // the first four bytes equal the remaining length, they are more likely a size than a correlation id.
     let fits_without_prefix = has_length(input, Some(input.len()));
     if fits_without_prefix && size != Some(after_prefix.len()) {
         return false;

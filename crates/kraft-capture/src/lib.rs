@@ -10,8 +10,8 @@
 //!                         lookahead.rs
 //! ```
 //!
-//! The public API starts in `reader.rs`, and its iterators are in `messages.rs` and `records.rs`. `pipeline.rs` runs the
-//! steps above for all of them. `extract.rs` reads them twice, as does the search for topic names.
+//! The public API starts in `reader.rs`, and its iterators are in `messages.rs` and `records.rs`. `pipeline.rs` runs
+//! the steps above for all three. `extract.rs` and the search for topic names read the captures a second time.
 //! `decoder.rs` is the API for bytes without a capture.
 
 #![forbid(unsafe_code)]

@@ -123,7 +123,8 @@ impl PacketParser {
         self.count_incomplete_datagrams(ports);
     }
 
-    /// Returns the datagram that a fragment completes. If that is a tunnel with another fragment, that one is added.
+    /// Returns the datagram that a fragment completes. If the datagram is a tunnel packet that carries another
+    /// fragment, reassembly continues with the inner fragment.
     fn reassemble(&mut self, fragment: &IpFragment, frame: u32) -> Option<Datagram> {
         let mut datagram = self.fragments.add(fragment, frame)?;
         for _ in 0..MAX_FRAGMENTATIONS {
@@ -147,7 +148,8 @@ impl PacketParser {
         }
     }
 
-    /// Judges an incomplete datagram by its beginning, or without that by its protocol.
+    /// Whether an incomplete datagram may have carried Kafka traffic, judging by its first bytes, or by its IP protocol
+    /// if the first fragment is missing.
     fn may_have_been_kafka(&self, datagram: &Datagram, ports: &Ports) -> bool {
         let payload = datagram.payload();
         if payload.captured.is_empty() && payload.protocol == IpNumber::UDP {
@@ -202,8 +204,8 @@ fn may_be_kafka(segment: IpPayload, ports: &Ports) -> bool {
 
 /// Whether a packet of an unknown protocol ends with an IP packet that may be Kafka's, so that it is likely a tunnel.
 ///
-/// The inner packet is not read, because it may also be a sample or a quotation. The checks are strict enough for the
-/// random bytes of billions of encrypted packets.
+/// The inner packet is not read, because the outer protocol may only carry a copy of it, as in packet sampling. The
+/// checks must be strict enough that billions of encrypted packets do not pass them by chance.
 fn contains_kafka_packet(bytes: &[u8], truncated_bytes: usize, ports: &Ports) -> bool {
     /// The padding of a short Ethernet frame, and its checksum.
     const MAX_TRAILER_LENGTH: usize = 10;

@@ -24,8 +24,8 @@ const MAX_QUEUED_BYTES: usize = 256 << 20;
 ///
 /// A message may refer to any earlier one as evidence, so 24 bytes are kept for each.
 ///
-/// A message that was captured twice, as on both sides of a NAT or a TCP proxy, is returned once. One that merely looks
-/// like such a copy at first is returned when that is refuted.
+/// A message that was captured twice, as on both sides of a NAT or a TCP proxy, is returned once. A message that is
+/// suspected to be such a copy is held back until it turns out to be an original, or until the captures end.
 ///
 /// # Panics
 /// After the last message, if a part of the captures could not be read. Otherwise, a test that no response has an error

@@ -47,7 +47,7 @@ impl ReaderProgress {
         }
     }
 
-    /// Converts the progress in one of two passes, which count from 0, into that of both.
+    /// Converts the progress within pass 0 or pass 1 into the overall progress of both passes.
     pub(crate) fn as_pass(self, pass: u64) -> ReaderProgress {
         ReaderProgress {
             position: self.position + pass * self.size.unwrap_or(0),
@@ -112,7 +112,7 @@ impl<O: PduObserver> Pipeline<'_, O> {
     /// Lets the observer make its report after the last frame, and adds what only the reader of the files knows.
     pub(crate) fn report(&mut self, make: impl FnOnce(&mut O, &Analysis) -> Report) -> Report {
         let sink = &mut self.processor.sink;
-        // The report can use the memory of the last message.
+        // Free the tape of the last message before the report allocates its memory.
         sink.tape = Tape::new();
         let mut report = make(&mut sink.observer, &sink.analysis);
         for entry in self.unread_packets() {

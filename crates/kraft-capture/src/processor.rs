@@ -11,7 +11,8 @@ use super::packet::Packet;
 use super::streams::StreamTable;
 use super::tls::secrets::TlsSecrets;
 
-/// Old state is evicted whenever this many bytes were processed. New PDUs and connections count with their memory.
+/// Old state is evicted whenever this many bytes were processed. The estimated memory of new PDUs and connections
+/// counts toward it, too.
 const EVICTION_INTERVAL_BYTES: u64 = 16 << 20;
 /// Eviction takes time for every connection, so each one lengthens the interval by this many bytes.
 const EXTRA_INTERVAL_PER_CONNECTION: u64 = 1000;

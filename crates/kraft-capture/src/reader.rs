@@ -119,8 +119,8 @@ impl<'a> Reader<'a> {
     /// Adds a key log in the format of `SSLKEYLOGFILE`, to decrypt TLS 1.2 and 1.3 with AES-GCM or ChaCha20-Poly1305 on any
     /// port. While a [stream](Reader::stream) is read, the file may still grow. Reading fails if it is no key log.
     ///
-    /// The secrets in a pcapng capture are used without this. In a file they may stand anywhere, and in a stream they apply
-    /// from where they stand.
+    /// Secrets that are embedded in a pcapng capture are used without this call. In a file, they apply to all packets.
+    /// In a stream, they only apply from the position of their block on.
     pub fn keys(mut self, key_log: impl AsRef<Path>) -> Self {
         self.key_logs.push(key_log.as_ref().to_owned());
         self
@@ -215,8 +215,8 @@ impl<'a> Reader<'a> {
     }
 
     /// Sets a function that [`baseline`](Reader::baseline), [`write_messages`](Reader::write_messages) and
-    /// [`extract`](Reader::extract) call after each frame, for a progress bar. If it breaks, the first two act as if the
-    /// captures ended there, and the last one fails.
+    /// [`extract`](Reader::extract) call after each frame, for a progress bar. If the function returns `Break`,
+    /// `baseline` and `write_messages` act as if the captures ended there, and `extract` fails.
     pub fn on_progress(mut self, handler: impl FnMut(ReaderProgress) -> ControlFlow<()> + 'a) -> Self {
         self.on_progress = Some(Box::new(handler));
         self

@@ -72,7 +72,8 @@ impl EvictionClass {
 pub(crate) struct StreamTable {
     /// By the index that the TCP tracker has given to the connection.
     streams: HashMap<u32, StreamPayload>,
-    /// The number of connections beyond which their limits are checked again. That takes a diagnosis.
+    /// The limits of the eviction classes are only checked again when there are more connections than this. The check
+    /// is expensive, because it needs a diagnosis to find the connections with evidence.
     count_to_check: usize,
 }
 

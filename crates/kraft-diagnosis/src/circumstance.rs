@@ -1,24 +1,24 @@
 //! The reasons why a failure matters more or less than its length suggests. A check only names them, and the table here
 //! says what each does to the status. So the order of the checks does not matter.
 
-/// The influence of a circumstance on the status. If two conflict, the earlier one holds.
+/// The influence of a circumstance on the status. If two conflict, the one that is declared first wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     /// The episode has no status. While it is open, its cause is a note.
     Ignored,
     /// The episode is at most a note.
     Note,
-    /// The episode only counts if the client keeps coming back.
+    /// The episode only counts if the client keeps getting the error.
     OnlyIfRepeated,
     /// The episode is a problem, however short it is.
     Problem,
-    /// The episode is at most a warning, and a blip does not count.
+    /// The episode is at most a warning, and does not count at all if it is shorter than `BRIEF`.
     WarningIfLasting,
     /// The episode is at most a warning.
     Warning,
     /// The episode says nothing about the end of the capture, and so is at most a warning.
     LastSeen,
-    /// The episode passes by itself.
+    /// The failure is expected to go away by itself, so it can be over without evidence of a recovery.
     Fades,
     /// The episode holds until the component works again, however short it is.
     Final,
@@ -41,7 +41,7 @@ macro_rules! circumstances {
 }
 
 circumstances! {
-    /// Nothing ties the server to Kafka.
+    /// Nothing shows that the server is a Kafka server.
     NotKafka, "not_kafka", Ignored;
     /// Clients expect this error, and handle it.
     ExpectedError, "expected_error", Ignored;
@@ -56,7 +56,7 @@ circumstances! {
     FirstStart, "first_start", Note;
     /// The capture lacks packets that may show a success.
     CaptureGap, "capture_gap", Note;
-    /// The traffic that would decide may bypass the point of capture.
+    /// The traffic that would confirm or refute the failure may bypass the capture point.
     PartialView, "partial_view", Note;
     /// The failure is too short or too rare to tell it from normal operation.
     Inconclusive, "inconclusive", Note;
@@ -69,10 +69,10 @@ circumstances! {
     /// The client has exited or stopped trying, without a success.
     GaveUp, "gave_up", Problem;
 
-    /// Only its port suggests that the server is Kafka's.
+    /// Only its port suggests that the server is a Kafka server.
     PortAssumed, "port_assumed", WarningIfLasting;
 
-    /// Somebody may want this, as with a paused consumer or a quota.
+    /// The behavior may be intended, as with a paused consumer or a quota.
     MayBeIntended, "may_be_intended", Warning;
     /// The client's host works with other servers, so it may not need this one.
     WorksElsewhere, "works_elsewhere", Warning;

@@ -79,7 +79,7 @@ impl Component {
         }
     }
 
-    /// The client that the component belongs to. That of an endpoint has no client id.
+    /// The client that the component belongs to. For an endpoint, this is the connecting host without a client id.
     pub const fn client(self) -> Option<ClientKey> {
         match self {
             Component::Client(client, _)
@@ -93,7 +93,8 @@ impl Component {
         }
     }
 
-    /// A broker as the node with its id, and any other component as it is. A broker fetches the log before it registers.
+    /// Converts a `Broker` to the `Node` with the same id, and leaves other components unchanged. A broker fetches the
+    /// metadata log before it registers, so at first it is only known as a node.
     pub fn as_node(self) -> Component {
         self.node().map_or(self, Component::Node)
     }
@@ -112,7 +113,8 @@ impl Component {
         }
     }
 
-    /// The component as the report counts it: a client is one with all its APIs, and a group with all its partitions.
+    /// The component as the report counts it: a client counts once for all its APIs, and a group once for all its
+    /// partitions.
     pub(crate) const fn as_counted(self) -> Component {
         match self {
             Component::Client(client, _) => Component::Client(client, None),
@@ -147,7 +149,7 @@ impl Component {
         }
     }
 
-    /// The component under the name that its topic id has got, or else unchanged.
+    /// The component with its topic id replaced by the topic name, if that name is known by now.
     pub(crate) fn named(mut self, names: &NameTable) -> Component {
         if let Component::Partition(target)
         | Component::GroupPartition(_, target)
@@ -220,7 +222,7 @@ impl Status {
 /// The things that a failure or a finding involves, apart from its component.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Involved {
-    /// The client that shows it, if the component does not name one.
+    /// The affected client, if the component does not name one.
     pub client: Option<ClientKey>,
     /// The cluster, if the component does not name it, and has no client whose host would tell.
     pub(crate) cluster: Option<ClusterKey>,
@@ -234,7 +236,7 @@ pub struct Involved {
 }
 
 impl Involved {
-    /// Adds what a component names itself.
+    /// Adds the partition, server or cluster that is part of `component`.
     pub fn with(mut self, component: Component) -> Involved {
         self.target = self.target.or(component.target());
         match component {

@@ -27,12 +27,12 @@ impl AnalysisDepth {
         self >= AnalysisDepth::ConnectionRules
     }
 
-    /// Whether somebody reads the expert items of messages.
+    /// Whether the rules for messages run, because their expert items are needed.
     pub fn checks_messages(self) -> bool {
         self >= AnalysisDepth::MessageRules
     }
 
-    /// Whether somebody may ask for a report.
+    /// Whether the data for a report is collected.
     pub fn prepares_report(self) -> bool {
         self >= AnalysisDepth::Report
     }

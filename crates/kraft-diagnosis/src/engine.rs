@@ -20,8 +20,9 @@ use super::store::EpisodeStore;
 
 /// The maximum number of components that are remembered as working.
 const MAX_WORKING: usize = 400_000;
-/// The maximum number of episodes. Those with one key that have ended count once for each period. With its finding, each
-/// takes about 4 kB while a report is made. This leaves room for a restart in which 10,000 partitions change their leader.
+/// The maximum number of episodes. Past episodes with the same key are merged, and each separately stored period counts
+/// as a further episode. With its finding, each takes about 4 kB while a report is made. This leaves room for a restart
+/// in which 10,000 partitions change their leader.
 pub(crate) const MAX_EPISODES: usize = 10_400;
 
 /// The numbers of evicted episodes or findings.
@@ -46,13 +47,16 @@ pub struct Engine {
     pub(crate) past: EpisodeStore,
     /// The components that were seen working.
     pub(crate) working: Rc<Cache<Component, (), MAX_WORKING>>,
-    /// The hashes of further working components [as they are counted](Component::as_counted), whose owners were evicted.
+    /// The hashes of the working components that were removed from `working` when their client or group was evicted.
+    /// Each is hashed in the form [in which the report counts it](Component::as_counted).
     pub(crate) once_working: Rc<BTreeMap<ComponentKind, HashSet<u64>>>,
     /// The frames in which a connection has failed, in capture order.
     pub(crate) failed_frames: Vec<u32>,
-    /// For each component and symptom, the past episodes of all its topics and partitions, and the end of the latest.
+    /// For each component and symptom, the past episodes of all its topics and partitions, and the last frame of the
+    /// latest episode.
     across_targets: Cache<(Component, &'static str), (EpisodeWindow, u32), MAX_EPISODES>,
-    /// The memory of the latest episode that has ended, for the next one. Some symptoms have one for each message.
+    /// The allocation of the episode that ended last, which the next episode reuses. Some symptoms open and end an
+    /// episode for each message.
     spare: Option<Rc<Episode>>,
     next_number: u32,
     /// The episodes that were evicted, or were not opened for lack of room.
@@ -130,7 +134,7 @@ impl Engine {
         episodes.flat_map(|episode| &episode.causes).copied().collect()
     }
 
-    /// Those of these causes that were found in a period, or both before and after it.
+    /// The `causes` whose time span overlaps `period`, or is at most `STALE` away from it.
     pub(crate) fn causes_during(&self, causes: &[FindingId], period: Period) -> SmallVec<[FindingId; 2]> {
         let findings = causes.iter().filter_map(|id| self.log.get(*id));
         let concurrent = findings.filter(|cause| cause.period().is_near(period, STALE));
@@ -162,7 +166,7 @@ impl Engine {
         self.working.iter().map(|(component, ())| component)
     }
 
-    /// Moves all that was recorded about topic ids to the names that they have got.
+    /// Replaces topic ids with their newly learned names in everything that was recorded.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         self.open.name_topics(names);
         self.past.name_topics(names);
@@ -175,9 +179,9 @@ impl Engine {
         Rc::make_mut(&mut self.working).remove(&component);
     }
 
-    /// Whether a component was ever seen working. If it may have been evicted, it has the benefit of the doubt.
+    /// Whether a component was ever seen working. Once `working` has overflowed, this is assumed for every component.
     pub(crate) fn has_worked(&self, component: Component) -> bool {
-        // Only its responses can show that a server is slow.
+        // A `Server` only has episodes for slow responses, so it has responded at least once.
         matches!(component, Component::Server(_))
             || self.working.get(&component).is_some()
             || self.working.evictions() > 0
@@ -203,7 +207,7 @@ impl Engine {
         self.failed_frames.last() >= Some(&frame) && self.failed_frames.binary_search(&frame).is_ok()
     }
 
-    /// Evicts the data that only a later pass or a display filter needs, except for that of these PDUs.
+    /// Evicts the data that only a later pass or a display filter needs, but keeps the data of the `needed` PDUs.
     pub fn evict_history(&mut self, needed: &HashSet<PduId>) {
         self.log.retain_pdus(needed);
         self.failed_frames.clear();
@@ -212,7 +216,8 @@ impl Engine {
     /// Adds a failure to its episode, or opens one. The episode is outside the store until it is [kept](Engine::keep).
     pub(crate) fn take_episode(&mut self, component: Component, failure: Failure, clock: &CaptureClock) -> Rc<Episode> {
         if let Some(mut episode) = self.open.take(component, &failure) {
-            // An episode without words only counts until it has its finding, which then holds.
+            // `max_gap` only applies while an episode is still counting attempts toward its finding. Once it has that
+            // finding, no gap ends it.
             if episode.is_one_finding() || failure.first.at.time - episode.last.at.time <= episode.max_gap {
                 Rc::make_mut(&mut episode).add(failure);
                 return episode;
@@ -247,15 +252,16 @@ impl Engine {
         self.spare = Some(episode);
     }
 
-    /// Keeps a much `later` episode of this length from adding to the past ones, if either has lasted. Their sum would give
-    /// an outage the words, the cause and the time of a blip that is hours away.
+    /// Closes the merged past episodes with the key of `later`, so that `later` is not merged into them, if it comes
+    /// much later and either side was long. `length` is the length of `later`. Merging would give an outage the text,
+    /// cause and time of a brief failure that is hours away.
     pub(crate) fn close_past(&mut self, later: &Episode, length: TimeDelta) {
         let Some(earlier) = self.past.get(later.component, later) else {
             return;
         };
         let has_lasted = length >= LONG || earlier.past.as_ref().is_some_and(|past| past.has_lasted());
         let is_far = later.first.at.time - earlier.last.at.time > WINDOW;
-        // Only short episodes are told as flapping when there is no room for their periods.
+        // At the limit of periods, only short episodes may be merged and reported as flapping.
         let is_long = length.max(earlier.longest_span()) >= LONG;
         let would_blur = is_long && earlier.has_max_parts() && earlier.is_quiet_until(later);
         if (has_lasted && is_far) || would_blur {

@@ -33,7 +33,7 @@ const MAX_PARTS: usize = 8;
 /// The maximum number of clients and API keys that the episode of a server remembers.
 const MAX_REQUESTS: usize = 10_000;
 
-/// How long a failure speaks for its component.
+/// How long a component is considered failing after the last evidence of a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Persistence {
     /// A failed attempt. Unless it is repeated, it says nothing about later times.
@@ -82,13 +82,14 @@ pub struct Failure {
     pub(crate) detail: Detail,
     /// Tells apart the episodes that the same success ends.
     pub(crate) variant: FindingKey,
-    /// Tells apart the past episodes that later ones no longer add to: the number of the first of them.
+    /// Set once no later episode may be merged into this past one. The value is the episode's number, which gives it a
+    /// key of its own in the store.
     pub(crate) closed_as: Option<u32>,
-    /// The SASL user of a client, if it is known. A success of another one ends nothing.
+    /// The SASL user of a client, if it is known. A success of another user does not end the episode.
     pub(crate) user: Option<Name>,
-    /// The observation with its latest numbers, and where to look. Without them, only findings describe the episode.
+    /// The text of the symptom with its latest numbers, and the remedy. If `None`, only findings describe the episode.
     pub(crate) words: Option<Box<(Sentence, &'static str)>>,
-    /// For slowness, the latency that the words state. An episode keeps the words of its slowest failure.
+    /// For slow responses, the latency that the text states. An episode keeps the text of its slowest failure.
     pub(crate) peak: TimeDelta,
     /// The things that the latest failure involves.
     pub involved: Involved,
@@ -104,11 +105,11 @@ pub struct Failure {
     pub first: Location,
     /// The latest evidence of the failure.
     pub last: Location,
-    /// The packets that show a state. Without any, the first and the last evidence stand for it.
+    /// The packets that show a state. Without any, `first` and `last` are cited.
     pub citations: Vec<Citation>,
     /// The number of failed attempts.
     pub(crate) attempts: u32,
-    /// How long the failure speaks for its component.
+    /// How long the component is considered failing after the last evidence.
     persistence: Persistence,
     /// The time for which this is a normal step, such as a rebalance. A shorter episode does not count at all.
     grace: TimeDelta,
@@ -171,8 +172,9 @@ impl Failure {
         self
     }
 
-    /// Keeps the part of a client's silence that the capture has without gaps, for messages that would keep coming, such as
-    /// commits. Returns `None` if the part after a gap is too short.
+    /// Moves the start of the failure to the last capture gap in the traffic of `client`, if there was a gap since that
+    /// start. This is for failures that are inferred from the absence of periodic messages, such as commits. Returns
+    /// `None` if less than `PATIENCE` remains after the gap.
     pub(crate) fn after_last_gap(self, client: ClientKey, state: &State) -> Option<Failure> {
         match state.gap_after(client.into(), self.first.at) {
             None => Some(self),
@@ -190,13 +192,15 @@ impl Failure {
         }
     }
 
-    /// Sets the observation, which contains no guess, and where to look. The text may have [extents](super::sentence::Extent).
+    /// Sets the text, which only states what was observed, and the remedy. The text may have
+    /// [extents](super::sentence::Extent).
     pub(crate) fn saying(mut self, text: Sentence, remedy: &'static str) -> Failure {
         self.words = Some(Box::new((text, remedy)));
         self
     }
 
-    /// Adds a packet that shows the failure, and what it proves. An episode keeps those of its latest failure, and its very first one.
+    /// Adds a packet that shows the failure, and what it proves. An episode keeps its very first citation and the
+    /// citations of its latest failure.
     pub(crate) fn shown_by(mut self, at: impl Into<Location>, reason: impl Into<Sentence>) -> Failure {
         self.citations.reserve_exact(1);
         self.citations.push(Citation::new(at, reason));
@@ -238,7 +242,7 @@ impl Failure {
         self
     }
 
-    /// Sets how long the failure speaks for its component. Only a transient one ends by a gap.
+    /// Sets how long the component is considered failing. Any value but `Transient` also disables `max_gap`.
     pub(crate) const fn lasting(mut self, persistence: Persistence) -> Failure {
         self.persistence = persistence;
         if !matches!(persistence, Persistence::Transient) {
@@ -284,7 +288,8 @@ impl Failure {
         self
     }
 
-    /// Lets the failure pass by itself: it is over without further evidence, and short episodes stop being a warning.
+    /// Marks a failure that goes away by itself. It can be over without evidence of a recovery, and its short episodes
+    /// are no longer a warning after `LONG_AGO`.
     pub(crate) const fn fading(mut self) -> Failure {
         self.fades = true;
         self
@@ -306,7 +311,7 @@ impl Failure {
         self.circumstances.have(effect)
     }
 
-    /// How long the failure speaks for its component, given its circumstances.
+    /// The persistence of the failure, given its circumstances.
     pub(crate) fn persistence(&self) -> Persistence {
         if self.has(Effect::Problem) || self.has(Effect::Final) {
             Persistence::Final
@@ -343,7 +348,7 @@ impl Failure {
         (self.has(Effect::Warning) || self.has(Effect::WarningIfLasting)) && !self.has(Effect::Problem)
     }
 
-    /// Whether the client goes on at another broker, so that it only fails if it keeps coming back.
+    /// Whether the client was sent to another broker. That is only a failure if the client keeps getting the error.
     pub(crate) fn is_redirect(&self) -> bool {
         self.has(Effect::OnlyIfRepeated)
     }
@@ -363,7 +368,8 @@ impl Failure {
         self.repeat.as_ref().is_some_and(|repeat| !repeat.is_loop(self.seen()))
     }
 
-    /// Whether the attempts are redirects after which the client has not kept coming back. Some libraries retry first.
+    /// Whether the attempts are redirects that the client seems to have followed, because they were few or stopped
+    /// soon. Some libraries first retry at the same broker.
     pub(crate) fn is_followed_redirect(&self) -> bool {
         self.is_redirect() && (self.attempts < REPEATED || self.seen().duration() < BRIEF)
     }
@@ -373,13 +379,14 @@ impl Failure {
         length < self.grace() || self.is_routine()
     }
 
-    /// Whether the episode is at most a warning: somebody may want it, or it is a loop with progress.
+    /// Whether the episode is at most a warning: a circumstance mitigates it, or it is a loop with progress.
     pub(crate) fn is_tolerable(&self) -> bool {
         let has_progress = |repeat: &Repeat| repeat.has_progress(self.seen());
         self.is_mitigated() || self.repeat.as_deref().is_some_and(has_progress)
     }
 
-    /// Whether the last attempt no longer speaks for the time `now`. That of a loop does until the next one is overdue.
+    /// Whether the last evidence is too old to show that the failure still exists at `now`. A loop only becomes stale
+    /// when its next repeat is overdue.
     pub(crate) fn is_stale(&self, now: Timestamp) -> bool {
         let silence = now - self.last.at.time;
         match self.persistence() {
@@ -408,7 +415,8 @@ impl Failure {
         self.involved.error != other.involved.error || outcomes.is_some_and(|(own, other)| own != other)
     }
 
-    /// Makes this the sum with an `earlier` failure, except for the attempts. It keeps only what their repeats have in common.
+    /// Merges an `earlier` failure into this one, but does not add up `attempts`. For a loop, only the properties that
+    /// both repeats share are kept.
     fn after(mut self, earlier: &Failure) -> Failure {
         self.first = std::cmp::min_by_key(earlier.first, self.first, |first| first.at.frame);
         self.last = std::cmp::max_by_key(earlier.last, self.last, |last| last.at.frame);
@@ -496,7 +504,7 @@ impl Failure {
     }
 }
 
-/// An open episode, or the sum of those with the same key that have ended.
+/// An open episode, or the sum of all past episodes with the same key, merged into one.
 #[derive(Clone, Debug)]
 pub struct Episode {
     /// The component that has failed.
@@ -509,11 +517,13 @@ pub struct Episode {
     pub(crate) frames: FrameSet,
     /// The findings that explain or describe the episode.
     pub causes: SmallVec<[FindingId; 2]>,
-    /// The latest attempts that have failed with the same outcome and error code. A cause may wait for them to add up.
+    /// The latest attempts that have failed with the same outcome and error code. Some causes are only reported once
+    /// this streak is long enough.
     pub(crate) streak: Occurrences,
-    /// The clients of an endpoint in the first attempts of that streak, for a cause that is found late.
+    /// For an endpoint, the clients that made the first attempts of `streak`. A cause that is only found at a later
+    /// attempt lists them as affected, too.
     pub(crate) earlier_clients: Vec<ClientKey>,
-    /// The number of attempts that have had an outcome.
+    /// The number of failed connections, which are the attempts that have an `outcome`.
     pub failed_connections: u32,
     /// Whether earlier attempts have had another error code or another outcome than the latest.
     pub has_mixed_failures: bool,
@@ -523,11 +533,12 @@ pub struct Episode {
     pub(crate) requests: BTreeSet<(ClientKey, i16)>,
     /// The same failures, summed for each period between two quiet gaps. Empty if there is only one, or too many.
     pub(crate) parts: Vec<Episode>,
-    /// Whether there were too many periods. They are then told as one, because dropping some would falsify the counts.
+    /// Whether there were too many periods. They are then reported as one period, because dropping some would falsify
+    /// the counts.
     pub is_flapping: bool,
 }
 
-/// The numbers of the episodes with one key that have ended.
+/// Statistics about the past episodes with the same key.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PastEpisodes {
     /// The number of episodes.
@@ -641,7 +652,7 @@ impl Episode {
         self.failure.circumstances.remove(circumstance);
     }
 
-    /// Limits a held state to its evidence.
+    /// Makes a `Held` failure `Transient`, so that it only lasts until its last evidence.
     pub(crate) const fn release(&mut self) {
         self.failure.persistence = Persistence::Transient;
     }
@@ -651,7 +662,7 @@ impl Episode {
         self.past = None;
     }
 
-    /// Whether the episode is that of a symptom which packets show, and has got its finding.
+    /// Whether the symptom is shown on packets and not only in the report, and the episode already has its finding.
     pub(crate) fn is_one_finding(&self) -> bool {
         !self.symptom.is_only_in_report() && !self.causes.is_empty()
     }
@@ -674,7 +685,8 @@ impl Episode {
 
     /// Adds a failure. Several failures in one message are one attempt.
     pub(crate) fn add(&mut self, failure: Failure) {
-        // An error only gets its words at the end.
+        // An episode of error responses only gets its text at the end of the capture, so until then it looks like a
+        // tally.
         let has_entry = !self.is_tally() || self.involved.error.is_some();
         if has_entry && !self.is_continuous() && self.is_quiet_until(&failure) {
             self.begin_part(Episode::new(self.component, failure.clone(), self.number));
@@ -739,7 +751,7 @@ impl Episode {
         self.parts.push(part);
     }
 
-    /// Tells all periods as one from now on.
+    /// Drops the separate periods. From now on, the episode is reported as flapping, with a single period.
     pub(crate) fn forget_parts(&mut self) {
         self.parts = Vec::new();
         self.is_flapping = true;
@@ -750,7 +762,7 @@ impl Episode {
         1 + self.parts.len()
     }
 
-    /// Replaces the topic ids that have got a name.
+    /// Replaces topic ids with the topic names that are known by now.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         for part in &mut self.parts {
             part.name_topics(names);
@@ -808,8 +820,9 @@ impl Episode {
         }
     }
 
-    /// Makes this the sum of the past episodes, whose latest one has ended after its [final length](Episode::final_length).
-    /// That is the `next` one, or else this one. No success lies between its parts, so each is judged by the whole length.
+    /// Records that an episode has ended with this [final length](Episode::final_length). If `next` is given, `next`
+    /// has ended and is merged into this sum of past episodes. Otherwise `self` has ended. No success lies between the
+    /// parts of one episode, so each part is judged by the whole `length`.
     pub(crate) fn end(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
         match next {
             Some(next) => self.add_parts_of(next, length, recovery),
@@ -876,12 +889,13 @@ impl Episode {
 pub(crate) struct EpisodeWindow {
     /// The start of each episode, and whether it was more than a blip.
     starts: SmallVec<[(Timestamp, bool); 1]>,
-    /// The time since which there are too many.
+    /// The time since which the window has had too many episodes.
     crowded_since: Option<Timestamp>,
 }
 
 impl EpisodeWindow {
-    /// Adds an episode to the sliding window. If that now has too many, returns for how long it has had.
+    /// Adds an episode to the sliding window. If the window now has too many episodes, returns for how long that has
+    /// been the case.
     pub(crate) fn add(&mut self, episode: &Failure, length: TimeDelta) -> Option<TimeDelta> {
         let start = episode.first.at.time;
         let is_serious = episode.is_setback || length >= BRIEF;

@@ -41,7 +41,8 @@ pub enum Concern {
 /// The place of an episode, and of its causes, in the order of eviction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct EvictionRank {
-    /// Whether this is one of the first failures of its component. So a flood of errors hides neither itself nor others.
+    /// Whether this is one of the first `LEADING` undecided or serious episodes of its component. These are evicted
+    /// last, so a component with a flood of errors stays in the report, and does not push other components out.
     is_leading: bool,
     concern: Concern,
 }
@@ -71,7 +72,7 @@ impl Engine {
         self.open.insert(episode);
     }
 
-    /// Drops the tallies beside a `new` one that no further failure could continue.
+    /// Drops the tallies with the same component and detail as `new` that are too old for any failure to continue them.
     fn drop_expired_tallies(&mut self, new: &Episode) {
         let is_expired = |old: &&Rc<Episode>| old.is_tally() && old.has_expired(new.last.at.time);
         let others = self.open.of_detail(new.component, new.detail).iter();
@@ -102,7 +103,8 @@ impl Engine {
         }
     }
 
-    /// Makes room for an eighth of the episodes by telling the periods of some as one, the lowest ranks first.
+    /// Makes room for an eighth of the episodes by dropping the separate periods of some episodes, the lowest ranks
+    /// first.
     fn evict_parts(&mut self, mut ranked: Vec<(EvictionRank, Rc<Episode>)>) {
         ranked.retain(|(_, episode)| !episode.parts.is_empty());
         ranked.order_by(|(rank, episode)| (*rank, episode.number));
@@ -116,7 +118,8 @@ impl Engine {
         }
     }
 
-    /// The loss if an episode were evicted now. A violation that needs a reaction is nothing by itself.
+    /// The loss if an episode were evicted now. A protocol violation that only counts if the peer reacts is `Invisible`
+    /// here.
     pub fn concern(&self, episode: &Episode, state: &State) -> Concern {
         if episode.is_tally() || episode.is_routine() || episode.symptom.needs_reaction {
             return Concern::Invisible;
@@ -173,7 +176,8 @@ impl Engine {
         ranked
     }
 
-    /// Evicts an eighth of these episodes: the lowest ranks first, and among equals the idlest.
+    /// Evicts an eighth of these episodes: the lowest ranks first, and within a rank the episodes with the oldest last
+    /// evidence.
     fn evict_episodes(&mut self, mut ranked: Vec<(EvictionRank, Rc<Episode>)>) {
         let count = ranked.len() / 8;
         ranked.select_nth_unstable_by_key(count, |(rank, episode)| (*rank, episode.last.at.frame, episode.number));
@@ -208,7 +212,7 @@ impl Engine {
         self.log.evict(lowest.iter().map(|(.., id)| *id));
     }
 
-    /// Keeps no more of the successes of departed clients and groups than it takes to count them.
+    /// Replaces the working components of departed clients and groups with their hashes, which suffice to count them.
     pub fn evict_departed(&mut self, departed: &ClientsAndGroups) {
         let hashes = Rc::make_mut(&mut self.once_working);
         Rc::make_mut(&mut self.working).retain(|component, ()| {

@@ -1,4 +1,4 @@
-//! A finding: the words of a rule about one place in the capture.
+//! A finding: what a rule says about one place in the capture.
 
 use std::hash::{BuildHasher, Hash};
 use std::ops::Deref;
@@ -78,7 +78,7 @@ impl Citation {
 pub struct EventLabel {
     /// The event in words: `TCP: refuses the connection`.
     pub text: &'static str,
-    /// Whether the client does it or the server, if that is known.
+    /// Whether the event comes from the client rather than the server. `None` if that is unknown.
     pub is_from_client: Option<bool>,
     /// The connection, if anything was read on it.
     pub connection: Option<ConnectionId>,
@@ -96,7 +96,7 @@ pub struct Finding {
     pub remedy: Sentence,
     /// The earlier message that is evidence.
     pub evidence: Option<PduId>,
-    /// The packets that show a finding about many messages better than the first and the last of those.
+    /// For a finding about many messages, the packets that are better evidence than the first and the last message.
     pub citation: Option<Box<Citation>>,
     pub(crate) range: ByteRange,
     pub(crate) once_per: Option<u64>,
@@ -190,7 +190,7 @@ pub fn hash_of(key: impl Hash) -> u64 {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct FindingKey {
     pub(crate) hash: u64,
-    /// The topic or partition. It is no part of the hash, because a topic id can get its name.
+    /// The topic or partition. It is no part of the hash, because a topic id may later be replaced with the topic name.
     pub(crate) target: Option<TopicPartition>,
 }
 
@@ -201,7 +201,7 @@ impl FindingKey {
         FindingKey { hash, ..self }
     }
 
-    /// The key with the name that its topic id has got, or else unchanged.
+    /// The key with its topic id replaced by the topic name, if that name is known by now.
     pub(crate) fn named(self, names: &NameTable) -> FindingKey {
         let target = self.target.map(|target| target.named(names));
         FindingKey { target, ..self }
@@ -217,7 +217,7 @@ pub struct Occasion {
     pub event: Option<EventLabel>,
     /// The component that findings are about: the sender of the request, or the endpoint of an event.
     pub component: Component,
-    /// The other things that they involve.
+    /// The other things that the findings involve.
     pub involved: Involved,
 }
 
@@ -241,7 +241,7 @@ impl Occasion {
         }
     }
 
-    /// The one who is affected: the client if there is one, and otherwise the component.
+    /// The affected party: the client if there is one, and otherwise the component.
     pub fn affected(&self) -> Component {
         let client = self.involved.client.or(self.component.client());
         client.map_or(self.component, |client| Component::Client(client, None))
@@ -282,7 +282,7 @@ impl AsRef<Rule> for LoggedFinding {
 }
 
 impl LoggedFinding {
-    /// The first occurrence of a finding. Its settings get the names that the affected program has for them.
+    /// The first occurrence of a finding. Settings in its texts are named as in the affected client library or node.
     pub(crate) fn new(id: FindingId, mut finding: Finding, occasion: Occasion, state: &State) -> LoggedFinding {
         let audience = occasion.audience(state);
         finding.text = finding.text.for_audience(audience);
@@ -301,7 +301,7 @@ impl LoggedFinding {
         }
     }
 
-    /// Replaces the topic ids that have got a name.
+    /// Replaces topic ids with the topic names that are known by now.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         self.finding.text.name_topics(names);
         self.finding.remedy.name_topics(names);
@@ -322,14 +322,14 @@ impl LoggedFinding {
         Period::between(self.occurrences.first, self.occurrences.last)
     }
 
-    /// All who are affected. One may come several times.
+    /// All affected parties. May contain duplicates.
     pub fn affected(&self) -> impl Iterator<Item = Component> {
         let clients = self.clients.iter().map(|client| Component::Client(*client, None));
         clients.chain(self.clients.is_empty().then(|| self.occasion.affected()))
     }
 }
 
-/// Adds a client to those of an endpoint, if it has a client id. It is only compared with the latest ones.
+/// Adds `client` to the list if it has a client id. Only the last `RECENT` entries are checked for a duplicate.
 pub(crate) fn add_client(clients: &mut Vec<ClientKey>, client: Option<ClientKey>) {
     const RECENT: usize = 16;
 

@@ -46,7 +46,7 @@ impl<'a> Diagnosis<'a> {
         for group in entries.into_iter().map(EntryGroup::join) {
             diagnosis.sections_mut()[group.main().status.section()].push(group);
         }
-        // Without messages, only its frequency suggests that something matters.
+        // If the capture has no Kafka request, the number of attempts is the only hint at which notes matter.
         if !state.capture.coverage.has_requests {
             diagnosis.notes.order_by(|group| Reverse(group.main().episode.attempts));
         }
@@ -59,7 +59,7 @@ impl<'a> Diagnosis<'a> {
         diagnosis
     }
 
-    /// Keeps the entries of which a problem is wanted, even if that is only a related one. They keep their numbers.
+    /// Keeps the entries in which any problem `is_wanted`, including related problems. Entries are not renumbered.
     pub fn retain(&mut self, is_wanted: impl Fn(&Diagnosed) -> bool) {
         for section in self.sections_mut() {
             section.retain(|group| group.all_members().any(&is_wanted));

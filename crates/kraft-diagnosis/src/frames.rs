@@ -26,7 +26,7 @@ impl FrameSet {
         frames
     }
 
-    /// Creates a set whose frames cannot be listed: those of a lasting state, or too many. It stays unknown.
+    /// Creates a set whose frames cannot be listed: they belong to a lasting state, or are too many. It stays unknown.
     pub(crate) fn unknown() -> FrameSet {
         FrameSet {
             is_unknown: true,

@@ -29,7 +29,8 @@ pub struct EntryGroup<'a> {
 impl<'a> EntryGroup<'a> {
     /// The group of some problems with the same words. There must be at least one.
     pub(crate) fn new(mut members: Vec<&'a Diagnosed>) -> EntryGroup<'a> {
-        // Among equal problems, one that goes on provides the words, or else the slowest, or one that was minutes longer.
+        // The first member provides the text of the entry. Among problems of equal rank, prefer an ongoing one, then
+        // the one with the highest latency, and among problems that are over, the longest in whole minutes.
         members.order_by(|member| {
             let minutes = member.is_over.then(|| member.period.length().as_secs_f64() as u64 / 60);
             let weight = Reverse((member.episode.peak, minutes));
@@ -101,7 +102,8 @@ impl<'a> EntryGroup<'a> {
         self.periods.iter().copied().fold(self.main().period, Period::join)
     }
 
-    /// Whether any problem goes on, or else whether all problems of the last period were seen to end.
+    /// The state of the entry, from the members with the status of the main problem: `Ongoing` if any of them is
+    /// ongoing, `Ended` if all of the most recent ones were seen to end, and otherwise `LastSeen`.
     pub fn state(&self) -> EntryState {
         let status = self.main().status;
         let worst = self.members.iter().filter(|member| member.status == status);
@@ -173,7 +175,7 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
         Reverse(headline.rule.severity),
         headline.certainty(),
         problem.headline.rule.is_only_in_report(),
-        // People have read the error in a log.
+        // Error responses come first, because users know these errors from their logs.
         headline.rule.group != ExpertGroup::Response,
         // A stall shows that something has waited, but not for what.
         problem.episode.is_snapshot(),

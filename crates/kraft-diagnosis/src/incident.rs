@@ -1,5 +1,5 @@
-//! An incident is one period and one culprit. The problems with the same words are cut wherever none of them shows for a
-//! while, and each piece is folded under the one from which it likely follows.
+//! An incident is one fault (the culprit) during one period, with its consequences (the victims). Problems with the
+//! same text are cut into pieces at quiet gaps, and each piece is folded under the piece that likely caused it.
 
 use std::cmp::Reverse;
 
@@ -27,7 +27,8 @@ pub struct Incident<'a> {
     pub group: EntryGroup<'a>,
     /// The same number for all incidents with the same words.
     pub(crate) wording: usize,
-    /// The time in which the incident can explain others. Victims do not extend it, or incidents would chain.
+    /// The time in which the incident can explain others. Only victims that are outages extend it. If all victims did,
+    /// unrelated incidents would be chained together.
     reach: Period,
     /// The pieces that are folded under it, until they are moved to `group`.
     victims: Vec<Incident<'a>>,
@@ -44,8 +45,8 @@ pub fn incidents<'a>(problems: &'a [Diagnosed], state: &State) -> Vec<Incident<'
     add_consequences(&mut pieces, &consequences);
     pieces.order_by(|piece| {
         let main = piece.group.main();
-        // Of two equal delays, that between nodes holds up their clients, and not the other way round. After that, the
-        // server that is slow for more clients leads.
+        // At equal rank, a delay between nodes comes first: it holds up their clients, and not the other way round. The
+        // next criterion is the number of clients for which a server is slow.
         let is_foldable = main.status <= Status::Degraded;
         let rank = is_foldable.then(|| {
             (
@@ -179,7 +180,7 @@ impl<'a> Incident<'a> {
         if !self.is_concurrent_with(other) || (entity.is_in_each_cluster() && !self.may_share_cluster(other, state)) {
             return false;
         }
-        // Only the time suggests that the waits at two brokers have one reason, so that has to fit well.
+        // Only their timing links the waits at two brokers, so this incident must lie mostly within the other one.
         if entity == Entity::Brokers && self.reach.join(other.reach).length() > other.reach.length() + PATIENCE {
             return false;
         }
@@ -189,14 +190,15 @@ impl<'a> Incident<'a> {
             return false;
         }
 
-        // What goes on must not be hidden under what is long over.
+        // An ongoing problem must not be hidden under one that ended long ago.
         let still_fails = culprit.status == Status::Failing && culprit.episode.persistence() != Persistence::Damage;
         let outlasts =
             !own.is_over && culprit.is_over && !still_fails && own.period.last.time > other.reach.last.time + STALE;
         // No outage or slowness explains a wrong password.
         let is_delay = culprit.is_outage() || culprit.episode.symptom.is_consequence;
         let is_proven_rejection = own.is_rejection() && own.headline.certainty() == Certainty::Proven;
-        // No error of one client takes a server away, and only that of a follower slows it down.
+        // A rejected client cannot cause an outage. It only explains slow responses to itself or, if it is a follower,
+        // at its leader.
         let is_beyond_client =
             own.is_outage() || (own.episode.is_slowness() && !matches!(entity, Entity::Host(_) | Entity::Client(_)));
         let is_independent = (is_delay && is_proven_rejection) || (is_beyond_client && culprit.is_rejection());
@@ -250,7 +252,7 @@ impl<'a> Incident<'a> {
                 .any(|problem| problem.cluster(state) == Some(own))
     }
 
-    /// Folds a piece under this incident. Another view of the outage extends it.
+    /// Folds a piece under this incident. A victim that is itself an outage extends the `reach` of the incident.
     fn add_victim(&mut self, victim: Incident<'a>) {
         let main = victim.group.main();
         if main.is_outage() && !main.episode.is_excused() {
@@ -259,7 +261,8 @@ impl<'a> Incident<'a> {
         self.victims.push(victim);
     }
 
-    /// Takes the headline from a state, and gives it to a cause or an outage that is as serious, and began clearly earlier.
+    /// If the main problem is a lasting state, swaps it with a victim that has the same status, began clearly earlier,
+    /// and is an outage or has a known cause.
     fn lead_with_earliest(&mut self) {
         let main = self.group.main();
         if !main.episode.symptom.is_state {
@@ -284,7 +287,8 @@ impl<'a> Incident<'a> {
         }
     }
 
-    /// Makes the victims related entries. Outages extend the times of the incident, and others only by a quiet gap.
+    /// Turns the victims into related entries. The time of a victim is only added to the periods of the incident if it
+    /// exceeds `reach` by at most `QUIET`, and its symptom is not just a note.
     fn take_in_victims(&mut self) {
         let earliest = self.reach.first.time - QUIET;
         let latest = self.reach.last.time + QUIET;

@@ -74,7 +74,8 @@ pub struct StuckNodes {
 }
 
 impl EntryGroup<'_> {
-    /// The nodes that the entry keeps from joining. Returns `None` unless all who are still affected are such nodes.
+    /// The nodes that the entry keeps from joining. Returns `None` if the entry still affects anything other than such
+    /// nodes.
     pub fn stuck_nodes(&self, state: &State) -> Option<StuckNodes> {
         // Behind a fault of the quorum, only a related entry may show who is stuck.
         let is_of_quorum = matches!(self.main().component, Component::Quorum(_));

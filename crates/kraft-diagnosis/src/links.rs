@@ -18,7 +18,7 @@ fn place_of(problem: &Diagnosed, state: &State) -> [Option<Entity>; 2] {
     [server.map(Entity::UnavailableServer), node.map(Entity::UnreachableNode)]
 }
 
-/// The id of the node that cannot reach another one in an outage. It lacks that one as a follower, or as its controller.
+/// The id of the node that cannot reach another one in an outage. The other node is its follower or its controller.
 fn cut_off_node(problem: &Diagnosed, state: &State) -> Option<i32> {
     let client = problem.episode.involved.client.or(problem.component.client())?;
     let is_application = client.id.is_some() && state.role_of(client) == ClientRole::Application;
@@ -55,13 +55,14 @@ pub(crate) enum Entity {
     UnavailableServer(Endpoint),
     /// The brokers, which wait for each other to replicate.
     Brokers,
-    /// The followers, as what keeps the ISRs full.
+    /// The followers, on which the ISRs depend.
     Followers,
-    /// The quorum, as what all nodes need.
+    /// The quorum, on which all nodes depend.
     Quorum,
-    /// The voters, as what an election needs.
+    /// The voters, on which an election depends.
     Voters,
-    /// The rule of a cause that several voters may have, among related hosts. Their cluster ids may be what is wrong.
+    /// A cause that several voters may share, by the name of its rule. The voters are identified by their set of
+    /// related hosts and not by their cluster, because a wrong cluster id may be the very fault.
     VoterFault(&'static str, HostSet),
 }
 
@@ -91,7 +92,8 @@ impl Entity {
 /// The entities by which an entry can follow from another one, or explain it.
 #[derive(Default)]
 pub(crate) struct Links {
-    /// The components, and what the words name. These link in both directions.
+    /// The components of the entry, and the entities that its texts name. Through these, the entry can be either
+    /// culprit or victim.
     pub(crate) named: HashSet<Entity>,
     /// The entities from whose faults a bare symptom may follow.
     pub(crate) depends_on: HashSet<Entity>,
@@ -117,7 +119,8 @@ impl Links {
         links
     }
 
-    /// Adds the nodes that an outage takes away, and the one that a wait depends on.
+    /// For an outage, adds the server and the nodes that it makes unavailable. For an unexplained wait, adds the server
+    /// and the node that are waited for.
     fn add_outage(&mut self, problem: &Diagnosed, state: &State) {
         let [server, node] = place_of(problem, state);
         if problem.is_outage() {

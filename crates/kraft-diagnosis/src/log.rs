@@ -11,7 +11,7 @@ use kraft_protocol::util::{FindingId, NameTable, PduId, SearchCursor};
 use super::finding::{Finding, FindingKey, Location, LoggedFinding, Occasion};
 use super::rule::Rule;
 
-/// Where a finding stands.
+/// Where a finding is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Site {
     /// In a PDU.
@@ -28,7 +28,8 @@ impl From<Location> for Site {
 
 /// A place at which a finding is shown.
 ///
-/// Every PDU of a capture can have one. So the site and the evidence are stored apart from their tags, without padding.
+/// Every PDU of a capture can have one. So the site and the evidence are stored as plain numbers with separate flags,
+/// which avoids the padding of enums.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ExpertItem {
     /// The rule that found it.
@@ -88,7 +89,7 @@ pub struct ExpertLog {
     pub(crate) findings: HashMap<FindingId, Rc<LoggedFinding>>,
     by_key: HashMap<FindingKey, FindingId>,
     next_id: u32,
-    /// The number of findings that had to make room.
+    /// The number of evicted findings.
     pub(crate) evictions: u64,
     /// The items in PDUs, in the order of the capture.
     in_pdus: Vec<ExpertItem>,
@@ -103,7 +104,7 @@ pub struct ExpertLog {
 }
 
 impl ExpertLog {
-    /// A finding, unless it had to make room.
+    /// The finding with this id, unless it was evicted.
     pub fn get(&self, id: FindingId) -> Option<&Rc<LoggedFinding>> {
         self.findings.get(&id)
     }
@@ -118,7 +119,7 @@ impl ExpertLog {
         self.findings.len()
     }
 
-    /// The items in a PDU. The newest one usually has none, and then nothing is searched.
+    /// The items in a PDU. The newest PDU usually has none, and then nothing is searched.
     #[inline]
     pub fn items_of(&self, pdu: PduId) -> &[ExpertItem] {
         let is_before = |item: &ExpertItem| matches!(item.site(), Site::Pdu(of) if of < pdu);
@@ -164,7 +165,8 @@ impl ExpertLog {
         of_pdu(pdu, &self.recoveries, &self.places[2])
     }
 
-    /// Forgets what was found in all other PDUs than these, and the items of findings that had to make room.
+    /// Drops the items, repeats and recoveries of all PDUs that are not `needed`, and the connection items of evicted
+    /// findings.
     pub(crate) fn retain_pdus(&mut self, needed: &HashSet<PduId>) {
         self.in_pdus
             .retain(|item| matches!(item.site(), Site::Pdu(pdu) if needed.contains(&pdu)));
@@ -195,7 +197,7 @@ impl ExpertLog {
         self.findings.insert(finding.id, Rc::new(finding));
     }
 
-    /// Replaces the topic ids that have got a name.
+    /// Replaces topic ids with the topic names that are known by now.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         for finding in self.findings.values_mut() {
             Rc::make_mut(finding).name_topics(names);
@@ -236,7 +238,7 @@ impl ExpertLog {
     }
 }
 
-/// The findings that a list in the order of the capture has for a PDU.
+/// The findings that `list` has for `pdu`. The list must be sorted by PDU.
 fn of_pdu(pdu: PduId, list: &[(PduId, FindingId)], place: &SearchCursor) -> impl Iterator<Item = FindingId> {
     let start = place.partition_point(list, |(of, _)| *of < pdu);
     list[start..]

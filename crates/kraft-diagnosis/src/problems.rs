@@ -97,7 +97,7 @@ impl Diagnosed {
             return self.period.length() < LONG;
         }
 
-        // An error after which its client stops may have ended a command.
+        // If the client stopped after the error, the error may have made a command-line tool fail.
         let mut activity = state
             .clients
             .get(client)
@@ -174,7 +174,7 @@ impl Diagnosed {
         // A stuck group is described by whichever evidence is the best so far.
         let symptom = match (self.component, self.episode.detail) {
             (Component::GroupPartition(..), Detail::Whole) if self.episode.symptom.is_state => "stall",
-            // So is a broker that is down.
+            // Likewise, the symptom of a broker that is down may change.
             (Component::Broker(_), _) if self.is_outage() => "outage",
             _ => self.episode.symptom.name,
         };
@@ -255,7 +255,7 @@ pub struct JudgedCapture<'a> {
 }
 
 impl<'a> JudgedCapture<'a> {
-    /// Judges the episodes of a copy for the end.
+    /// Judges the episodes of `engine`, which is the copy that `checks::at_end` returns.
     pub fn new(engine: Engine, state: &'a State) -> JudgedCapture<'a> {
         let mut episodes: Vec<Rc<Episode>> = engine.episodes().cloned().collect();
         episodes.order_by(|episode| (episode.first.at.frame, episode.component, episode.number));
@@ -292,7 +292,7 @@ impl<'a> JudgedCapture<'a> {
         judged
             .problems
             .order_by(|problem| (problem.headline.occurrences.first.frame, problem.headline.id));
-        // The rest of a report needs the memory, and only the successes.
+        // Free memory for the rest of the report, which only needs the working components of the engine.
         judged.engine.log = ExpertLog::default();
         judged.engine.open = EpisodeStore::default();
         judged.engine.past = EpisodeStore::default();
@@ -348,10 +348,11 @@ impl<'a> JudgedCapture<'a> {
         }
     }
 
-    /// Adds a symptom for each of its periods. Their sum has decided the status, so that flapping still counts.
+    /// Adds the problems of a judged symptom, separately for each period if the periods may be different incidents.
+    /// `whole` is the judgment of all periods together, so that flapping still counts.
     fn add_periods(&mut self, whole: &Judgment) {
         let sum = &whole.episode;
-        // An episode that goes on does not tell the earlier ones.
+        // An open episode does not include the past episodes with its key, so add those separately.
         if let (true, Some(past)) = (sum.is_open(), self.engine.past.get(sum.component, sum)) {
             if let Some(earlier) = self.judge_past(past).filter(Judgment::is_notable) {
                 self.add_periods(&earlier);
@@ -360,7 +361,8 @@ impl<'a> JudgedCapture<'a> {
 
         let mut problems = self.problems_of(whole);
         let mut parts: Vec<_> = sum.parts.iter().map(|part| self.judge_part(part, whole)).collect();
-        // A server that keeps going away is one fault, even if only some of its outages are long. So is what still recurs.
+        // A server that keeps going away is one fault, even if only some of its outages are long. A failure that still
+        // recurs at the end of the capture is one fault, too.
         let flaps = (sum.symptom.is_outage || whole.is_ongoing)
             && sum.past.as_ref().is_some_and(|past| past.recurring_for.is_some());
         let is_as_serious = |part: &Judgment| part.status.section() <= whole.status.section() && part.is_notable();
@@ -436,7 +438,8 @@ impl<'a> JudgedCapture<'a> {
         }
     }
 
-    /// A symptom once for each finding that explains it best, or else by itself. Its status is the same in either case.
+    /// One problem for each of the best causes of a symptom, or one for the bare symptom if it has no cause. The causes
+    /// do not affect the status.
     fn problems_of(&mut self, judgment: &Judgment) -> Vec<Diagnosed> {
         let episode = &judgment.episode;
         let symptom = self.describe(judgment);
@@ -458,7 +461,7 @@ impl<'a> JudgedCapture<'a> {
         if is_held && judgment.is_ongoing && episode.recovered_at().is_none() {
             period = Period::between(period.first, self.state.latest_frame());
         }
-        // A finding that holds without being repeated, such as a wrong setting, has no words of a symptom.
+        // A finding that holds without being repeated, such as a wrong setting, has no `symptom`, and does not expire.
         let is_long_ago = symptom.is_some() && self.state.now - episode.last.at.time > PATIENCE;
         let mut problems = Vec::new();
         for mut headline in headlines {
@@ -592,7 +595,8 @@ impl<'a> JudgedCapture<'a> {
         }
     }
 
-    /// Counts some of the components by their worst status. Evicted ones cannot be selected, but only added as a whole.
+    /// Counts the components for which `is_counted` holds, by kind and worst status. Evicted components cannot be
+    /// filtered, so `adds_evicted` includes either all of them or none.
     pub fn count_components(&self, is_counted: impl Fn(Component) -> bool, adds_evicted: bool) -> ComponentCounts {
         let working = self.engine.working().map(|component| (component, Status::Ok));
         let judged = self
@@ -657,7 +661,7 @@ fn rank(cause: &Finding) -> (Certainty, Reverse<Severity>, &'static str) {
     (cause.certainty(), Reverse(cause.rule.severity), cause.rule.name)
 }
 
-/// Whether a cause can explain the latest failure of an episode. That of another error code cannot.
+/// Whether a cause can explain the latest failure of an episode. A cause that was found for another error code cannot.
 fn fits(cause: &LoggedFinding, episode: &Episode) -> bool {
     let codes = cause.occasion.involved.error.zip(episode.involved.error);
     codes.is_none_or(|(explained, latest)| explained == latest)

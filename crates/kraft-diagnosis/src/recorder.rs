@@ -113,8 +113,9 @@ impl<'a> Recorder<'a> {
         Some(self.failure(component, failure))
     }
 
-    /// Records a stall: a failure that a check finds in the state as a whole, with its start. The state forgets it when the
-    /// component goes on or is replaced. So the check runs for the messages that show it, as well as at the end.
+    /// Records a stall: a failure that a check derives from the accumulated state, including its start time. The state
+    /// forgets it when the component goes on or is replaced. So the check runs for the messages that show it, as well
+    /// as at the end.
     ///
     /// Stalls of one detail that overlap are one episode, which a [recovery](Recorder::recovery) ends. Returns `None` if the
     /// failure adds nothing to what is recorded.
@@ -147,7 +148,7 @@ impl<'a> Recorder<'a> {
         if failure.persistence() == Persistence::Held {
             failure.last = self.occasion.location;
         }
-        // The words have the offsets of this stall, so it must not add up with others.
+        // The text contains the offsets of this stall, so it must not be merged with other stalls.
         let start = failure.first.at.frame;
         let failure = failure
             .lasting(Persistence::Snapshot)
@@ -170,7 +171,8 @@ impl<'a> Recorder<'a> {
         Some(episode)
     }
 
-    /// At the end of the capture, limits each held state to its evidence if the capture may lack its end.
+    /// At the end of the capture, ends each `Held` episode at its last evidence if a capture gap may hide its recovery.
+    /// Such an episode is dropped if it is shorter than `BRIEF`.
     fn release_unconfirmed(&mut self) {
         let is_unconfirmed = |episode: &&Rc<Episode>| {
             if episode.persistence() != Persistence::Held {
@@ -327,8 +329,8 @@ impl<'a> Recorder<'a> {
         });
     }
 
-    /// At the end of the capture, lets a check change the words, causes and circumstances of the open and past episodes with
-    /// these symptoms, and of each of their periods. It returns whether to keep each.
+    /// At the end of the capture, lets a check change the words, causes and circumstances of the open and past episodes
+    /// with these symptoms, and of each of their periods. The closure returns whether to keep the episode or period.
     pub(crate) fn revise(&mut self, symptoms: &[&Rule], revise: impl Fn(&mut Episode, &Engine) -> bool) {
         for mut episode in self.with_symptoms(symptoms) {
             self.engine.discard(&episode);
@@ -368,7 +370,8 @@ impl<'a> Recorder<'a> {
             .retain(|_, finding| finding.rule != rule || !is_refuted(finding));
     }
 
-    /// At the end of the capture, gives a cause the words for what it shows together with others. Its expert items stay.
+    /// At the end of the capture, replaces the text and the remedy of a cause, for a conclusion that is drawn from
+    /// several findings. Its expert items stay.
     pub(crate) fn reword(&mut self, cause: FindingId, text: Sentence, remedy: &'static str) {
         if let Some(logged) = self.engine.log.findings.get_mut(&cause) {
             let finding = &mut Rc::make_mut(logged).finding;
@@ -455,7 +458,8 @@ impl<'a> Recorder<'a> {
         id
     }
 
-    /// A cause may wait for several attempts, and then stands for all of them, unless they had one that is as serious.
+    /// Counts the earlier attempts of an episode as occurrences of a new cause, because some causes are only reported
+    /// after several attempts. Does not do so if a cause of at least the same severity already covers them.
     fn adopt_attempts(&self, cause: &mut LoggedFinding, episode: &Episode) {
         if self.is_at_end || episode.is_snapshot() {
             cause.finding.evidence = episode.first.pdu;

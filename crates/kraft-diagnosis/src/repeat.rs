@@ -1,7 +1,8 @@
 //! Loops: a step that is normal once, such as a join or a reconnect, and keeps coming back.
 //!
-//! Each subject says what a repeat is, and when there was progress. The episode counts the repeats. Without progress, they
-//! are a problem. With progress, they are a warning if they last and come faster than deployments and cron jobs bring them.
+//! Each subject says what a repeat is, and when there was progress. The episode counts the repeats. Without progress,
+//! they are a problem. With progress, they are a warning if they last and are more frequent than deployments and cron
+//! jobs would explain.
 
 use kraft_protocol::util::{TimeDelta, Timestamp};
 use kraft_state::Occurrences;
@@ -87,13 +88,14 @@ impl Repeat {
         });
     }
 
-    /// Whether the component has made progress between the latest of the repeats `seen`.
+    /// Whether the component has made progress since the first of the repeats `seen`, and less than `PATIENCE` before
+    /// the last one.
     pub(crate) fn has_progress(&self, seen: Occurrences) -> bool {
         self.progress_at
             .is_some_and(|at| at > seen.first.time && seen.last.time - at < PATIENCE)
     }
 
-    /// Whether the repeats `seen` are more than ordinary operation brings.
+    /// Whether the repeats `seen` are more than normal operation explains.
     pub(crate) fn is_loop(&self, seen: Occurrences) -> bool {
         let has_pattern = self.response_size.is_some() || self.age.is_some_and(AgeRange::is_constant);
         if self.is_explained || (self.needs_pattern && !has_pattern) {

@@ -154,7 +154,7 @@ impl Rule {
         self
     }
 
-    /// The role of a symptom that is at most a warning, because somebody may want it.
+    /// The role of a symptom that is at most a warning, because the behavior may be intended.
     pub(crate) const fn warning(mut self) -> Rule {
         self.role = RuleRole::Symptom(Status::Degraded);
         self

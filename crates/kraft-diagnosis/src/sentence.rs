@@ -1,8 +1,8 @@
 //! The texts of findings and events: a template, and its values by name. Nothing is written until somebody reads it.
 //!
-//! People read these texts in a list that is cut off after some 80 characters. So a text begins with the cause and the machines
-//! that matter; then comes what to do. The same cause has the same values each time: frames and counts are shown beside the
-//! text.
+//! People read these texts in a list that is cut off after some 80 characters. So a text begins with the cause and the
+//! machines that matter; then comes what to do. Findings are deduplicated by the hash of their text, which leaves out
+//! values that vary between occurrences of the same cause, such as measurements.
 
 use std::fmt::Write;
 use std::hash::{BuildHasher, Hash, Hasher};
@@ -64,16 +64,16 @@ pub enum Argument {
     Nodes(Rc<[i32]>),
     /// Another number.
     Number(i64),
-    /// A number that was measured. The cause is the same if it is another one next time.
+    /// A number that was measured. Not hashed.
     Measure(i64),
     /// A name from the wire.
     Name(Name),
-    /// The client that has the problem, by its id or else by its host. The cause is the same if it hits another one.
+    /// The client that has the problem, by its id or else by its host. Not hashed.
     Party(Name),
-    /// The SASL user after the name of a client: ` (user alice)`, or nothing if it is unknown. The cause is the same
-    /// whether or not the authentication was captured.
+    /// The SASL user after the name of a client: ` (user alice)`, or nothing if it is unknown. Not hashed, so it does
+    /// not matter whether the authentication was captured.
     User(Option<Name>),
-    /// The topic or partition that the problem is about: `orders-0`. The cause is the same if it hits another one.
+    /// The topic or partition that the problem is about: `orders-0`. Not hashed.
     Target(TopicPartition),
     /// An address.
     Machine(Endpoint),
@@ -89,7 +89,7 @@ pub enum Argument {
     Level(i64),
     /// A configured time: `500 ms`, `2.5 s`.
     Seconds(TimeDelta),
-    /// A time that was measured, with two or three digits: `62 ms`, `12.4 s`. The cause is the same if it is another one next time.
+    /// A time that was measured, with two or three digits: `62 ms`, `12.4 s`. Not hashed.
     Time(TimeDelta),
     /// A number of bytes that was measured: `77 kB`.
     Size(i64),
@@ -97,7 +97,7 @@ pub enum Argument {
     Clock(Timestamp),
     /// A day in UTC: `2026-01-01`.
     Day(Timestamp),
-    /// A fault in the bytes of a message. The cause is the same if its numbers are other ones next time.
+    /// A fault in the bytes of a message. Only its kind is hashed, and not its numbers.
     Fault(Fault),
     /// A part of the sentence that has values of its own.
     Part(Rc<Sentence>),
@@ -105,7 +105,7 @@ pub enum Argument {
     Extent(Extent),
 }
 
-/// A number of an episode that is only known when a report is made. It cannot stand in a part of a sentence.
+/// A number of an episode that is only known when a report is made. It is not filled in inside an `Argument::Part`.
 #[derive(Clone, Copy, Debug)]
 pub enum Extent {
     /// `once`, or `9 times in 7 s`. Name the value `often`: an entry with another count replaces it.
@@ -214,7 +214,7 @@ fn error_name(code: i64) -> &'static str {
 }
 
 impl Hash for Argument {
-    /// Only what makes a cause another one.
+    /// Hashes only the values that distinguish one cause from another.
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         match self {
             Argument::Party(_)
@@ -289,7 +289,7 @@ pub struct Sentence {
     template: &'static Template,
     values: SmallVec<[Argument; 3]>,
     certainty: Certainty,
-    /// The program whose names of settings it uses.
+    /// The kind of program that the sentence is for, which decides how settings are named.
     audience: Audience,
     /// Whether it is left out of the hash of the sentence that it is a part of.
     is_example: bool,
@@ -320,13 +320,13 @@ impl Sentence {
         self
     }
 
-    /// Says whose names of settings it uses.
+    /// Sets the kind of program that the sentence is for, which decides how settings are named.
     pub(crate) const fn for_audience(mut self, audience: Audience) -> Sentence {
         self.audience = audience;
         self
     }
 
-    /// Says that this part only describes one of the occurrences. The cause is the same if it describes another one.
+    /// Says that this part only describes one of the occurrences. It is left out of the hash of the enclosing sentence.
     pub(crate) const fn example(mut self) -> Sentence {
         self.is_example = true;
         self
@@ -344,8 +344,8 @@ impl Sentence {
         parts.map(|part| part.certainty()).fold(self.certainty, Ord::max)
     }
 
-    /// A hash of the words and values, without the client, the partition and the measured numbers. Sentences with the same
-    /// wording can be printed as one. It never identifies a problem.
+    /// A hash of the words and values, without the client, the partition and the measured numbers. Sentences with the
+    /// same wording can be printed as one. Problems of different components can have the same wording.
     pub fn wording(&self) -> u64 {
         FixedState::default().hash_one(self)
     }
@@ -410,7 +410,7 @@ impl Sentence {
         }
     }
 
-    /// Replaces the topic ids that have got a name.
+    /// Replaces topic ids with the topic names that are known by now.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         for value in &mut self.values {
             match value {
@@ -422,7 +422,7 @@ impl Sentence {
         }
     }
 
-    /// The topic or partition that it names, if the same cause may hit others.
+    /// The topic or partition in the first `Argument::Target` of the sentence, if it has one.
     pub fn target(&self) -> Option<TopicPartition> {
         if let Argument::Target(target) = self.find(&|value| matches!(value, Argument::Target(_)))? {
             Some(*target)
@@ -450,7 +450,8 @@ impl Sentence {
         self.find(&|value| matches!(value, Argument::Party(_))).is_some()
     }
 
-    /// The first value of a kind, also in its parts. The history asks this for each finding, so nothing is allocated.
+    /// The first value for which `is_it` holds, including the values of nested parts. This runs for each finding in the
+    /// timeline, so it does not allocate.
     fn find(&self, is_it: &dyn Fn(&Argument) -> bool) -> Option<&Argument> {
         self.values.iter().find_map(|value| match value {
             Argument::Part(part) => part.find(is_it),
@@ -492,7 +493,7 @@ impl Sentence {
         settings::write(rest, audience, out.text());
     }
 
-    /// Writes it behind another sentence. One without words adds nothing.
+    /// Appends the sentence to a previous one in `out`. An empty sentence adds nothing, not even a separator.
     pub fn write_next(&self, names: &NameTable, out: &mut impl TextSink) {
         let end = out.end_sentence();
         let start = out.text().len();

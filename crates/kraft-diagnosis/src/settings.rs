@@ -1,12 +1,14 @@
-//! The settings of clients, as each library calls them, and those that a node has in their place.
+//! The names of client settings in each library, and the equivalent settings of brokers and controllers.
 //!
-//! A text has a setting of the client in backticks, with its name in Java. The reader gets the name in the client's own library.
+//! Texts write a client setting in backticks, with its name in the Java client. On output, that name is translated for
+//! the library of the affected client.
 
 use kraft_protocol::util::Endpoint;
 use kraft_state::facts::{ClientKey, Library};
 use kraft_state::{ClientRole, ServerKind, State};
 
-/// The name in Java, and those in the other [libraries](Library), in their order. Where there is none, it is that of Java.
+/// The name in Java, and those in the other [libraries](Library), in their order. An empty string means that the Java
+/// name is used.
 #[rustfmt::skip]
 const SETTINGS: [(&str, [&str; Library::Java as usize]); 24] = [
     ("auto.offset.reset",
@@ -59,7 +61,8 @@ const SETTINGS: [(&str, [&str; Library::Java as usize]); 24] = [
         ["", "transaction_timeout_ms", "transactionTimeout", "Producer.Transaction.Timeout", "TransactionTimeout", "", ""]),
 ];
 
-/// The name in a Java client, and what a node has for its connections to controllers, and to other brokers.
+/// The name in a Java client, and the equivalent settings of a node for its connections to controllers, and to other
+/// brokers.
 #[rustfmt::skip]
 const NODE_SETTINGS: [[&str; 3]; 4] = [
     ["bootstrap.servers", "controller.quorum.voters or controller.quorum.bootstrap.servers", "advertised.listeners"],

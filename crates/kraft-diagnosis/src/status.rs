@@ -27,7 +27,7 @@ pub(crate) struct Judgment {
 }
 
 impl Judgment {
-    /// Whether the symptom is worth an entry. A blip is not.
+    /// Whether the symptom is worth an entry. A brief transient failure is not.
     pub(crate) fn is_notable(&self) -> bool {
         let min_length = if self.episode.is_setback { LATE_RESPONSE } else { BRIEF };
         self.status <= Status::Degraded

@@ -64,7 +64,8 @@ impl EpisodeStore {
         Some(&episodes[search(episodes, failure).ok()?])
     }
 
-    /// Removes the episode that a failure belongs to. The list of its component stays, because most episodes come back at once.
+    /// Removes the episode that a failure belongs to. The list of its component stays, because the caller usually
+    /// inserts the episode again right away.
     pub(crate) fn take(&mut self, component: Component, failure: &Failure) -> Option<Rc<Episode>> {
         let episodes = self.by_component.get_mut(&component)?;
         let episode = episodes.remove(search(episodes, failure).ok()?);
@@ -80,7 +81,7 @@ impl EpisodeStore {
         }
     }
 
-    /// Replaces the topic ids that have got a name.
+    /// Replaces topic ids with the topic names that are known by now, and merges episodes that then have the same key.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         let mut episodes: Vec<_> = std::mem::take(self).by_component.into_values().flatten().collect();
         episodes.order_by(|episode| (episode.last.at.frame, episode.number));

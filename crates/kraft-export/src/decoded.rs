@@ -134,7 +134,7 @@ impl Decoded {
         self.validity == Validity::Valid
     }
 
-    /// Writes the JSON that `docs/report.md` describes.
+    /// Writes the JSON that `docs/reference/output.md` describes.
     ///
     /// # Errors
     /// If `out` cannot be written.
@@ -223,7 +223,8 @@ impl DecodedMessage {
                 TapeEvent::Close => is_decompressed = enclosing.pop().unwrap_or(false),
                 TapeEvent::Buffer { .. } => is_decompressed = true,
                 TapeEvent::Leaf { .. } => {}
-                // The caller knows better why bytes belong to no message, or are missing after the body.
+                // The caller adds a more precise diagnostic for bytes that are not a message, and for a size prefix
+                // that exceeds the input.
                 TapeEvent::Fault { .. } if self.kind == DecodedKind::Unknown => {}
                 TapeEvent::Fault { .. } if is_cut && enclosing.is_empty() && is_trailing(event) => {}
                 TapeEvent::Fault { field, at, len, fault } => {

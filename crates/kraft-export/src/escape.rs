@@ -36,7 +36,8 @@ pub(crate) fn write_pretty_json(value: &impl Serialize, out: &mut impl Write) ->
     Ok(())
 }
 
-/// Escapes the output of a JSON serializer, which writes whole characters, and those in question only inside strings.
+/// Escapes the output of a JSON serializer. This relies on the serializer writing whole characters, and on the
+/// characters that need escaping occurring only inside strings.
 ///
 /// The output is collected first: a payload that is itself JSON arrives in fragments of a few bytes, and one test of a whole
 /// line is much cheaper than a test of each. So `out` is rarely called, and can be a trait object: the serializers are then

@@ -35,9 +35,9 @@ use kraft_protocol::util::{Direction, FrameRef, Timestamp};
 /// As in a display filter, a message has `kraft.request` or `kraft.response`, and the short names `kraft.topic`,
 /// `kraft.partition`, `kraft.group`, `kraft.key`, `kraft.value` and `kraft.offset` work.
 ///
-/// A message also has generated fields such as `kraft.error`, `kraft.time` and `kraft.expert.NAME`.
-/// As in tshark without `-2`, these depend only on earlier frames. But in a file, a topic id has its name wherever that
-/// appears. The following fields never exist:
+/// A message also has generated fields such as `kraft.error`, `kraft.time` and `kraft.expert.NAME`. As in tshark
+/// without `-2`, these depend only on earlier frames. The exception is topic names: when reading a file, a topic id is
+/// resolved even if its name only appears in a later frame. The following fields never exist:
 ///
 /// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. Use
 ///   [`response`](Message::response) instead of the first.

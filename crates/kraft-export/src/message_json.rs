@@ -256,7 +256,7 @@ fn is_damaged(summary: &Summary, tape: &Tape) -> bool {
     summary.is_malformed || lacks_body || tape.stop().is_some() || tape.faults().any(hides_fields)
 }
 
-/// A message as one JSON object. `docs/regression-tests.md` lists its keys.
+/// A message as one JSON object. `docs/reference/output.md` lists its keys.
 struct MessageLine<'a> {
     summary: &'a Summary,
     pdu: &'a Pdu<'a>,
@@ -397,8 +397,8 @@ impl<'a> FieldJson<'a> {
         }
     }
 
-    /// Adds the children to an object. Those of which it may have several go to `repeated`: unknown tagged fields, or the
-    /// messages in a compressed one.
+    /// Adds the children to an object. Children that can occur several times go to `repeated` instead: unknown tagged
+    /// fields, and the messages inside a compressed message of magic 0 or 1.
     fn serialize_entries<M: SerializeMap>(&self, object: &mut M, repeated: &mut Vec<Self>) -> Result<(), M::Error> {
         const RECORD_SET: FieldId = schema::messages::MESSAGE_SETS.id_of("RecordSet");
         for child in self.children() {

@@ -57,7 +57,8 @@ impl TopicFilter {
         describe_unnamed_topics(&ids, names)
     }
 
-    /// Checks the names at the end of the capture. If something was `not_read`, any topic may have been in that.
+    /// Checks the names at the end of the capture. All names pass unless `not_read` is empty, because the unread parts
+    /// may have had any topic.
     ///
     /// # Errors
     /// [`io::ErrorKind::InvalidInput`] if the capture has no such topic. The error suggests similar names.

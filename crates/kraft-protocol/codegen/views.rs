@@ -311,7 +311,8 @@ fn ord_code(members: &[Struct], fields: &[Field]) -> String {
     if members.len() == 1 {
         return fields[0].ord.to_string();
     }
-    // The message is at hand, while the id of a struct must be read from the tape.
+    // Match on the message id if that tells the members apart: the view stores it, while the id of a struct must be
+    // read from the tape.
     let messages: HashSet<usize> = members.iter().map(|member| member.message).collect();
     let is_by_message = messages.len() == members.len();
     let mut arms = String::new();

@@ -14,12 +14,13 @@
 //! }
 //! ```
 //!
-//! A method returns `None` if the version lacks the field, if decoding has stopped before it, or if the value is null or
-//! a secret string. Its twin, such as `port_field`, also finds null and secrets, and has the position in the PDU.
+//! A method returns `None` if the version lacks the field, if decoding has stopped before it, or if the value is null
+//! or a secret string. The method with the suffix `_field`, such as `port_field`, also finds null and secrets, and has
+//! the position in the PDU.
 //!
-//! The method of a bytes field works like such a twin. A bytes field whose content was decoded is not a value: then
-//! `assignment_content` has that content. `assignment_bytes` has the bytes in either case, **even those of a secret**. Like
-//! the method of a records field, it returns no bytes for null.
+//! The method of a bytes field works like a `_field` method. A bytes field whose content was decoded is not a value:
+//! then `assignment_content` has that content. `assignment_bytes` has the bytes in either case, **even those of a
+//! secret**. Like the method of a records field, it returns no bytes for null.
 
 use std::marker::PhantomData;
 use std::ops::Deref;

@@ -162,8 +162,8 @@ impl PartialEq<i64> for Cell {
 }
 
 impl PartialEq<&str> for Cell {
-    /// Panics if the cell is a list, or if it is the name of an error, and `other` looks like one but is none.
-    /// Otherwise, a test with a misspelled error could never fail.
+    /// Panics if the cell is a list, or if the cell is the name of a Kafka error, and `other` is in upper case but is
+    /// not the name of any Kafka error. Otherwise, a test with a misspelled error could never fail.
     #[track_caller]
     fn eq(&self, other: &&str) -> bool {
         assert!(

@@ -67,8 +67,8 @@ pub struct Entry {
     pub waiting_clients: u64,
     /// The values in `text` and `remedy`, by name.
     pub values: Cells,
-    /// The number of frames in which it has occurred, which are those that `filter` finds. Copies of a packet do not count.
-    /// `None` for a state, such as a stalled consumer, and beyond 1000 frames.
+    /// The number of frames in which it has occurred, which are those that `filter` finds. Copies of a packet do not
+    /// count. `None` for a lasting condition, such as a stalled consumer, and if there are more than 1000 frames.
     pub count: Option<u64>,
     /// The frame in which the first period begins.
     pub first_frame: u32,
@@ -86,7 +86,8 @@ pub struct Entry {
     /// A display filter for at most five frames of the proof, or without one, for the first and the last frame.
     #[serde(default)]
     pub proof_filter: String,
-    /// Whether this related entry only repeats what its parent says, or is about waiting clients. It then has no line.
+    /// Whether this related entry only repeats what its parent says, or is about waiting clients. The text and HTML
+    /// reports do not list such an entry.
     #[serde(default)]
     pub redundant: bool,
     /// The entries that likely follow from this one.
@@ -107,7 +108,7 @@ pub struct ComponentName {
 pub struct Cause {
     /// The cause in words. If it is only likely, they say so.
     pub text: RedactableText,
-    /// The same words without "likely", for a place whose label has the certainty.
+    /// The same text without "likely", for use after a label such as "Likely cause".
     pub statement: RedactableText,
     /// Whether the cause is proven or likely.
     pub certainty: Certainty,
@@ -156,7 +157,7 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    /// Adds up what the text of an entry describes.
+    /// Merges the occurrences of all members of the group that the text of the entry describes.
     pub(crate) fn of(group: &EntryGroup) -> Tally {
         let described = group.main().described();
         let mut tally = Tally {
@@ -179,8 +180,9 @@ impl Tally {
         Some(self.frames.numbers()?.len() as u64)
     }
 
-    /// The words of a problem. They do not say how often it has occurred if the entry has another count, because it also
-    /// stands for others, or because several attempts have failed in one frame.
+    /// The text of a finding. Its number of occurrences is replaced with "repeatedly" or "at least once" if the entry
+    /// has a different count. That happens if the entry merges several findings, or if several attempts failed in one
+    /// frame.
     fn words_of(&self, explained: &LoggedFinding) -> Sentence {
         let words = explained.text.clone();
         let attempts = u64::from(explained.occurrences.count);
@@ -195,7 +197,7 @@ impl Tally {
 /// The maximum number of entries in a report, with those that are folded under others. Each takes some kilobytes.
 pub(crate) const MAX_ENTRIES: usize = 1_000;
 
-/// Counts the entries of a report.
+/// Enforces `MAX_ENTRIES`, and counts the entries that are left out.
 pub(crate) struct EntryRoom {
     /// The number of entries that may still be written.
     left: usize,
@@ -271,7 +273,8 @@ impl<'a> EntryBuilder<'a> {
         listed.iter().map(with_related).collect()
     }
 
-    /// The entries that are folded under a `culprit`. One fault has one piece of advice, so they have none.
+    /// The entries that are folded under a `culprit`. Their remedies are left empty, because the culprit has the
+    /// remedy.
     fn related_entries(&self, groups: &[EntryGroup], culprit: &Diagnosed) -> Vec<Entry> {
         let mut told_servers = HashSet::from_iter([culprit.server()]);
         let mut told_errors = HashSet::from_iter([None, culprit.episode.involved.error]);
@@ -354,7 +357,8 @@ impl<'a> EntryBuilder<'a> {
         }
     }
 
-    /// The observation and its cause. Each names the node that it is about, if only one party is affected.
+    /// The observation and its cause. Each may start with a label such as `Broker 3: `. The headline only gets that
+    /// label if a single party is affected.
     fn text_and_cause(
         &self,
         main: &Diagnosed,
@@ -412,7 +416,7 @@ impl<'a> EntryBuilder<'a> {
         remedy.compact()
     }
 
-    /// The parties, partitions and clusters of an entry, as far as its words do not tell them. A single client is only
+    /// The parties, partitions and clusters of an entry, unless its text already names them. A single client is only
     /// listed, with its address, if the words name it and several hosts use its id.
     fn affected(&self, group: &EntryGroup, parties: &[Component]) -> RedactableText {
         let names = &self.state.names;
@@ -448,7 +452,7 @@ fn affected_parties(group: &EntryGroup) -> Vec<Component> {
     let mut has_quorum = false;
     let mut parties = Vec::new();
     for who in distinct.flat_map(|headline| headline.affected()) {
-        // A broker is one party, also as a node and as the replica of many partitions.
+        // A broker is listed only once, even if it also appears as a quorum node or as the replica of many partitions.
         let is_new = match who.node_id() {
             Some(id) => known_nodes.insert(id),
             // Voters that claim different cluster ids still make one quorum.
@@ -499,7 +503,8 @@ pub(crate) fn build_text(write: impl FnOnce(&mut RedactableText)) -> RedactableT
     text.compact()
 }
 
-/// Returns `Broker 3: ` with one of these two words, unless the finding already names that node or is about the metadata log.
+/// Returns `Broker 3: ` or `Node 3: `, spelled as in the second argument. Returns `None` if the finding affects no
+/// node, or if the finding already names that node or is about the metadata log.
 pub(crate) fn label(finding: &LoggedFinding, [broker, node]: [&str; 2]) -> Option<String> {
     let affected = finding.occasion.affected();
     let id = affected.node_id()?;

@@ -89,7 +89,7 @@ pub(crate) fn split_by_importance<'a>(events: &[ShownEvent<'a>], limit: usize) -
 /// What the events need to know about the entries of a report.
 #[derive(Default)]
 pub(crate) struct EntryDigest {
-    /// The hashes of the event keys of the findings that the entries tell.
+    /// The hashes of the event keys of the findings that the entries already report.
     findings: HashSet<u64>,
 }
 
@@ -289,8 +289,8 @@ fn importance_of_finding(finding: &LoggedFinding) -> Importance {
     }
 }
 
-/// The topic or group that a change of the cluster is about, and its author. One that stands for similar changes may be
-/// about any topic.
+/// The topic or group that a change of the cluster is about, and its author. A change that also stands for similar
+/// changes gets no topic or group, because these changes may be about any topic.
 fn labels_of_change(recorded: &RecordedChange, state: &State) -> SmallVec<[Labels; 2]> {
     let subject = recorded.change.subject;
     let mut own = Labels::default();
@@ -320,13 +320,16 @@ type LatestConnectionEvents = HashMap<(&'static str, EventKey), EventKey>;
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
     events: Rows<EventKey, PendingEvent, MAX_EVENTS>,
-    /// The keys of the steps of groups and of the notes in `events`, beginning with the idlest. These are evicted first.
+    /// The keys of the group changes and of the notes in `events`, least recently used first. These events are evicted
+    /// before all others.
     harmless: LinkedHashSet<EventKey, RandomState>,
     /// The changes of the cluster. Routine events must not evict them.
     cluster_changes: Rows<EventKey, PendingEvent, MAX_CLUSTER_CHANGES>,
-    /// The events that the current PDU has counted for. Its partitions may all have the same finding.
+    /// The events that were already counted for the current PDU. A finding counts once per PDU, even if all its
+    /// partitions have that finding.
     counted_in_pdu: HashSet<EventKey>,
-    /// The brokers that a record has fenced, by id. After a controlled shutdown, the end of the session does so again.
+    /// The brokers that a record has fenced, by id. After a controlled shutdown, the broker is fenced a second time
+    /// when its session expires.
     fenced_brokers: Cache<i32, Component, MAX_EVENTS>,
     last_serial: u64,
 }
@@ -411,7 +414,7 @@ impl EventLog {
         EventKey::Unique(self.last_serial)
     }
 
-    /// Evicts the idlest harmless event, if there is no room for the event with this key.
+    /// Evicts the least recently used harmless event, if there is no room for the event with this key.
     fn make_room(&mut self, key: EventKey) {
         if self.events.has_room_for(&key) {
             return;
@@ -486,7 +489,8 @@ impl EventLog {
         was_fenced
     }
 
-    /// The key of a finding. It is only another one for its SASL user if the event with its words names a different user.
+    /// The event key of a finding. The SASL user only becomes part of the key if an existing event with the same text
+    /// names a different user.
     fn key_for_user(&mut self, finding: &LoggedFinding, log: &ExpertLog) -> EventKey {
         let key = EventKey::for_finding(finding);
         let Some(user) = finding.text.user() else { return key };
@@ -598,7 +602,7 @@ impl EventLog {
     }
 }
 
-/// The id of the broker that a change shows running.
+/// The broker id, if the change shows that a broker is unfenced or has restarted.
 const fn unfenced_broker(change: Change) -> Option<i32> {
     use BrokerChange::{FencingInLog, Restarted, Unfenced};
     match change {
@@ -621,7 +625,8 @@ fn finding_of_record(change: Change, findings: &[ExpertItem], listed: &[usize], 
     (0..findings.len()).find(|index| is_about_broker(&findings[*index]) && !listed.contains(index))
 }
 
-/// The description of an event without advice, and the finding that has the advice. For a change, that is its reason.
+/// The description of an event without advice, and the finding that has the advice. For a state change, the finding is
+/// the reason for the change, if there is one.
 fn summarize(
     source: EventSource,
     time: Timestamp,

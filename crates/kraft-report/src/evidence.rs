@@ -79,7 +79,7 @@ impl EvidenceLog {
         }
     }
 
-    /// Adds the PDUs that were held back as possible copies, because nothing has proven it.
+    /// Adds the PDUs that were held back as possible copies, and were never proven to be copies.
     pub(crate) fn admit_suspects(&mut self, state: &State) {
         for digest in self.originals.release_all(&state.connections.copies) {
             self.insert(digest);
@@ -135,7 +135,7 @@ impl EvidenceLog {
         entry.proof = items;
     }
 
-    /// The reason for a message that is only marked as the other half of an exchange: what it is.
+    /// Describes a message that is only marked because its request or response is evidence.
     pub(crate) fn describe_counterpart(&self, pdu: PduId, state: &State) -> RedactableText {
         match self.get(pdu) {
             Some(digest) => digest.text(state),
@@ -197,7 +197,7 @@ impl EvidenceLog {
         citations
     }
 
-    /// The last few responses to the client of a problem.
+    /// The last message of a problem, and the few messages before it that have the same client and direction.
     fn last_exchanges(&self, problem: &Diagnosed) -> Option<Citation> {
         let last = self.message_at(problem.episode.last)?;
         let is_alike = |digest: &&MessageDigest| {
@@ -258,7 +258,8 @@ impl EvidenceLog {
         }
     }
 
-    /// The message at a place. A connection that is closed while a request waits has that request, but another frame.
+    /// The message at a location, if it is in the frame of that location. The location of a close with a request in
+    /// flight has the PDU of the request but the frame of the close, and so gives `None`.
     fn message_at(&self, place: Location) -> Option<&MessageDigest> {
         self.get(place.pdu?)
             .filter(|digest| digest.frame.frame == place.at.frame)
@@ -350,7 +351,7 @@ fn advertisement(occasion: &Occasion, state: &State) -> Option<Citation> {
     Some(Citation::new(advertised.responses(found.address)?.first, reason))
 }
 
-/// The summary of the rule of a finding, as certain as that finding is.
+/// The summary of the rule of a finding, marked as "likely" if the finding is only likely.
 fn summary_of(finding: &Finding) -> Sentence {
     let summary = Sentence::from(finding.rule.summary);
     if finding.certainty() == Certainty::Likely {
@@ -369,7 +370,8 @@ fn occasion_of(problem: &Diagnosed) -> &Occasion {
     }
 }
 
-/// The words for any occurrence of a problem: what it is, with its error or its partition.
+/// The reason that is shown for any occurrence of a problem: the summary of its rule, after its error code or its
+/// partition.
 pub(crate) fn reason_of_occurrence(problem: &Diagnosed) -> Sentence {
     let episode = &problem.episode;
     let described = problem.described();

@@ -1,4 +1,4 @@
-//! The columns that answer the question of each table, and the order of its rows. The text shows only these columns. JSON, HTML
+//! The most important columns of each table, and the order of its rows. The text shows only these columns. JSON, HTML
 //! and Wireshark's windows have all.
 
 use std::cmp::Reverse;
@@ -13,7 +13,7 @@ pub(crate) struct Excerpt {
     section: &'static str,
     /// The column whose highest number comes first. Without one, the rows stay in the order of the capture.
     sorted_by: Option<&'static str>,
-    /// The first columns, which are shown however long their names are.
+    /// The first columns, which are shown even if they exceed the width of the output.
     pub(crate) main: &'static [&'static str],
     /// Further columns, from the most important one. Each is shown if it has a value, and if there is room.
     pub(crate) further: &'static [&'static str],

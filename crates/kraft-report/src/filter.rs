@@ -57,7 +57,7 @@ pub(crate) fn of_component(
 ) -> String {
     let [first, last] = evidence;
     let frames = of_frames(if first == last { &evidence[..1] } else { &evidence });
-    // The traffic of others may be all that the capture has about a node or a partition.
+    // The capture may only show a node or a partition through the traffic of others, so include the evidence frames.
     let or_evidence = |filter: String| format!("{filter} or {frames}");
     let filter = match component {
         Component::Group(group)

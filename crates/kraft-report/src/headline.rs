@@ -41,7 +41,7 @@ impl Headline {
                 ("No Kafka messages found", Some(advice))
             }
         };
-        // With a warning, the text has no resolved problems unless it is verbose.
+        // With a warning, only the verbose text lists resolved problems, so the title must not refer to them.
         let title = match report.resolved.iter().filter(|entry| entry.pause).count() {
             _ if report.verdict == Verdict::Warnings => title.to_owned(),
             0 => title.to_owned(),

@@ -73,7 +73,8 @@ const FORMAT: u32 = 3;
 
 /// The key in [`Report::rows_omitted`] for the notes and resolved problems that exceed the limit of entries.
 const OMITTED_NOTES: &str = "notes";
-/// The key for the evicted episodes of notes and resolved problems. Several may have made one entry.
+/// The key for the evicted episodes of notes and resolved problems. This is not a number of entries, because one entry
+/// may merge several episodes.
 const OMITTED_EPISODES: &str = "episodes";
 /// The key for the evicted findings that belong to no problem or warning.
 const OMITTED_FINDINGS: &str = "findings";
@@ -115,8 +116,9 @@ pub struct Report {
     pub events: Vec<Event>,
     /// The rows of the tables, by their names in JSON: `report.tables["topics"][0]["topic"] == "orders"`.
     pub tables: BTreeMap<String, Vec<Cells>>,
-    /// The number of rows that each table lacks because it has too many, by its name. The events count as the table `events`.
-    /// So do `notes`, and harmless `episodes` and `findings`. A table that is complete has no entry.
+    /// The number of rows that each table lacks because it has too many, by its name. The events count as the table
+    /// `events`. The key `notes` counts omitted notes and resolved problems, and the keys `episodes` and `findings`
+    /// count evicted data that belongs to no problem or warning. A table that is complete has no entry.
     #[serde(default)]
     pub rows_omitted: BTreeMap<String, u64>,
     /// States and metrics over time, for charts.
@@ -425,7 +427,7 @@ fn entry_lists(
 }
 
 impl CaptureSummary {
-    /// Counts the participants in the `tables`, so that both have the same numbers.
+    /// Counts the participants in the `tables`, so that the summary agrees with the tables.
     fn new(
         state: &State,
         selection: &Selection,

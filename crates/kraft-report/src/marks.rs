@@ -85,7 +85,8 @@ pub struct MarkedFrame {
     entry: u32,
     /// The fact that the frame shows, in a few words.
     pub reason: Rc<RedactableText>,
-    /// Whether the check has chosen this message, whose Info may be about other things.
+    /// Whether a check has cited the message in this frame. The Info column then also shows `reason`, because the
+    /// summary of the message may be about something else.
     pub is_cited: bool,
 }
 
@@ -222,8 +223,9 @@ fn cited_messages(group: &EntryGroup) -> HashSet<u32> {
         .collect()
 }
 
-/// The frames in which a problem was `observed`. If they are too many to list, or if it is a lasting state, those are the
-/// frames with its finding, and both ends of its period unless its check has chosen better ones.
+/// The frames in which a problem was `observed`. If they are too many to list, or if the problem is a lasting state,
+/// returns the frames in `of_finding` that are within the period of the entry. The first and the last occurrence are
+/// then added, unless a check has cited specific packets.
 fn occurrences(problem: &Diagnosed, observed: &LoggedFinding, of_finding: &[u32], entry: &Entry) -> Vec<u32> {
     if let Some(frames) = observed.frames.numbers() {
         return frames.to_vec();

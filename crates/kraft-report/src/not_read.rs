@@ -43,8 +43,9 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
     list.entries
 }
 
-/// The entries for a view without a verdict, which only lacks something if messages are missing. `of_host` has those
-/// that only the reader of the files knows. A capture without Kafka gets an entry, so that an empty result is explained.
+/// The entries for an export, which makes no diagnosis and so is only incomplete if messages are missing. `of_host` has
+/// the entries that only the caller knows, such as a damaged file or a session reset. A capture without Kafka gets an
+/// entry, so that an empty result is explained.
 pub fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead> {
     let mut entries = NotReadList::of_traffic(&analysis.state).entries;
     entries.extend(of_host);
@@ -73,7 +74,7 @@ pub fn describe_analysis_off(effect: &str) -> NotRead {
     }
 }
 
-/// The loss of an output when tshark resets its session.
+/// What an output loses when tshark resets its session.
 #[derive(Clone, Copy, Debug)]
 pub enum ResetLoss {
     /// The output is made at the end, from the last session.
@@ -110,7 +111,7 @@ pub fn describe_session_resets(loss: ResetLoss, state: &State) -> Option<NotRead
 pub struct CountedItems {
     /// Their number and the frame of the first one; `None` if there are none.
     pub count_and_frame: Option<(u64, u32)>,
-    /// Their name in the singular, at the start of a sentence, and in the plural.
+    /// The singular as it starts a sentence, and the plural: `["A message", "messages"]`.
     pub nouns: [&'static str; 2],
 }
 
@@ -192,7 +193,7 @@ impl NotReadList<'_> {
         });
     }
 
-    /// Adds the names that two clusters have used before the capture shows their ids.
+    /// Adds an entry if two clusters have used the same topic or group name before the capture shows their cluster ids.
     fn add_mixed_names(&mut self) {
         let mixed: Vec<_> = self.state.names.namespaces().mixed().collect();
         let Some(&name) = mixed.iter().min() else { return };
@@ -612,7 +613,7 @@ fn connections_to(count: u64, first: UnreadExample) -> Sentence {
     }
 }
 
-/// The object of "These connections have", and the remedy.
+/// The text that completes "3 of 5 connections have ...", and the remedy.
 fn describe_failure(failure: DecryptionFailure) -> (String, &'static str) {
     match failure {
         DecryptionFailure::NoKeys => (

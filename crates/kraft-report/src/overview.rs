@@ -44,7 +44,7 @@ const DETAIL_SECTIONS: [&str; 6] = [
     "slowest_requests",
 ];
 
-/// Whether a row of a section tells nothing, unless it has a status.
+/// Whether a row is too ordinary for the overview. Such a row is only shown if it has a status.
 fn is_routine(section: &str, row: &Cells) -> bool {
     match section {
         "clients" => is_node(row),
@@ -110,7 +110,7 @@ impl Report {
             }
             rows.truncate(max_rows);
 
-            // A section that several tables have stands with the last one.
+            // A section that several tables share is shown only once, with the last of these tables.
             sections.retain(|earlier| earlier.layout.section.name != name);
             if !rows.is_empty() && !DETAIL_SECTIONS.contains(&name) {
                 let omitted = self.omitted_rows_of(name) + (count - rows.len()) as u64;

@@ -139,7 +139,8 @@ fn nodes_of(problem: &Diagnosed, state: &State) -> impl Iterator<Item = NodeId> 
     })
 }
 
-/// The row of a client in the role in which a component involves it. `topic` is the one that its problem is about.
+/// The row of a client as a group member, a producer or a consumer, depending on the component. `topic` is the topic
+/// that the problem is about.
 fn role_of(client: ClientKey, component: Component, topic: Option<Name>) -> Option<RowOwner> {
     match component {
         Component::Group(group) => Some(RowOwner::Member(group, client)),

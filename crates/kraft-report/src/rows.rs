@@ -21,7 +21,8 @@ use super::selection::Selection;
 
 /// The maximum number of rows in a section.
 pub(crate) const MAX_ROWS: usize = 11_000;
-/// The maximum number of cells in all lists of a section. A list that exceeds the rest is unknown, because it must not be cut.
+/// The maximum number of cells in all lists of a section. A list that no longer fits becomes an unknown cell, because
+/// lists are never truncated.
 const MAX_NESTED_CELLS: usize = 250_000;
 /// The highest number of omitted rows that is counted.
 const MAX_OMITTED_ROWS: usize = 800_000;
@@ -102,7 +103,7 @@ pub(crate) const fn status<R: Row>() -> Column<R> {
     })
 }
 
-/// The column with the words of that entry.
+/// The column with the text of the first entry about the owner of a row.
 pub(crate) const fn problem<R: Row>() -> Column<R> {
     data(PROBLEM_COLUMN, ColumnType::Text, |row, context| {
         let mut text = RedactableText::default();
@@ -406,7 +407,7 @@ pub(crate) struct Rows<K: Eq + Hash, R, const MAX: usize = MAX_ROWS> {
     /// Each row has a number that gives its order.
     rows: BoundedMap<K, (u64, R), MAX>,
     next_index: u64,
-    /// The number of rows that were evicted before their turn.
+    /// The number of rows that were removed with `evict`.
     evicted_early: u64,
 }
 
@@ -437,7 +438,7 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
         self.rows.has_room_for(key)
     }
 
-    /// Evicts the row with this key before its turn.
+    /// Evicts the row with this key, even if it is not the least recently used.
     pub(crate) fn evict(&mut self, key: &K) {
         self.evicted_early += u64::from(self.rows.remove(key).is_some());
     }

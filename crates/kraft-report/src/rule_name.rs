@@ -1,4 +1,4 @@
-//! The name of a rule, which refuses to be compared with a misspelled one.
+//! The name of a rule, which panics if it is compared with a misspelled name.
 
 use std::borrow::Cow;
 use std::fmt::{self, Debug, Display};
@@ -85,8 +85,10 @@ impl FromStr for RuleName {
         let is_error_code = ERROR_CODES.iter().any(|error| error.name.eq_ignore_ascii_case(name));
         let advice = match similar_names(name, &known)[..] {
             // A rule with a similar name may be about something else.
-            _ if is_error_code => "That is a Kafka error code. The report names the rule of each entry".to_owned(),
-            [] => "The report names the rule of each entry".to_owned(),
+            _ if is_error_code => {
+                "That is a Kafka error code. The report names the rule of each problem and warning".to_owned()
+            }
+            [] => "The report names the rule of each problem and warning".to_owned(),
             ref similar => format!("Similar: {}", similar.join(", ")),
         };
         Err(io::Error::new(

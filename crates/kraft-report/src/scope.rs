@@ -151,7 +151,8 @@ pub(crate) struct LabelSet {
     clients: HashSet<ClientKey>,
     /// The hosts of the clients.
     hosts: HashSet<Name>,
-    /// The client ids that count on any host. A client whose request was forwarded is only known by its entries.
+    /// The client ids that count on any host. A client that is only seen in forwarded requests is not among the clients
+    /// of the state, so it can only be matched by its id.
     client_ids: HashSet<Name>,
     groups: HashSet<Name>,
     topics: HashSet<Name>,
@@ -185,7 +186,8 @@ impl LabelSet {
         !self.topics.is_subset(&with_id)
     }
 
-    /// Whether something belongs to the set. Its label of the kind `first` decides, or else its most specific one.
+    /// Whether something belongs to the set. The label of the kind `first` decides. Without that label, the group, the
+    /// client or the topic decides, in this order. Something without any label always belongs to the set.
     pub(crate) fn contains(&self, labels: Labels, first: LabelKind) -> bool {
         let kinds = [first, LabelKind::Group, LabelKind::Client, LabelKind::Topic];
         let decision = kinds.into_iter().find_map(|kind| self.has(kind, labels));
@@ -428,7 +430,8 @@ impl Scope {
         self.parts.is_empty() || (!is_follower && self.contains(Labels::of_component(component, state)))
     }
 
-    /// Whether a problem is in the scope, or may be: to hide it would say that a topic is fine without knowing it.
+    /// Whether a problem is in the scope, or may be because its topic is only known by id. Hiding such a problem could
+    /// wrongly suggest that the selected topic is fine.
     pub(crate) fn has_problem(&self, problem: &Diagnosed, state: &State) -> bool {
         let is_contained = |labels: &Labels| self.contains(*labels) || self.may_contain(*labels);
         self.parts.is_empty() || Labels::of_problem(problem, state).iter().any(is_contained)
@@ -500,8 +503,8 @@ fn topic_uses(state: &State) -> Vec<Labels> {
     uses
 }
 
-/// The placeholders of the topic ids without a name that clients or groups use, in the order of the capture. Even a topic
-/// whose id is known may have had one of them before it was created anew.
+/// The placeholders of the topic ids without a name that clients or groups use, in the order of the capture. Such an id
+/// may even belong to a topic whose current id is known, if that topic was deleted and recreated.
 fn unnamed_topics_in_use(state: &State) -> Vec<Name> {
     let uses = topic_uses(state).into_iter().chain(group_uses(state));
     let of_clients = uses.filter(|labels| labels.client.is_some() || labels.group.is_some());
@@ -536,7 +539,8 @@ fn group_uses(state: &State) -> Vec<Labels> {
         }
     }
     for (key, client) in state.clients.all.iter() {
-        // Monitoring tools look up groups, too. So a lookup only counts if no member has got any further.
+        // Monitoring tools look up groups, too. So a FindCoordinator request only links a client to a group that the
+        // state has not seen otherwise.
         let sought = client.coordinator_group.filter(|group| !state.has_seen_group(*group));
         uses.extend(
             client

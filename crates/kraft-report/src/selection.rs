@@ -182,7 +182,7 @@ impl TappedPdu {
         }
     }
 
-    /// The group that the PDU is about. Returns `None` if there is none, or if that group is not tracked.
+    /// The group that the PDU is about. Returns `None` if there is none, or if the state has never tracked that group.
     pub(crate) fn group(&self, state: &State) -> Option<Name> {
         let group = self.traffic.group.or_else(|| self.implied_group(state))?;
         if state.has_seen_group(group) { Some(group) } else { None }
@@ -332,7 +332,8 @@ impl Selection {
         }
     }
 
-    /// A test for the episodes whose evidence, or that of a cause, has passed the filter.
+    /// A predicate for the episodes whose first or last occurrence, or an occurrence of one of their causes, has passed
+    /// the filter.
     pub(crate) fn episode_filter(&self, analysis: &Analysis) -> impl Fn(&Episode) -> bool {
         let mut findings = HashSet::default();
         if !self.is_all {

@@ -83,7 +83,7 @@ impl Tap {
         }
     }
 
-    /// Counts the PDUs that may be copies, because nothing has proven it.
+    /// Counts the PDUs that were held back as possible copies, and were never proven to be copies.
     fn count_suspects(&mut self, analysis: &Analysis) {
         for pdu in self.originals.release_all(&analysis.state.connections.copies) {
             self.count_pdu(&pdu, analysis);
@@ -99,7 +99,8 @@ impl Tap {
     }
 
     fn count_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        // Records that the filter has kept from being counted cannot be subtracted.
+        // If the filter has excluded the Produce request, its records were never counted, so the rejected ones must not
+        // be subtracted.
         let rejects_records = pdu.traffic.topics.iter().any(|topic| topic.rejected_records > 0);
         if rejects_records && !self.selection.contains(pdu.request_id()) {
             let mut response = pdu.clone();

@@ -1,4 +1,4 @@
-//! The words for an answer about a named topic, if some traffic only has topic ids.
+//! The warnings that a selection by topic name may be incomplete, because some traffic only has topic ids.
 
 use kraft_protocol::util::text::{kafka_uuid, write_text};
 use kraft_protocol::util::{Name, NameKind, NameTable, RedactableText, TextSink};

@@ -27,7 +27,7 @@ pub struct ProblemUpdate {
 struct OpenIncident {
     /// The incident when it last was a problem.
     entry: Entry,
-    /// The keys of the problem that gave it those words.
+    /// The keys of the main problem of `entry`.
     keys: [u64; 3],
     /// The last frame at that time.
     confirmed_at: FrameRef,
@@ -58,7 +58,8 @@ impl ProblemTracker {
 
         let mut opened = Vec::new();
         for Incident { group, .. } in &incidents {
-            // What was last seen long ago may stay a problem, but is only news once.
+            // An incident that was last seen long ago may remain a problem. It must not open again unless it has
+            // occurred again.
             let main = group.main();
             let is_known = main.keys().iter().any(|key| self.known.contains(key));
             let is_news = !is_known || main.period.last.frame > self.last_frame;
@@ -109,7 +110,7 @@ impl ProblemTracker {
         update
     }
 
-    /// Closes the incidents that have ended, or have not been a problem for a quiet gap.
+    /// Closes the incidents that have ended, or have not been a problem for the duration `QUIET`.
     fn close(&mut self, incidents: &[Incident], builder: &EntryBuilder, now: FrameRef) -> Vec<ProblemUpdate> {
         // The problem of an incident may now be folded under another one.
         let culprits = incidents.iter().map(|incident| &incident.group);

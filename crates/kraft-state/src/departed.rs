@@ -1,6 +1,7 @@
-//! Evicts departed clients and empty groups, before they can crowd out those at work.
+//! Evicts departed clients and empty groups, before they can crowd out active clients and groups.
 //!
-//! Each goes as a whole, and only its key remains. One that comes back has shown that it recurs, and then stays.
+//! All state of a client or group is evicted at once, and only its key remains. A client or group that comes back after
+//! its eviction is likely to come back again, so this module does not evict it a second time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hash;
@@ -17,7 +18,8 @@ use crate::thresholds::WINDOW;
 
 /// The number of partitions that take about as much memory as a client or a group itself.
 const PARTITIONS_PER_OWNER: usize = 5;
-/// The number of keys from which on nothing is evicted here. The limits of the single maps then apply.
+/// The maximum number of evicted clients and groups whose keys are kept. Once it is reached, this module stops
+/// evicting, and only the limits of the individual maps apply.
 const MAX_EVICTED: usize = 1_000_000;
 
 /// Some clients and groups.
@@ -38,7 +40,8 @@ pub struct EvictedGroup {
     pub partitions: u32,
 }
 
-/// The clients and groups that were evicted. If one has come back, its state lacks its beginning.
+/// The clients and groups that were evicted. If a client or group has come back, its state only covers the time since
+/// its return.
 #[derive(Debug, Default)]
 pub struct Evicted {
     pub(crate) clients: BTreeSet<ClientKey>,
@@ -88,7 +91,8 @@ impl State {
         self.clients.all.len() + self.groups.all.len() + partitions / PARTITIONS_PER_OWNER
     }
 
-    /// The departed clients and the empty groups that exceed a `limit` for each.
+    /// The oldest departed clients and empty groups, which have to be evicted to stay within `limit`. The limit applies
+    /// to clients and to groups separately.
     pub fn departed_beyond(&self, limit: usize) -> ClientsAndGroups {
         if self.evicted.count() >= MAX_EVICTED {
             return ClientsAndGroups::default();
@@ -142,7 +146,7 @@ impl State {
             && !group.partitions.all().values().any(is_in_use)
     }
 
-    /// Whether something that was active at this time may only be restarting.
+    /// Whether `time` is so recent that a client or group that was last active then may just be restarting.
     fn is_recent(&self, time: Timestamp) -> bool {
         self.now - time < WINDOW
     }
@@ -181,7 +185,8 @@ impl State {
             ReaderId::Replica(_) | ReaderId::ShareGroup(_) => true,
         });
 
-        // The last append to a partition shows that records wait for its consumers.
+        // Keep the entry of each partition's last producer even if that client is evicted, because its append shows
+        // that records are waiting for the consumers.
         let appends = partitions.produced.iter();
         let last_producers: HashMap<_, _> = appends.map(|((client, target), _)| (target, client)).collect();
         let is_forgotten = |client| self.clients.get(client).is_none() && self.evicted.clients.contains(&client);
@@ -191,7 +196,8 @@ impl State {
     }
 }
 
-/// The keys that exceed a `limit` on their number, or on that of their partitions. `sizes` has the oldest first.
+/// The keys that are left over after keeping the newest ones: up to `limit` keys, or as many as have `limit *
+/// PARTITIONS_PER_OWNER` partitions. `sizes` yields each key with its number of partitions, oldest first.
 fn oldest_beyond<K: Eq + Hash>(limit: usize, sizes: impl DoubleEndedIterator<Item = (K, usize)>) -> HashSet<K> {
     let mut surplus = HashSet::default();
     let mut newer_partitions = 0;

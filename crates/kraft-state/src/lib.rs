@@ -12,7 +12,8 @@
 //!
 //! # Invariants
 //!
-//! - **A connection has one role.** Only [`update_role`] decides who is a node. Requests count for more than the client id.
+//! - **A connection has one role.** Only [`update_role`] decides who is a node. The APIs that a client uses take
+//!   precedence over its client id.
 //! - **A node belongs to its cluster.** A [`NodeId`] is a `node.id` with a [`ClusterKey`]. The key is given when the node is
 //!   first seen and never changes, so a node is the same whether or not a second cluster appears later.
 //! - **No byte is skipped unnoticed.** The [`ByteAccount`] subtracts what was read from what TCP has carried. A remainder
@@ -187,8 +188,8 @@ impl State {
     }
 }
 
-/// Something that a message has changed. A response may have many records about one broker or partition, so the state
-/// before the message does not tell this.
+/// A state change that the current message has caused. The checks cannot derive it from the state before the message,
+/// because one response may have many records about the same broker or partition.
 #[derive(Debug)]
 pub enum Transition {
     /// A broker, given by its cluster and id, has gone on in its life cycle.
@@ -199,13 +200,14 @@ pub enum Transition {
     Reader(ReaderKey, ReaderChange),
     /// An account has moved from this key to the share group of its consumer.
     ReaderRenamed(ReaderKey),
-    /// A response has shown again that records of a partition wait long for a commit of this group.
+    /// A response has shown that records of this partition are still waiting for a commit of this group after a long
+    /// time.
     GroupWaits(Name, TopicPartition),
     /// The committed offset of this group has advanced after a long time, or for the first time.
     GroupResumed(Name, TopicPartition),
     /// The lag of the consumer that has got the response may have kept growing in this partition.
     LagGrew(TopicPartition),
-    /// Topic ids have got their names, and their state has moved there.
+    /// The names of some topic ids have become known, and the state of those topics is now stored under their names.
     TopicsNamed,
     /// A producer has sent records that may now be in the log twice.
     Duplicates(Duplicates),

@@ -113,14 +113,14 @@ impl RepeatedOffset {
     }
 }
 
-/// The longest delay that is usual for a client, such as that of its commits. A single stall must not excuse all later ones,
-/// so a delay is forgotten after the [`WINDOW`], if many have followed and all were far shorter.
+/// The longest delay that is usual for a client, such as that of its commits. A single stall must not excuse all later
+/// ones, so a delay is forgotten after the [`WINDOW`], if many later delays were all at most half as long.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct UsualDelay {
     pub longest: TimeDelta,
     /// The time at which earlier delays were last forgotten.
     pub since: Timestamp,
-    /// The end of the last delay that was more than half as long.
+    /// The time at which the last delay of more than half of `longest` ended.
     pub confirmed_at: Timestamp,
     /// The number of delays since then.
     shorter_count: u32,

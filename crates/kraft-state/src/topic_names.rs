@@ -11,12 +11,14 @@ use super::partition::{ConsumedPartition, ProducedPartition};
 use super::{State, Transition};
 use crate::facts::TopicPartition;
 
-/// The number of merges that never have to wait. Each one visits all partitions, so their number must be bounded.
+/// The number of merges that are always done immediately. Each merge visits all partitions, so further merges are
+/// rate-limited by `PDUS_PER_MERGE`.
 const PROMPT_MERGES: u32 = 1000;
 /// The number of PDUs that allow one further merge.
 const PDUS_PER_MERGE: u32 = 1000;
 
-/// Merges the state of the topic ids that have got their names, up to the PDU `current`, into that of those names.
+/// Moves the state that is stored under the placeholders of newly named topic ids to the topic names. The merge is
+/// postponed if there have been too many merges for the number of PDUs up to `current`.
 #[inline]
 pub(crate) fn merge_named_topics(current: PduId, state: &mut State) {
     if !state.names.has_newly_named_topics

@@ -151,7 +151,8 @@ fn apply_other(facts: &Facts, state: &mut State) -> RequestInfo {
     }
     update_client::record_topic_ids(facts, state);
     if let (RequestInfo::Admin(requested), true) = (facts.request_info, facts.is_complete) {
-        // The metadata log deletes a topic by its id, which this response may have named.
+        // This response may have revealed the name of a topic id. Merge first, so that a deletion that the metadata log
+        // has recorded by id is recognized as the same change.
         merge_named_topics(facts.id, state);
         for change in admin::confirmed(facts.message, requested, &state.names) {
             state.record_cluster_change(change, Some(Author::of(facts)), facts.pdu_ref());

@@ -24,11 +24,11 @@ Examples of records:
   sudo tcpdump -i any -U -w - port 9092 | kraftshark records -
 
 Exit status of records:
-  0  All records were printed, or the reader of the output has closed it
-  2  Wrong usage, a name matches nothing, a file cannot be read, or the
-     output cannot be written
-  3  Some traffic could not be read, so records may be missing, or some Avro
-     could not be decoded. Standard error says why";
+  0  All records were printed, or the output pipe was closed, as by head
+  2  Invalid arguments, a --client or --topic is not in the capture, a file
+     cannot be read, or the output cannot be written
+  3  There is no Kafka traffic, some traffic could not be read (so records may
+     be missing), or some Avro could not be decoded. Standard error says why";
 
 const MESSAGES_EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples of messages:
@@ -36,11 +36,11 @@ Examples of messages:
   kraftshark messages kafka.pcap | jq -c 'select(.errors != [])'
 
 Exit status of messages:
-  0  All messages were printed, or the reader of the output has closed it
-  2  Wrong usage, a name matches nothing, a file cannot be read, or the
-     output cannot be written
-  3  Some traffic could not be read, so messages or fields may be missing.
-     Standard error says why";
+  0  All messages were printed, or the output pipe was closed, as by head
+  2  Invalid arguments, a --client or --topic is not in the capture, a file
+     cannot be read, or the output cannot be written
+  3  There is no Kafka traffic, or some traffic could not be read, so messages
+     or fields may be missing. Standard error says why";
 
 const BASELINE_EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples of baseline:
@@ -49,10 +49,10 @@ Examples of baseline:
 
 Exit status of baseline:
   0  The baseline was printed
-  2  Wrong usage, a name matches nothing, a file cannot be read, or the
-     output cannot be written
-  3  Some traffic could not be read, so lines may be missing. Standard error
-     says why";
+  2  Invalid arguments, a --client is not in the capture, a file cannot be read,
+     or the output cannot be written
+  3  There is no Kafka traffic, or some traffic could not be read, so lines may
+     be missing. Standard error says why";
 
 const EXTRACT_EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples of extract:
@@ -61,8 +61,8 @@ Examples of extract:
 
 Exit status of extract:
   0  The file was written
-  2  Wrong usage, nothing matches, a file cannot be read, or OUT exists or
-     cannot be written. No file is left";
+  2  Invalid arguments, nothing matches the selection, a file cannot be read, or
+     OUT already exists or cannot be written. No partial file is left behind";
 
 const DECODE_EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples of decode:
@@ -73,8 +73,9 @@ Examples of decode:
 Exit status of decode:
   0  All messages are valid
   1  A message is malformed
-  2  Wrong usage, or the input cannot be read or is not hex
-  3  No fault was found, but some bytes could not be checked, such as a newer version";
+  2  Invalid arguments, or the input cannot be read or is not hex
+  3  Nothing is malformed, but some bytes could not be checked, for example
+     because the API version is newer than kraftshark knows";
 
 const EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples:
@@ -88,18 +89,22 @@ Examples:
 
 Exit status:
   0  The report was printed. With --check: no problems were detected
-  1  With --check: there is a problem. With --check=strict: or a warning
-  2  Wrong usage, a name matches nothing, a file cannot be read, or the capture
-     cannot start
+  1  With --check: there is a problem. With --check=strict: a problem or warning
+  2  Invalid arguments, a --client, --group or --topic is not in the capture, a
+     file cannot be read, the output cannot be written, or capturing cannot start
   3  With --check: some traffic could not be read, or there is no Kafka traffic
-  4  With capture --check: the program has failed, or has died of a signal";
+  4  With capture --check: the program exited with an error or was killed";
 
 /// Diagnoses Kafka from a capture of its traffic
 ///
-/// Reads captures from tcpdump, dumpcap or Wireshark, and reports the problems that remain at the end, how to fix
-/// them, and which traffic could not be read. With --verbose, or if nothing is wrong, it adds an overview of what each client and
-/// node did. It needs no Wireshark, and little memory however large the captures are.
-/// On a terminal, the text is colored unless NO_COLOR is set. Without a command, it runs "report".
+/// Reads packet captures from tcpdump, dumpcap or Wireshark, and reports problems (failures that persist at the end of
+/// the capture, or proven damage), warnings (something is degraded, possibly on purpose) and notes (facts that may
+/// explain a complaint). Each names the rule that detected it and the packets that are its evidence, and suggests a fix
+/// if one is known. The report also says which traffic could not be read. With --verbose, or if there are no problems
+/// or warnings, it adds an overview of the clients, brokers and controllers.
+///
+/// Reading a capture does not need Wireshark, and takes little memory even if the capture is large. On a terminal, the
+/// output is colored unless NO_COLOR is set. The default command is "report".
 #[derive(Debug, Parser)]
 #[command(name = "kraftshark", version, max_term_width = 100)]
 #[command(override_usage = USAGE, after_help = EXAMPLES_AND_EXIT_STATUS)]
@@ -126,54 +131,57 @@ impl CommandLine {
 /// The subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Action {
-    /// Print the report of capture files (the default)
+    /// Diagnose capture files and print the report (the default)
     #[command(after_help = EXAMPLES_AND_EXIT_STATUS)]
     Report(ReportArguments),
 
     /// Print each record that a client has produced or consumed, as a line of JSON
     ///
-    /// The keys are those of kcat -J, and also direction, frame, client_id, client_address and status. A produced record is printed
-    /// when its response comes, with the offset that the broker has assigned, and each attempt is a line. Replication
-    /// is left out.
+    /// Each line has the JSON fields of kcat -J, plus direction, frame, client_id, client_address and status. A
+    /// produced record is printed when the Produce response arrives, with the offset that the broker assigned. A record
+    /// that is retried gets a line for each attempt. Replication between brokers is left out.
     #[command(after_help = RECORDS_EXAMPLES_AND_EXIT_STATUS)]
     Records(RecordsArguments),
 
     /// Print each request and response as a line of JSON
     ///
-    /// A line has the frame, the time, the endpoints, the API, the header, and the body with the names of Kafka's
-    /// message definitions. Passwords and tokens are not shown.
+    /// Each line has the frame number, the time, the client and server addresses, the API, the header and the body.
+    /// Fields are named as in Kafka's message definitions. Passwords and tokens are not shown.
     #[command(after_help = MESSAGES_EXAMPLES_AND_EXIT_STATUS)]
     Messages(MessagesArguments),
 
-    /// Print how the programs behave, as lines that stay the same from run to run
+    /// Print the settings and behavior of clients and brokers, in a stable form for diff
     ///
-    /// For each client: its APIs, authentication, topics and groups, the settings that its requests show, and whether its
-    /// records have keys, headers and a Schema Registry prefix. For each broker: what it registers. Commit the lines, and
-    /// compare them in a regression test.
+    /// For each client: its APIs, authentication, topics and groups, the settings that its requests show, and whether
+    /// its records have keys, headers and a Schema Registry prefix. For each broker: the contents of its registration
+    /// with the controller. The output stays the same from run to run, so you can keep it in version control and
+    /// compare it in a regression test.
     #[command(after_help = BASELINE_EXAMPLES_AND_EXIT_STATUS)]
     Baseline(BaselineArguments),
 
     /// Write a small capture with the connections of one problem, warning, client, group or topic
     ///
-    /// The file has the whole connections of the component, those of its proof, and those that name its topic ids. It is
-    /// pcapng, has the TLS secrets of these connections, and is not masked. The input is read twice, so it cannot be a pipe.
+    /// The output is a pcapng file with complete TCP connections: the connections of the selected or affected clients,
+    /// brokers and controllers, the connections with the evidence, and the connections that map topic ids to topic
+    /// names. The file includes the TLS secrets of these connections, and nothing in it is masked. The input is read
+    /// twice, so it cannot be a pipe.
     #[command(after_help = EXTRACT_EXAMPLES_AND_EXIT_STATUS)]
     Extract(ExtractArguments),
 
     /// Capture the traffic and TLS keys of a program, then print the report (Linux only)
     ///
-    /// Starts dumpcap, runs PROGRAM with the settings that make Python and Node log their TLS keys, adds the keys to
-    /// FILE, and prints the report. Ctrl+C stops the program, and a second Ctrl+C kills it. With --json, --html,
-    /// --table or --mask, the output of the program goes to standard error. With --check, the exit status is 4 if
-    /// the program fails or dies of a signal.
+    /// Starts dumpcap, runs PROGRAM with the settings that make Python and Node.js log their TLS keys (for Java, see
+    /// --java-agent), adds the keys to FILE, and prints the report. Ctrl+C stops the program, and a second Ctrl+C kills
+    /// it. With --json, --html, --table or --mask, the output of the program goes to standard error. With --check, the
+    /// exit status is 4 if the program exits with an error or is killed by a signal.
     #[command(override_usage = "kraftshark capture [OPTIONS] FILE -- PROGRAM...")]
     Capture(CaptureArguments),
 
     /// Decode and check messages from hex or raw bytes, without a capture
     ///
-    /// Prints the object tree of each message, with the offset and size of each field, and then its faults. The input
-    /// may have several requests and responses of one connection. A response needs its request before it, or --api and
-    /// --api-version. Passwords and tokens are not shown.
+    /// Prints the fields of each message as a tree, with their byte offsets and sizes, followed by anything that is
+    /// wrong with the message. The input may contain several requests and responses of one connection. To decode a
+    /// response, put its request before it, or give --api and --api-version. Passwords and tokens are not shown.
     #[command(after_help = DECODE_EXAMPLES_AND_EXIT_STATUS)]
     Decode(DecodeArguments),
 }
@@ -185,13 +193,13 @@ pub struct ExportInput {
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
 
-    /// Print only the lines of this client; repeatable
+    /// Limit the output to this client; repeatable
     ///
     /// Give a client id, ID@ADDRESS for one of several clients with that id, or an IP address for all its clients.
     #[arg(long, value_name = "ID")]
     pub client: Vec<String>,
 
-    /// A broker port, in addition to 9092, if its traffic is not recognized
+    /// A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Vec<u16>,
 
@@ -199,13 +207,13 @@ pub struct ExportInput {
     pub keys: KeyOptions,
 }
 
-/// The option of all subcommands that read captures.
+/// The option `--keys`, which all subcommands that read existing captures share.
 #[derive(Debug, Args)]
 pub struct KeyOptions {
     /// Decrypt TLS with this key log; repeatable
     ///
-    /// The file has the format of SSLKEYLOGFILE. While a capture is read from a pipe, it may still grow. The secrets in
-    /// a pcapng capture are used without this option.
+    /// The file has the format of SSLKEYLOGFILE. If the capture comes from a pipe, keys that are appended to the file
+    /// later are used, too. TLS secrets that are embedded in a pcapng file are used without this option.
     #[arg(long, value_name = "KEYLOG")]
     pub keys: Vec<PathBuf>,
 }
@@ -213,7 +221,7 @@ pub struct KeyOptions {
 /// The arguments of `kraftshark messages`.
 #[derive(Debug, Args)]
 pub struct MessagesArguments {
-    /// Print only the messages of this API, given by name or by key; repeatable
+    /// Print only the messages of this API, given by name or by API key; repeatable
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub api: Vec<String>,
 
@@ -248,11 +256,11 @@ pub struct ExtractArguments {
     #[arg(long, short, value_name = "OUT", value_parser = PathBufValueParser::new().try_map(reject_stdout))]
     pub write: PathBuf,
 
-    /// Keep the problem with this number in the report of the same files and options
+    /// Extract problem N, as numbered in the report for the same files and options
     #[arg(long, value_name = "N", conflicts_with_all = ["client", "group", "topic"])]
     pub problem: Option<u32>,
 
-    /// Keep the warning with this number
+    /// Extract warning N, as numbered in the report for the same files and options
     #[arg(long, value_name = "N", conflicts_with_all = ["problem", "client", "group", "topic"])]
     pub warning: Option<u32>,
 
@@ -277,7 +285,10 @@ pub struct RecordsArguments {
     #[arg(long)]
     pub direction: Option<DirectionArgument>,
 
-    /// Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder
+    /// Decode Avro keys and values with the schemas in this folder
+    ///
+    /// The keys and values must be in the Schema Registry wire format. The folder needs a file ID.avsc for each schema
+    /// id, such as 42.avsc.
     #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
     pub schemas: Option<PathBuf>,
 
@@ -300,28 +311,28 @@ pub enum DirectionArgument {
 pub struct DecodeArguments {
     /// Hex, a file with hex or raw bytes, or - for standard input (the default)
     ///
-    /// Hex may be plain, or as xxd, hexdump -C, tcpdump -X or Wireshark print it. Bytes may also be as Python, Java, Go
-    /// or Node print them. Several inputs are joined.
+    /// Accepts plain hex digits, a dump from xxd, hexdump -C, tcpdump -X or Wireshark, or a byte array as printed by
+    /// Python, Java, Go or Node.js. Several inputs are concatenated.
     #[arg(value_name = "INPUT")]
     pub inputs: Vec<PathBuf>,
 
-    /// The API of a response without its request: a name such as Metadata, or an API key
+    /// The API of a response whose request is not in the input: a name such as Metadata, or an API key
     #[arg(long, value_name = "NAME", requires = "api_version")]
     pub api: Option<String>,
 
-    /// The API version of a response without its request
+    /// The API version of a response whose request is not in the input
     #[arg(long, value_name = "N", requires = "api")]
     pub api_version: Option<i16>,
 
-    /// Take each message for a request, even if it is too broken to look like one
+    /// Decode every message as a request, even if it is too broken to look like one
     #[arg(long, conflicts_with = "api")]
     pub request: bool,
 
-    /// Each message starts with its int32 size; by default, this is detected
+    /// Each message starts with a 4-byte size prefix. By default, this is detected
     #[arg(long)]
     pub size_prefix: bool,
 
-    /// The messages start with their headers
+    /// The messages have no size prefix, and start with the request or response header
     #[arg(long, conflicts_with = "size_prefix")]
     pub no_size_prefix: bool,
 
@@ -343,9 +354,10 @@ pub struct ReportArguments {
     #[command(flatten)]
     pub options: ReportOptions,
 
-    /// Print each incident when it opens and when it closes; Ctrl+C prints the report
+    /// Print each problem when it begins and when it ends; Ctrl+C prints the report
     ///
-    /// This is for a pipe from a live capture. With --json, --html or --table, these lines go to standard error.
+    /// Use this option when a live capture is piped to kraftshark. With --json, --html or --table, these lines go to
+    /// standard error.
     #[arg(long, conflicts_with_all = ["client", "group", "topic"])]
     pub follow: bool,
 
@@ -368,17 +380,18 @@ pub struct ReportOptions {
 
     /// Mask ids and the names of hosts, users, clients, groups and topics
     ///
-    /// They become host-1, topic-2 and so on. Error messages from servers are omitted, and filters contain only frame
-    /// numbers. The capture file is not changed.
+    /// They become host-1, topic-2 and so on. Error messages from servers are omitted, and Wireshark display filters
+    /// contain only frame numbers. The capture file is not changed.
     #[arg(long)]
     pub mask: bool,
 
-    /// Print a table instead of the report; repeatable, or all. With --json, it has all columns
+    /// Print this table instead of the report; repeatable. Add --json to get all columns
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     #[arg(value_parser = PossibleValuesParser::new(Report::table_names().chain(["all"])))]
     pub table: Vec<String>,
 
-    /// Print only the verdict and all its entries, without tables and events
+    /// Print only the problems (also resolved ones), warnings, notes and what could not be read, without tables and
+    /// timeline
     #[arg(long, short, conflicts_with_all = ["json", "html", "table"])]
     pub quiet: bool,
 
@@ -390,10 +403,11 @@ pub struct ReportOptions {
     #[arg(long, value_name = "LEVEL", num_args = 0..=1, require_equals = true, default_missing_value = "problems")]
     pub check: Option<CheckLevel>,
 
-    /// With --check: accept the problems and warnings of this rule; repeatable
+    /// With --check: do not fail on the problems and warnings of this rule; repeatable
     ///
-    /// The name is the rule or the symptom of an entry in --json. The entries that are related to it are accepted, too.
-    /// The report still has all of them.
+    /// The report shows the name as "(rule NAME)" below each problem and warning. The value of "symptom" in the --json
+    /// output works, too. Whatever is listed as "Related" under an allowed problem or warning is also allowed. This
+    /// option changes the exit status, not the report.
     #[arg(long, value_name = "RULE", requires = "check", value_delimiter = ',')]
     pub allow: Vec<RuleName>,
 
@@ -425,7 +439,7 @@ pub struct AnalysisOptions {
     #[arg(long, value_name = "PORT", value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub controller_port: Vec<u16>,
 
-    /// broker.session.timeout.ms of the controllers, if it is not 9000
+    /// The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1..))]
     pub session_timeout: Option<u32>,
 }
@@ -435,8 +449,9 @@ pub struct AnalysisOptions {
 pub struct NameOptions {
     /// Keep only what concerns this client; repeatable
     ///
-    /// Give a client id, ID@ADDRESS for one of several clients with that id, or an IP address for all its clients. The
-    /// analysis still sees all traffic, so no statement changes. Different options must all match.
+    /// Give a client id, ID@ADDRESS for one of several clients with that id, or an IP address for all its clients. All
+    /// traffic is still analyzed, so the diagnosis does not change. If you combine --client, --group and --topic, only
+    /// what matches all of them is kept.
     #[arg(long, value_name = "ID")]
     pub client: Vec<String>,
 
@@ -479,7 +494,7 @@ impl ReportOptions {
 pub struct CaptureArguments {
     /// The pcapng file to create
     ///
-    /// It must not exist. It is readable only by you, because it contains passwords.
+    /// It must not exist. It is readable only by you, because it may contain passwords, records and TLS keys.
     #[arg(value_name = "FILE", value_parser = PathBufValueParser::new().try_map(reject_stdout))]
     pub file: PathBuf,
 
@@ -494,7 +509,7 @@ pub struct CaptureArguments {
     #[arg(long, value_name = "JAR")]
     pub java_agent: Option<PathBuf>,
 
-    /// The packets to capture, in the syntax of tcpdump
+    /// The capture filter (BPF), in the syntax of tcpdump
     #[arg(long, value_name = "FILTER", default_value = "port 53 or (tcp and not port 22)")]
     pub capture_filter: String,
 
@@ -514,7 +529,7 @@ fn reject_stdout(file: PathBuf) -> Result<PathBuf, &'static str> {
 pub enum CheckLevel {
     /// Only problems fail the check
     Problems,
-    /// Warnings fail it, too
+    /// Problems and warnings fail the check
     Strict,
 }
 

@@ -80,7 +80,8 @@ fn read_inputs(inputs: &[PathBuf]) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Reads the argument with this number. A file of that name wins over hex.
+/// Reads one input argument: as a file if one with that name exists, and otherwise as hex. `number` is the position of
+/// the argument, for error messages.
 fn read_input(input: &Path, number: usize) -> io::Result<Vec<u8>> {
     if is_stdin(input) {
         if io::stdin().is_terminal() {
@@ -93,7 +94,7 @@ fn read_input(input: &Path, number: usize) -> io::Result<Vec<u8>> {
     if input.exists() {
         return read_stream(&text, open(input)?);
     }
-    // A long argument is not repeated: it may be hex with a password in it.
+    // The error only quotes an argument that looks like a path. Any other argument may be hex with a password in it.
     let is_like_path = text.len() < 200 && text.contains(['.', '/']) && !text.contains(char::is_whitespace);
     let name = if is_like_path {
         text.to_string()

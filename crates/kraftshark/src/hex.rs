@@ -7,7 +7,8 @@ use crate::printed;
 /// The maximum size of an input in bytes. The dump of Kafka's largest request by `xxd` fits.
 pub const MAX_INPUT_BYTES: usize = 512 << 20;
 
-/// The maximum number of bytes that the lines `*` of a dump may stand for. Three lines can ask for any amount.
+/// The maximum number of bytes that the lines `*` of a dump may stand for. Without a limit, a dump of three lines could
+/// allocate any amount of memory.
 const MAX_REPEATED_BYTES: usize = 4 << 20;
 
 const FORMATS: &str = "Give pairs of hex digits, the output of xxd, hexdump -C or Wireshark, or bytes as Python, Java, Go or Node print them";
@@ -126,7 +127,8 @@ struct DumpRow {
     bytes: Vec<u8>,
 }
 
-/// Parses an offset and the bytes after it. Text can look like hex, so only the gap before it shows where it begins.
+/// Parses an offset and the bytes after it. The ASCII column of a dump can look like hex, so only the wider gap before
+/// that column shows where the bytes end.
 fn parse_row(line: &str) -> Option<DumpRow> {
     let line = line.trim();
     let (offset, mut rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
@@ -179,7 +181,8 @@ fn starts_dump(first: &str, second: Option<&str>) -> bool {
 #[derive(Default)]
 struct Dump {
     blocks: Vec<Vec<u8>>,
-    /// The next offset of the lines without and with indentation. Wireshark's *Follow* indents those of the server.
+    /// The offset that is expected in the next unindented line, and in the next indented line. Wireshark's *Follow TCP
+    /// Stream* indents the lines of the server.
     next_offsets: [usize; 2],
     last_row: Vec<u8>,
     /// Whether the last line was `*`, which repeats the row before it up to the next offset.

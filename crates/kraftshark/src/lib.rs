@@ -1,4 +1,5 @@
-//! The command `kraftshark`, which prints the report or an export of captures, cuts them, and decodes single messages.
+//! The command `kraftshark`, which prints the report or an export of captures, extracts connections from them, and
+//! decodes single messages.
 //!
 //! This crate owns the arguments, the exit statuses, progress and signals. It uses only what the library `kraft` exports, too.
 //! The executable is `src/bin/kraftshark.rs` of the root package, which calls [`main`].
@@ -39,8 +40,8 @@ use crate::messages::print_message;
 const EXIT_PROBLEMS: u8 = 1;
 /// The exit status if a file cannot be read or written. clap uses the same one for wrong usage.
 const EXIT_FAILURE: u8 = 2;
-/// The exit status with `--check` if some traffic could not be read, or there is no Kafka traffic. Also that
-/// of the exports in these cases, and of `decode` if some bytes could not be checked.
+/// The exit status with `--check` if some traffic could not be read, or there is no Kafka traffic. The exports use the
+/// same status in these cases, and `decode` uses it if some bytes could not be checked.
 const EXIT_INCOMPLETE: u8 = 3;
 /// The exit status of `capture --check` if the program has not succeeded, whatever the report says.
 #[cfg(target_os = "linux")]
@@ -169,7 +170,7 @@ fn print_report(report: &Report, arguments: &ReportArguments) -> io::Result<()> 
         } else {
             report.write_tables(&options.table, Style::of_stdout(), &mut out)?;
         }
-        // A script that picks rows would take a missing one for an answer.
+        // A script that filters the rows would not notice that a topic is missing, so warn on standard error, too.
         for entry in &report.not_read {
             if entry.reason == NotReadReason::UnnamedTopics && !io::stdout().is_terminal() {
                 print_message(entry);

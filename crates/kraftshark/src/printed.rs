@@ -2,7 +2,7 @@
 //!
 //! As for hex, an error does not quote the input: it may contain a password.
 
-/// The ends of a list that Node has shortened: `... 12 more bytes`.
+/// The phrases at the end of a list that Node has shortened: `... 12 more bytes`.
 const SHORTENED: [&str; 2] = [" more byte", " more item"];
 
 /// Returns the bytes in a literal of Python, a quoted string of Go, a `Buffer` of Node, or a list of numbers. Returns
@@ -30,7 +30,7 @@ pub fn parse(text: &str) -> Option<Result<Vec<u8>, String>> {
             .collect::<Option<_>>()
             .map(Ok);
     }
-    // Each message has a zero byte, which in plain hex has two digits.
+    // Tell a list of numbers from plain hex by the zero byte that each message has: plain hex writes it as `00`.
     if !words.iter().any(|word| matches!(*word, "0" | "0x0" | "0x00")) {
         return None;
     }

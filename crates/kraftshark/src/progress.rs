@@ -15,15 +15,18 @@ use crate::pipe::should_stop;
 const PROGRESS_BAR_DELAY: Duration = Duration::from_millis(300);
 /// The capture time between two checks for problem updates, in nanoseconds.
 const UPDATE_INTERVAL_NANOS: u64 = 1_000_000_000;
-/// The [cost](IncrementalReader::update_cost) of checks that each frame pays for.
+/// The credit that each frame adds to the token bucket, in units of the [cost](IncrementalReader::update_cost) of a
+/// check.
 const CREDIT_PER_FRAME: u64 = 4;
-/// The cost that each second of capture time with frames pays for. A few dozen clients are so checked after each second.
+/// The credit that is added for each second of capture time that has frames. It is enough to check a few dozen clients
+/// every second.
 const CREDIT_PER_SECOND: u64 = 200;
-/// The credit at the start, and the most that can be saved. A small capture is so checked after each of its seconds.
+/// The initial credit, and the most that is carried over after a check. It is enough to check a small capture after
+/// every second of capture time.
 const MAX_CREDIT: u64 = 1_000_000;
 
-/// Decides when to check for problem updates, like a token bucket. A check looks at all that is known, and a file can have a
-/// hundred thousand seconds of capture time in each second that it takes to read.
+/// Decides when to check for problem updates, like a token bucket. Checks have to be rationed: each one scans the whole
+/// state, and one second of reading a file can cover a hundred thousand seconds of capture time.
 ///
 /// Only the frames and their times count, so a file gives the same updates on each run and on each machine.
 struct CheckSchedule {
@@ -113,7 +116,8 @@ impl DelayedBar {
 
     /// Shows the number of bytes that were read, and the total if it is known.
     pub fn update(&mut self, (position, size): (u64, Option<u64>)) {
-        /// The position only changes with each buffer, whose frames may take long in a search for TLS keys.
+        /// The bar is also updated after this many calls. The position only changes once per read buffer, and the
+        /// frames of one buffer may take long during a search for TLS keys.
         const UPDATES_PER_TICK: u64 = 64;
 
         self.updates += 1;

@@ -33,7 +33,8 @@ is_tunnel(int protocol)
 
 /*
  * The layer that has made the current call: the last TCP, TLS or export, unless another protocol lies between that and
- * KRaft. The layers of a frame are a list and no stack, so those of earlier calls in the same frame are still there.
+ * KRaft. The layers of a frame are a list, not a stack, so the layers of earlier calls in the same frame are still
+ * there.
  */
 static kraft_layer
 calling_layer(const packet_info *pinfo)

@@ -176,7 +176,7 @@ kraft_connection_of_payload(packet_info *pinfo)
 
 /*
  * Makes TCP call a dissector for the connection from first_frame on. Earlier frames must look the same in a second
- * pass. Any other caller keeps its conversation.
+ * pass. Does nothing unless the caller is TCP.
  */
 void
 kraft_hand_over(packet_info *pinfo, const kraft_caller *caller, guint32 first_frame, dissector_handle_t handle)

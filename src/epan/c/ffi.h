@@ -168,9 +168,9 @@ typedef struct {
 typedef struct {
     const char *text;       /* NULL if there is no report */
     const char *rich_text;  /* the same in HTML; NULL if there is only plain text */
-    guint32 entries;        /* the number of problems and notes */
+    guint32 entries;        /* the number of problems, warnings, resolved problems and notes */
     const char *filter;     /* for the evidence of the selected entry; NULL if there is none */
-    guint32 frame;          /* the first frame of the selected entry */
+    guint32 frame;          /* the frame of that evidence to go to */
     gboolean is_renumbered; /* by a read filter, so that frame numbers are not those of the packet list */
 } kraft_view;
 
@@ -261,7 +261,7 @@ dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *top
 void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start,
     guint32 length, proto_tree *tree);
 void kraft_register_tables(const kraft_table *tables, guint32 count);
-/* The listeners of the exports, which are no reports. */
+/* The listener ids of the exports. Lower ids are the tap indexes of tables and reports. */
 #define KRAFT_RECORDS 1000
 #define KRAFT_MESSAGES 1001
 #define KRAFT_BASELINE 1002

@@ -5,7 +5,7 @@
 #include "parts.h"
 
 #ifdef _WIN32
-/* An import names its library there, and Windows loads that along with the plugin. */
+/* On Windows, each import names its DLL, which is loaded along with the plugin. So a direct import works. */
 #define FIND(function) function
 #else
 #include <dlfcn.h>
@@ -52,7 +52,7 @@ kraft_gui_file(void)
 {
     static capture_file *file;
 
-    /* Wireshark leaks a few bytes whenever it is asked. */
+    /* The pointer is cached, because each call of get_capture_file() leaks a few bytes. */
     if (!file && kraft_gui.get_capture_file && !kraft_is_tshark())
         file = kraft_gui.get_capture_file(same_file, NULL);
     return file;

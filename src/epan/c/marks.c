@@ -14,7 +14,7 @@ static struct {
     gboolean are_computed;
     gboolean exist;
     gboolean has_unmarked_row;   /* a frame was shown before the first pass ended, as in a live capture */
-    gboolean await_redissection; /* one was requested for such rows; Wireshark starts it later */
+    gboolean await_redissection; /* a redissection was requested for such rows; Wireshark starts it later */
     gboolean are_kept;           /* from before that redissection, for its first pass */
 } marks;
 
@@ -56,9 +56,9 @@ filter_of(const capture_file *file)
 }
 
 /*
- * Renews what the GUI has derived from frames without marks. Only a redissection colors its rows again. Applying the
- * filter again renews its result and the open statistics. It is not done without need: it takes another pass, during
- * which a table that the option -z opens gets no packets.
+ * Refreshes what the GUI has derived from frames without marks. Only a redissection recolors the packet list.
+ * Reapplying the display filter refreshes its result and the open statistics. Both are only done if necessary: they
+ * take another pass, during which a table that the option -z opens gets no packets.
  */
 static void
 on_first_pass_done(void)

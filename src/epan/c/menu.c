@@ -8,7 +8,7 @@
 
 #include <epan/stat_tap_ui.h>
 
-/* The start of the title of each table. In this menu, it goes without saying. */
+/* The start of the title of each table. The entries of this menu leave it out. */
 #define TITLE_PREFIX "Kafka KRaft "
 
 static void

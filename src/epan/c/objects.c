@@ -1,8 +1,9 @@
 /*
  * File > Export Objects, and tshark's --export-objects.
  *
- * A produced record is listed with its response, which has the offset. Those without one are listed at the end, which
- * epan does not announce. tables.c has the same problem, and explains the two solutions.
+ * A produced record is listed with its response, which has the offset. Records without a response are listed at the end
+ * of the capture, which epan does not announce. In tshark, the draw callback of an additional tap listener signals the
+ * end. In the GUI, the end is the last frame with a PDU.
  */
 #include "parts.h"
 

@@ -1,6 +1,6 @@
 /*
- * The interface between the C files in this folder. Each file only calls those that are listed before it, and
- * register.c comes last. The interface to Rust is in ffi.h.
+ * The interface between the C files in this folder. Each file only calls the files that are listed before it, except
+ * that connections.c calls queue.c. register.c comes last. The interface to Rust is in ffi.h.
  */
 #ifndef KRAFT_PARTS_H
 #define KRAFT_PARTS_H

@@ -49,8 +49,8 @@ show_proxy_header(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *dat
 }
 
 /*
- * Cancels what another dissector still waits for. It may have taken the server's bytes before the first captured
- * request, and asked TCP for more. TCP would then put the next response behind those bytes.
+ * Cancels a TCP reassembly that another dissector has requested. That dissector may have taken the server's bytes
+ * before the first captured request, and asked TCP for more. TCP would then put the next response behind those bytes.
  */
 static void
 cancel_reassembly(const tcp_flow_t *flow)
@@ -96,8 +96,9 @@ dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, kraft_calle
 }
 
 /*
- * Whether the preference is the reason for a call, as far as one can tell. Wireshark handles a changed preference like
- * Decode As for all of its ports. With the default, port 9093 has its gate instead, so only Decode As calls for it.
+ * Whether the dissector was probably called because the port is in the preference kraft.tcp.port, and not because of
+ * Decode As. Wireshark handles a changed preference like Decode As for all of its ports. With the default preference,
+ * port 9093 goes to its gate, so a direct call for that port comes from Decode As.
  */
 static gboolean
 is_called_by_preference(guint32 port)
@@ -212,8 +213,8 @@ is_recognized(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
     if (may_start_kafka(tvb, pinfo) && claim_if_kafka_starts(tvb, pinfo, caller))
         return TRUE;
     /*
-     * An exported PDU names a heuristic, instead of a port, if that has accepted it. It may have relied on the TCP
-     * handshake, which the export lacks.
+     * An exported PDU names this heuristic instead of a port if the heuristic accepted it in the original capture.
+     * Trust that decision: it may have relied on the TCP handshake, which the export lacks.
      */
     return caller->layer == KRAFT_FROM_EXPORT && pinfo->match_uint != pinfo->srcport
         && pinfo->match_uint != pinfo->destport;
@@ -238,7 +239,10 @@ heuristic_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 
 static dissector_handle_t kraft_tls_handle;
 
-/* Some clients send the size prefix in a record of its own. Only a port of Kafka can vouch for so few bytes. */
+/*
+ * Some clients send the size prefix in a record of its own. So few bytes cannot be recognized by their content, so they
+ * are only accepted on a Kafka port.
+ */
 static gboolean
 is_lone_size_prefix(tvbuff_t *tvb, packet_info *pinfo)
 {
@@ -317,7 +321,7 @@ has_other_dissector(guint16 port)
 
 /*
  * Takes a conversation back from another heuristic, before TCP dissects its first captured request. SMPP's heuristic
- * accepts many responses, and TCP would then ask no other one.
+ * accepts many responses, and TCP would then try no other heuristic.
  */
 void
 kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 destination_port)

@@ -33,8 +33,8 @@ kraft_register_preferences(void)
         "sends no heartbeat for that long. If the metadata log in the capture shows another timeout, that one is used.",
         10, &kraft_prefs.session_timeout_ms);
     prefs_register_bool_preference(module, "verify", "Check the records of every batch for the report",
-        "By default, a report checks the header and the checksum of every batch, but the records only in the first 256 KiB of "
-        "each connection, and again after a producer gets an error. The protocol tree always checks the batches that it shows.",
+        "Turn this on to make the report decompress and check all records. Otherwise, it checks the checksum of every batch, but the "
+        "records only in the first 256 KiB of each connection, and again after a producer gets an error.",
         &kraft_prefs.verifies_all_records);
     prefs_register_directory_preference(module, "schemas", "Folder with Avro schemas",
         "Keys and values with the prefix of a Schema Registry are decoded with the file ID.avsc in this folder, where ID is "

@@ -16,7 +16,7 @@ kraft_is_enabled(void)
     return proto_is_protocol_enabled(find_protocol_by_id(proto_kraft));
 }
 
-/* Each program has a fixed name, whatever its file is called. */
+/* Each Wireshark program sets a fixed program name, so this also works if the executable was renamed. */
 gboolean
 kraft_is_tshark(void)
 {
@@ -25,7 +25,7 @@ kraft_is_tshark(void)
 
 /*
  * Creates a gate as a part of its owner's protocol. It needs a unique name, because Decode As reports duplicates. The
- * handle needs a name, too: TCP exports the PDUs of a conversation under that of its dissector.
+ * handle needs a name, too: TCP exports the PDUs of a conversation under the name of its dissector.
  */
 dissector_handle_t
 kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix)

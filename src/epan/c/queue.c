@@ -52,8 +52,9 @@ kraft_may_queue(const packet_info *pinfo, const proto_tree *tree)
 }
 
 /*
- * Ends a frame that may be queued. The status bar shows the highest severity in the file, which epan only accepts together
- * with a frame. So the frame after a batch passes it on, where nobody sees the item, and the last frames do not wait.
+ * Ends a frame that may be queued. The status bar shows the highest severity in the file, which epan only accepts
+ * together with a frame. So the highest severity of a batch is added to the current frame, as an expert item that is
+ * never shown. Near the end of the file, the queue runs after every frame.
  */
 void
 kraft_end_queued_frame(packet_info *pinfo)

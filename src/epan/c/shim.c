@@ -77,7 +77,10 @@ are_builtin_fields_needed(void)
     return is_protocol_referenced(proto_kafka) && proto_is_protocol_enabled(find_protocol_by_id(proto_kafka));
 }
 
-/* Warns of such fields that stay empty. They only change between passes, so it is enough to check when one begins. */
+/*
+ * Warns of referenced fields of the built-in dissector that the plugin does not fill. The referenced fields only change
+ * between passes, so it is enough to check when a pass begins.
+ */
 static void
 check_builtin_fields(guint32 frame)
 {
@@ -131,7 +134,10 @@ is_tree_read(proto_tree *tree)
     return !PTREE_DATA(tree)->fake_protocols || (union_of_tap_listener_flags() & TL_REQUIRES_PROTO_TREE);
 }
 
-/* Does what epan does for the fields of a filter. epan removes the marks after each packet that has the field. */
+/*
+ * Marks a field as referenced, as epan does for the fields of a filter. epan removes the marks after each packet that
+ * has the field.
+ */
 void
 kraft_reference_field(int hf)
 {
@@ -214,7 +220,10 @@ determine_needs(kraft_pdu *pdu)
     pdu->severity = has_expert_column ? 0 : expert_get_highest_severity();
 }
 
-/* In a single pass, tshark needs the same of every PDU. So the first one shows what the analysis can leave out. */
+/*
+ * In a single pass, tshark needs the same fields and columns of every PDU. So the first PDU shows what the analysis can
+ * leave out.
+ */
 static void
 limit_analysis(const kraft_pdu *first)
 {

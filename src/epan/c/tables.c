@@ -293,7 +293,10 @@ kraft_report_warning(const char *text)
 /* Whether the command line has asked for a report or a table. */
 static gboolean has_printed_option;
 
-/* A single pass has only its command line. Later passes show the report on its packets. */
+/*
+ * Whether a report may be needed. In a single pass, only an option -z can ask for one. Later passes always need the
+ * report, to mark the packets that are its evidence.
+ */
 gboolean
 kraft_may_ask_for_report(void)
 {

@@ -1,6 +1,6 @@
 /*
  * Reads the TLS records of connections to Kafka's ports before Wireshark's TLS dissector does. Wireshark's tap for TLS
- * only has decrypted records, and comes too late to add findings to a frame. src/net/tls.rs explains what the records
+ * only has decrypted records, and comes too late to add findings to a frame. crates/kraft-state/src/net/tls.rs explains what the records
  * reveal.
  */
 #include "parts.h"
@@ -22,7 +22,7 @@ dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
         const kraft_segment segment = kraft_segment_of(tvb, NULL);
 
         packet.connection = kraft_connection_of_payload(pinfo);
-        /* From then on, the connection costs nothing. */
+        /* Once further records reveal nothing, TCP calls the TLS dissector directly, which saves time. */
         if (!kraft_on_tls_segment(&packet, &segment))
             kraft_hand_over(pinfo, &caller, pinfo->num + 1, tls_handle);
     }

@@ -2,8 +2,8 @@
  * The Diagnosis window. This is the text window that Wireshark lends to scripts (epan/funnel.h). It cannot scroll on
  * command, and a line cannot be clicked. So the selected problem is on top, and buttons lead to its packets.
  *
- * While Wireshark applies a filter or reads a file, it handles clicks. So the window may be gone after each call that
- * makes it do that.
+ * While Wireshark applies a filter or reads a file, it handles clicks. So the user may have closed the window by the
+ * time such a call returns.
  */
 #include "parts.h"
 
@@ -138,7 +138,10 @@ on_any_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const 
     return TAP_PACKET_REDRAW;
 }
 
-/* Shows a new report if there are new frames. Unless is_forced, it must also have other problems or warnings. */
+/*
+ * Shows a new report if there are new frames. Unless is_forced is set, the report is only replaced if its verdict,
+ * problems or warnings have changed.
+ */
 static void
 update(gboolean is_forced)
 {
@@ -215,7 +218,10 @@ is_hidden(const capture_file *file, guint32 number)
     return frame && !frame->passed_dfilter;
 }
 
-/* Selects another entry, and goes to its packets. The filter of Show packets follows; one of the user stays. */
+/*
+ * Selects another entry, and goes to its packets. A display filter that Show packets has set is replaced with the
+ * filter of the new entry. A filter that the user has typed is kept.
+ */
 static void
 select_entry(int step)
 {
@@ -349,8 +355,9 @@ on_window_closed(void *data _U_)
 }
 
 /*
- * Wireshark refuses to read the frames again for taps while it is busy. It then redissects them when it is done. That
- * is only the last resort: in a first pass, a display filter sees nothing of later frames, such as kraft.response_in.
+ * Wireshark refuses to retap while it is busy. In that case, request a redissection, which Wireshark runs when it is
+ * done. That is only the last resort: in a first pass, a display filter sees nothing of later frames, such as
+ * kraft.response_in.
  */
 static void
 read_frames(const funnel_ops_t *ops)

@@ -17,8 +17,9 @@ pub(super) const MAX_ITEMS: u32 = 900_000;
 
 /// The number of items from which on nothing more is added for a PDU.
 ///
-/// An item takes about 300 bytes, so those that only a filter reads are limited in proportion to the message. That is
-/// only done where a warning can say so, and not for the content of records, which has a field for every few bytes.
+/// An item takes about 300 bytes, so if only a filter reads the items, their number is limited in proportion to the
+/// size of the message. This lower limit only applies in tshark without `-e`, where a warning can be printed. It does
+/// not apply if keys or values are decoded, because they have a field for every few bytes.
 pub(super) fn max_items(packet: &Packet) -> u32 {
     const ITEMS_PER_BYTE: u32 = 2;
     const ITEMS_OF_LARGE_MESSAGE: u32 = 90_000;

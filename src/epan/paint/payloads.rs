@@ -123,7 +123,8 @@ impl Painter<'_> {
         // The datum borrows the decoder while items are added.
         let mut decoder = self.avro.take();
         let decoded = decoder.as_mut().map_or(Ok(None), |decoder| decoder.decode(bytes));
-        // The decoder knows more: bytes that match their schema have a prefix, even if they look like numbers.
+        // The Avro decoder overrides the heuristic: bytes that match their schema have a Schema Registry prefix, even
+        // if they look like numbers.
         let has_id = !matches!(decoded, Ok(None)) || schema_registry::schema_id(bytes).is_some();
         let range = node.payload_range();
         if has_id && self.packet.needs(filter) {

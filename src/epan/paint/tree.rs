@@ -133,7 +133,7 @@ impl<'p> Painter<'p> {
             }
             _ => level.parent,
         };
-        // The second name of a key or value stands beside it.
+        // The alias of a key or value in the old message formats is added as its sibling, not as its child.
         let role = PayloadRole::of(node);
         let mut generated = self.generated_items(if role.is_some() { level.parent } else { parent });
         generated.range = values::covered_bytes(node);
@@ -156,7 +156,8 @@ impl<'p> Painter<'p> {
                 item.set_origin(delta);
             }
         } else if DELTAS.contains(&node.id) && !(node.id == OFFSET_DELTA && values::is_produced(self.pdu)) {
-            // The line with the absolute value is enough, except where the delta is all that the sender knows.
+            // Hide the delta, because the item with the absolute value is enough. The offset delta in a Produce request
+            // stays visible, because the producer does not know the absolute offset.
             self.pending_delta = self.packet.is_visible().then_some(node.range);
             item.hide();
         } else {

@@ -45,7 +45,8 @@ pub(super) unsafe fn register_experts() -> HashMap<&'static str, RegisteredExper
     }
 }
 
-/// Registers further items with the name of a mark, one for each of the first entries. Later entries share a row.
+/// Registers copies of the expert item of a mark, so that each of the first problems or warnings gets its own row in
+/// *Expert Information*. Later entries share a row.
 ///
 /// # Safety
 /// Call this only during epan's registration.

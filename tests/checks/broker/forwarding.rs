@@ -12,7 +12,7 @@ pub const PAIRS: &[Pair] = &[Pair {
     does_not_trigger: |scenario| forward_to_non_leader(scenario, 9_999),
     field: "",
     evidence_frame: Some(1),
-    text: "Broker 1 no longer forwards admin requests. It only contacted a controller that is not the leader. Restart the broker",
+    text: "Broker 1 no longer forwards admin requests. It got NOT_CONTROLLER, and was not seen forwarding to the leader. Restart the broker",
 }];
 
 /// A forwarded request fails with NOT_CONTROLLER. Later, the broker sends a heartbeat to another controller.

@@ -36,7 +36,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_hosts(scenario, ["127.0.0.1", "localhost"]),
         field: "Listeners[1].Host",
         evidence_frame: None,
-        text: "Only clients on the broker's own machine can use the listener at localhost; others have another listener",
+        text: "Only clients on the broker's own machine can use the listener at localhost; remote clients have another listener",
     },
     Pair {
         rule: "port_zero",

@@ -254,7 +254,7 @@ pub const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| send_registration(scenario, &registration(1).with_is_migrating_zk_broker(false)),
         field: "IsMigratingZkBroker",
         evidence_frame: None,
-        text: "The broker is migrating from ZooKeeper: only a controller in migration accepts it. Others respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it",
+        text: "The broker is migrating from ZooKeeper: only a controller in migration accepts it. Other controllers respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it",
     },
     Pair {
         rule: "rack_missing",

@@ -148,7 +148,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Two brokers likely have node.id 1: broker-1:9092 and broker-2:9092. Give a new broker another id, then \
-               empty and format it. One that has moved must wait out its old session (default 9 s)",
+               empty and format it. A moved broker must wait out its old session (default 9 s)",
     },
     Pair {
         // Only the rejected broker's machine is in the capture. The metadata log that it fetched shows who has its id.
@@ -158,7 +158,7 @@ pub const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Two brokers likely have node.id 1: broker-9:9092 and broker-1:9092. Give a new broker another id, then \
-               empty and format it. One that has moved must wait out its old session (default 9 s)",
+               empty and format it. A moved broker must wait out its old session (default 9 s)",
     },
     Pair {
         // The log names the process itself.

@@ -228,7 +228,7 @@ pub const PAIRS: &[Pair] = &[
         field: "",
         evidence_frame: Some(1),
         text: "Nodes 1 and 2 are both leaders in the same epoch. Compare controller.quorum.voters. \
-               In a new cluster, keep one --standalone, and empty, format (--no-initial-controllers) and add the other nodes",
+               In a new cluster, keep one --standalone node; empty the rest, format with --no-initial-controllers, and add them",
     },
     Pair {
         rule: "metadata_lost",

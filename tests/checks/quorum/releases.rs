@@ -14,7 +14,7 @@ pub const PAIRS: &[Pair] = &[Pair {
     does_not_trigger: |scenario| restart_with_version(scenario, "3.9.1"),
     field: "",
     evidence_frame: Some(3),
-    text: "Node 9 runs Kafka 3.7, but metadata.version 21 (3.9-IV0) is finalized. It stops when it reads that in the metadata \
+    text: "Node 9 runs Kafka 3.7, but metadata.version 21 (3.9-IV0) is finalized. It exits when it reads this level in the metadata \
                log: upgrade it",
 }];
 

@@ -30,7 +30,7 @@ pub(super) enum HandshakeId {
     SessionId(Random),
 }
 
-/// The secrets of one handshake. Arrays have that of the client first.
+/// The secrets of one handshake. Each array has the client's secret, and then the server's.
 pub(super) struct LoggedSecrets {
     handshake_id: HandshakeId,
     pub(super) master: Option<Secret>,
@@ -94,7 +94,8 @@ impl KeyLog {
         self.ids.get(&handshake).copied()
     }
 
-    /// Adds a line, and returns whether it has a secret. It replaces an earlier one, which may have been only half written.
+    /// Adds a line, and returns whether it has a secret. The secret replaces an earlier secret with the same label and
+    /// handshake, whose line may have been only half written.
     pub(super) fn add_line(&mut self, line: &[u8]) -> bool {
         let Some((label, handshake_id, secret)) = parse_line(line) else {
             return false;

@@ -14,13 +14,14 @@ const MAX_LINE_LENGTH: u64 = 4096;
 /// A file that begins with this many lines of other text is no key log.
 const MAX_FOREIGN_LINES: u32 = 1000;
 
-/// The number of first bytes by which a file is recognized. They include a random value.
+/// The number of bytes at the start of a file that are compared to detect that it was replaced. They include the random
+/// value of a handshake, so they differ between key logs.
 const HEAD_LENGTH: u64 = 1024;
 
 /// How long a live capture waits for the first line of a pipe, whose writer may have to log in first.
 const FIRST_LINE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long it then waits for the earlier secrets, unless the pipe ends.
+/// How long a live capture keeps reading a pipe after its first line, to get the secrets that were already logged.
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A key log, and how far it was read.

@@ -145,7 +145,8 @@ impl WriteKey {
         C::new_from_slice(&self.key[..self.algorithm.key_length()]).expect("the algorithm determines the length")
     }
 
-    /// Computes the sequence number of a TLS 1.3 record. Returns `None` unless it has this key, and that is one for AES-GCM.
+    /// Computes the sequence number of a TLS 1.3 record. Returns `None` unless this is an AES-GCM key, and the record
+    /// was encrypted with it.
     pub(super) fn number_of(&self, record: &[u8]) -> Option<u64> {
         let mut counter = match self.algorithm {
             Algorithm::Aes128 => first_counter_block(&self.cipher::<Aes128>(), record)?,
@@ -266,7 +267,8 @@ impl RecordKey {
         self.traffic_secret.is_none().into()
     }
 
-    /// The write key, if it can [compute](WriteKey::number_of) sequence numbers. For other keys, they have to be tried.
+    /// The write key, if it can [compute](WriteKey::number_of) sequence numbers. With other keys, the sequence number
+    /// has to be found by trial decryption.
     pub(super) fn solver(&self) -> Option<&WriteKey> {
         let is_solvable = self.traffic_secret.is_some() && self.write_key.algorithm != Algorithm::ChaCha20;
         if is_solvable { Some(&self.write_key) } else { None }

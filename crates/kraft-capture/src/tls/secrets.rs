@@ -23,7 +23,7 @@ impl Default for SearchBudget {
 }
 
 impl SearchBudget {
-    /// Adds the work that these bytes of TLS records or of secrets in a capture pay for.
+    /// Increases the budget in proportion to `bytes`, which are a TLS record or a block of secrets in a capture.
     pub(super) fn earn(&mut self, bytes: &[u8]) {
         const WORK_PER_BYTE: u64 = 64;
         self.0 += WORK_PER_BYTE * bytes.len() as u64;
@@ -90,7 +90,8 @@ impl TlsSecrets {
         Ok(())
     }
 
-    /// Adds a capture file, whose secrets apply wherever they stand.
+    /// Adds a capture file, which is scanned for secrets in advance, so that they also apply to the packets before
+    /// them.
     pub(crate) fn add_capture(&mut self, path: PathBuf) {
         self.unscanned.push(path);
     }
@@ -151,7 +152,8 @@ impl TlsSecrets {
         /// Most connections soon have a record of at most this many bytes.
         const SMALL_RECORD: usize = 1024;
 
-        // One search leaves most of the budget to others, above all if a smaller record would do the same for less.
+        // One search may use half of the budget, or only a sixteenth for a large record: a later, smaller record of the
+        // same connection can find the secret at a lower cost.
         let share = if record.len() <= SMALL_RECORD { 2 } else { 16 };
         let untried = self.log.traffic_secrets.len() - *tried;
         if untried as u64 > self.budget.attempts_for(record) / share {

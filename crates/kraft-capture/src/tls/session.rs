@@ -14,14 +14,17 @@ use crate::reorder::StreamChunk;
 const MAX_KEY_UPDATES: usize = 3;
 /// The number of sequence numbers that are tried whatever the budget is. They suffice for a capture without gaps.
 const FREE_NUMBERS: u64 = 8;
-/// After this many records in a row for which no key was found, ever fewer are tried.
+/// After this many records in a row for which no key was found, keys are only tried for the 32nd record, the 64th, and
+/// so on.
 const MAX_EAGER_ATTEMPTS: u32 = 16;
-/// This many first records of a direction may belong to the handshake, so that a search with them rules out no secret.
+/// The number of records at the start of a direction that may belong to the handshake. No traffic secret opens a
+/// handshake record, so a failed search is repeated after these records.
 const HANDSHAKE_RECORDS: u32 = 8;
 /// The number of records that a side may need for a long certificate chain, with the smallest fragments (RFC 6066).
 const MAX_HANDSHAKE_RECORDS: u64 = 128;
 
-/// A connection may have one failed attempt to find a key for this many of its bytes, before the budget has to pay.
+/// A connection gets one free failed attempt to find a key for every this many captured bytes. Further attempts are
+/// charged to the `SearchBudget`.
 const BYTES_PER_FAILED_ATTEMPT: u64 = 256;
 /// Stands for a gap of unknown length in the plaintext. It ends any message, so that the next one is searched for.
 const UNKNOWN_GAP: u32 = 1 << 30;
@@ -67,7 +70,7 @@ fn find_key(candidates: &[KeyState], record: &[u8], max_lost: u64, budget: &mut 
         }
     }
 
-    // Half of the budget is left for others.
+    // Leave half of the budget for other searches.
     let affordable = budget.attempts_for(record).checked_div(2 * unsolved.len() as u64)?;
     let mut plaintext = Vec::new();
     for lost in 0..=max_lost.min(affordable + FREE_NUMBERS) {
@@ -132,8 +135,9 @@ impl HalfSession {
         Some(content_type)
     }
 
-    /// The number of plaintext bytes in the unopened part, if it has `records` with this `overhead` each. That is too high
-    /// if one was a session ticket. But those stand between messages, where any gap has the same effect.
+    /// The number of plaintext bytes in the unopened part, if it has `records` with this `overhead` each. The result is
+    /// too high if one of the records was a session ticket. That does no harm, because tickets are sent between Kafka
+    /// messages, where the length of a gap does not matter.
     fn lost_plaintext(&self, records: u64, overhead: usize) -> u32 {
         let overhead = records.saturating_mul(overhead as u64);
         match u64::from(self.unopened.bytes).checked_sub(overhead) {
@@ -281,7 +285,7 @@ impl Decryptor {
         if half.current.is_none() {
             half.failure = Some(failure);
         }
-        // The missing bytes of a record are reported as such.
+        // A truncated record is reported as missing bytes, so it does not count as a decryption failure.
         let count = u32::from(record.is_whole());
         if self.has_data || half.current.is_some() {
             self.failed_records = self.failed_records.saturating_add(count);

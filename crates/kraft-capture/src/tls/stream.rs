@@ -39,7 +39,7 @@ impl TlsStream {
         true
     }
 
-    /// Returns the records that were held, in order. No later ones are.
+    /// Returns the records that were held, in order. After this call, no more records are held.
     pub(crate) fn release(&mut self) -> Vec<(Side, OwnedChunk)> {
         self.has_stopped_holding = true;
         std::mem::take(&mut self.held)

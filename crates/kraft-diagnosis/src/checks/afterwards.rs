@@ -27,7 +27,8 @@ static OF_ATTEMPTS: [&Rule; 7] = [
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let last_served = last_served(state);
     let has_served_since = |episode: &Episode| {
-        // Without a server, it is the cluster that has responded with an error, and that still serves the client.
+        // An episode without a server is about error responses from the cluster as a whole. `has_moved_on` checks that
+        // the cluster still serves the client.
         let since = episode.last.at.time;
         episode
             .server()
@@ -77,8 +78,8 @@ fn has_moved_on(episode: &Episode, state: &State) -> bool {
         .any(|(connection, work)| connection.has_worked() && work.last_request_at - episode.last.at.time > patience)
 }
 
-/// Whether nothing shows the return of a broker whose clients have stopped trying. After a controlled shutdown, they stop
-/// at once.
+/// Whether a broker seems to be still down, although its clients have stopped trying to connect. Attempts that last
+/// less than `BRIEF` do not count: after a controlled shutdown, clients stop trying at once.
 fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     let Some(address) = episode.server() else { return false };
     let server = state.endpoints.servers.get(address);

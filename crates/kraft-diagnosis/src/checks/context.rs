@@ -94,7 +94,7 @@ impl<'a> Context<'a> {
         Component::Client(self.client, Some(self.kind.key))
     }
 
-    /// The detail that ends when a request with the API of the message succeeds as a whole.
+    /// The detail for episodes that end when a request with the API of this message succeeds as a whole.
     pub(crate) fn api(&self) -> Detail {
         Detail::Api(self.kind.key)
     }
@@ -150,7 +150,7 @@ pub enum NetworkEvent {
     Tls(TlsEvent),
     /// The server answers in another protocol.
     ForeignResponse(ForeignProtocol),
-    /// A name server does not know a name that was first asked for right after the server had answered an encrypted connection.
+    /// DNS does not know a host name that the client first looked up right after an encrypted response from the server.
     UnknownHost {
         /// The host name in the DNS query.
         name: Name,
@@ -257,7 +257,8 @@ impl<'a> EventContext<'a> {
         self.state.is_controller_port(self.client.host, self.server)
     }
 
-    /// Whether the server is a controller: it has responded as one, or has their port among hosts that have others.
+    /// Whether the server is a controller: it has responded as one, or it has the controller port and controllers were
+    /// seen on related hosts.
     pub(crate) fn is_at_controller(&self) -> bool {
         let has_their_port = self.has_controller_port() && !is_common_broker_port(self.server.port);
         self.known_server().is_controller || (has_their_port && self.hosts().has_controllers())
@@ -268,12 +269,13 @@ impl<'a> EventContext<'a> {
         self.state.path_facts(self.client.host, self.server)
     }
 
-    /// The event as one of a series that only means something if it is long. Its episode has no entry until it gets a finding.
+    /// The event as a failure that is only counted, because a single one means nothing. Its episode has no entry in the
+    /// report until it gets a finding.
     pub(crate) fn tally(&self, symptom: &'static Rule) -> Failure {
         self.failure(symptom).lasting(Persistence::Final).max_gap(EPISODE_GAP)
     }
 
-    /// The state of TCP, if this is the event.
+    /// The state of TCP after the frame, if the current event is `event`.
     pub(crate) fn after(&self, event: TcpEvent) -> Option<&'a TcpFrame> {
         if *self.event == NetworkEvent::Tcp(event) {
             self.tcp
@@ -298,7 +300,7 @@ impl<'a> EventContext<'a> {
         self.after(TcpEvent::Closed).filter(|tcp| tcp.sender != self.side)
     }
 
-    /// The call that the server has to answer next. If decryption has stopped, nobody knows.
+    /// The request to which the server has to respond next. `None` if there is none, or if decryption has stopped.
     pub fn pending_request(&self) -> Option<&'a Exchange<PendingRequest>> {
         self.connection
             .filter(|connection| !connection.tls.has_stopped_decrypting())?
@@ -306,13 +308,14 @@ impl<'a> EventContext<'a> {
             .next_expected()
     }
 
-    /// Whether that is an ApiVersions request. Kafka answers it even before a login.
+    /// Whether the pending request is ApiVersions. Kafka responds to it even before SASL authentication.
     pub(crate) fn asks_versions(&self) -> bool {
         self.pending_request()
             .is_some_and(|call| call.api.0 == API_VERSIONS_REQUEST.key)
     }
 
-    /// Whether that is a request for brokers, sent to a controller. It closes the connection then.
+    /// Whether the pending request went to a controller that does not support its API. A controller then closes the
+    /// connection.
     pub(crate) fn asks_controller_in_vain(&self) -> bool {
         let offer = self
             .connection
@@ -322,13 +325,14 @@ impl<'a> EventContext<'a> {
             .is_some_and(|(offer, call)| offer.is_controller_listener() && !offer.supports(call.api.0))
     }
 
-    /// Whether the client has not asked for versions. Some only do that on their first connection.
+    /// Whether the client is known to have sent no ApiVersions request on any connection. Some clients only send it on
+    /// their first connection.
     pub(crate) fn has_pinned_versions(&self) -> bool {
         let mut connections = self.state.connections_of(self.client).chain(self.connection);
         connections.all(|it| !it.session.has_sent_api_versions && !it.transport.gaps.lacks_start)
     }
 
-    /// Who has to send the next message of an unfinished SASL login.
+    /// Who has to send the next message of an unfinished SASL authentication.
     pub(crate) fn pending_sasl_step(&self) -> Option<SaslTurn> {
         self.connection?.session.sasl_turn
     }
@@ -365,13 +369,13 @@ pub(super) fn is_like_node(
         None => false,
         Some(ServerKind::Controller) if state.endpoints.servers.has_node(client_host) => is_repeated,
         Some(ServerKind::ConfiguredPort) if state.seeks_leader(client_host) => is_repeated,
-        // TCP sets the pace of the SYNs, and any program lets it send several.
+        // The kernel retransmits an unanswered SYN for any program, so the retry interval does not identify a node.
         Some(ServerKind::NearControllerPort(port)) if !is_answered => {
             may_be_typo_of(server.port, port) && duration >= WRONG_ADDRESS
         }
         Some(ServerKind::ConfiguredPort) if !is_answered => attempts.count >= 2 * SYNS,
-        // Without any sign of a node, only its pace tells it from other programs. A likely mix-up of ports
-        // leaves room for a slow machine.
+        // Without other evidence, only the retry interval tells a node from other programs. If the port looks like a
+        // mix-up of the controller port, allow twice the interval, for a slow machine.
         Some(ServerKind::NearControllerPort(port)) if is_variant_of(server.port, port) => {
             has_pace(NODE_RETRY_INTERVAL * 2)
         }

@@ -1,5 +1,5 @@
-//! A controller responds with an error, which lasts until the same API succeeds. Brokers and the quorum share this symptom,
-//! and the causes that any request can have.
+//! A controller responds to a broker or to another controller with an error. The failure lasts until a request with the
+//! same API succeeds. The causes here are not specific to one API.
 //!
 //! The reasons come from Kafka's `ControllerApis`, `QuorumController` and `KafkaRaftClient`.
 
@@ -131,7 +131,7 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
         .separate_for((code, server));
     match grace {
         None => failure.lasting(Persistence::Final),
-        // The reader of the metadata log and the life cycle of a broker have symptoms of their own for these.
+        // For these two APIs, `log_fetch_fails` and `cannot_register` judge temporary errors.
         Some(_) if [FETCH_RESPONSE.id, BROKER_REGISTRATION_RESPONSE.id].contains(&context.kind.id) => {
             failure.given(Circumstance::JudgedElsewhere)
         }
@@ -234,7 +234,7 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
                 known,
                 cluster
             ),
-            "Check its address, or empty a new node and format it with the controller's id",
+            "Check its address, or empty and format a new node with the controller's cluster id",
         ),
         (Some(cluster), None) => (
             say!(

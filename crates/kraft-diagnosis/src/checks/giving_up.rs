@@ -1,4 +1,5 @@
-//! Giving up is failing. Many programs exit at their first error, long before their attempts could add up to a problem.
+//! Detects clients that give up, which counts as a problem. Many programs exit at their first error, long before their
+//! attempts could add up to a problem.
 
 use foldhash::HashSet;
 use kraft_protocol::schema::messages::METADATA_REQUEST;
@@ -23,7 +24,8 @@ pub(super) struct Achievements<'a> {
     connected_hosts: HashSet<Name>,
     /// The hosts that have just opened a connection, which has no request yet and so could be any client's.
     connecting_hosts: HashSet<Name>,
-    /// The kinds of address of the hosts that were served or are connected: each with `None`, and with each client id there.
+    /// The address kinds of the hosts that were served or are connected. Each kind is stored once with `None`, and once
+    /// with each client id on such a host.
     successful_kinds: HashSet<(AddressKind, Option<Name>)>,
 }
 
@@ -67,7 +69,7 @@ impl<'a> Achievements<'a> {
         self.served_hosts.contains(&host)
     }
 
-    /// Whether a client has succeeded beyond its bootstrap requests. One that was evicted has the benefit of the doubt.
+    /// Whether a client has succeeded beyond its bootstrap requests. This is assumed for a client that was evicted.
     fn may_have_worked(&self, client: ClientKey) -> bool {
         self.working_clients.contains(&client) || self.state.was_evicted(client)
     }
@@ -142,8 +144,8 @@ impl<'a> Achievements<'a> {
             && !self.may_work_from_other_address(host, episode)
     }
 
-    /// Whether a successful host may be this one. Nothing in a capture ties the addresses of one host together, but a
-    /// client has the same id on all of them.
+    /// Whether `host` may be another address of a machine that was served or is connected. Nothing in a capture ties
+    /// the addresses of one host together, but a client has the same id on all of them.
     fn may_work_from_other_address(&self, host: Name, episode: &Failure) -> bool {
         let other_kinds: &[AddressKind] = match AddressKind::of(host, self.state) {
             AddressKind::Loopback => &[AddressKind::Loopback, AddressKind::Ipv4, AddressKind::Ipv6],

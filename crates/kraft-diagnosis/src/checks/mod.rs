@@ -1,4 +1,5 @@
-//! The checks, with a folder for each subject. The symptom of a fault, its end, its causes and their words stand in one file.
+//! The checks, with a folder for each subject. The symptom of a fault, its end, its causes and their texts are in one
+//! file.
 //!
 //! A check reads the message and the state before it, and stores nothing. Of another subject, it only uses the rules.
 
@@ -115,7 +116,8 @@ pub fn on_transitions(context: &Context, engine: &mut Engine) {
     }
 }
 
-/// Checks an event of TCP, TLS or DNS, before it changes the state. `pdu` is that of a response in another protocol.
+/// Checks an event of TCP, TLS or DNS, before it changes the state. `pdu` is set if the event is a response in another
+/// protocol.
 pub fn on_event(context: &EventContext, connection: Option<ConnectionId>, pdu: Option<PduId>, engine: &mut Engine) {
     if !engine.depth.diagnoses() {
         return;

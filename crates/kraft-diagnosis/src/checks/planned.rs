@@ -62,7 +62,8 @@ fn excuse_first_start(state: &State, out: &mut Recorder) {
     let has_waited = |episode: &Episode| {
         let error = episode.involved.error;
         let is_wait = error.is_none_or(|code| is_unavailable(code) || code == NOT_CONTROLLER);
-        // The other brokers follow the first one. A failure that has not ended may be the beginning of a fault.
+        // The other brokers start a little after the first one, so allow some extra time. An open episode gets none,
+        // because it may be the beginning of a real fault.
         let delay = if episode.is_open() { TimeDelta::ZERO } else { LONG };
         let has_stopped = !episode.is_open() || episode.is_stale(state.now);
         let mut later = starts
@@ -80,8 +81,9 @@ fn excuse_first_start(state: &State, out: &mut Recorder) {
     out.qualify(&symptoms, Circumstance::FirstStart, |episode, _| has_waited(episode));
 }
 
-/// Whether an episode has begun during the restart of a broker that `is_concerned`, and has stopped at most `delay` after
-/// one. In a rolling restart, it is the sum of several episodes, none of which may be longer than that allows.
+/// Whether an episode began during the restart of a broker that `is_concerned`, and stopped at most `delay` after such
+/// a restart. In a rolling restart, several episodes are merged. None of them may then be longer than a restart plus
+/// `delay`.
 fn lies_within(
     episode: &Episode,
     restarts: &[(NodeId, PlannedRestart)],

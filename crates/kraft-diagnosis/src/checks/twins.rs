@@ -8,7 +8,7 @@ use crate::{Sentence, say};
 /// The remedy for two brokers with one id.
 pub(crate) const CHANGE_ONE: &str = "Give the new broker another node.id, then empty and format its log directories";
 
-/// Two brokers with one id, at these addresses if the capture tells them apart.
+/// The text for two brokers with one id, with their addresses if the capture tells them apart.
 pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {
     match machines {
         Some([one, other]) => say!("Two brokers have node.id {id}: {one} and {other}", id, one, other),

@@ -73,7 +73,7 @@ pub(crate) fn topic(topic: Option<Name>) -> Sentence {
 
 /// The server's message for an error.
 ///
-/// Of a config that it does not accept, it repeats the value. That may be a password, so only the end is shown:
+/// When Kafka rejects a config, its message repeats the value. That may be a password, so only the end is shown:
 /// `segment.bytes: Not a number of type INT`.
 pub(crate) fn error_message<'a>(key: i16, rejection: &ResponseError<'a>) -> Option<&'a [u8]> {
     const CHANGE_CONFIGS: [i16; 2] = [ALTER_CONFIGS_REQUEST.key, INCREMENTAL_ALTER_CONFIGS_REQUEST.key];
@@ -87,7 +87,7 @@ pub(crate) fn error_message<'a>(key: i16, rejection: &ResponseError<'a>) -> Opti
     Some(said.trim_end_matches('.').as_bytes()).filter(|said| !said.is_empty())
 }
 
-/// The whole of a server's message, as a name.
+/// Interns a server's error message.
 pub(crate) fn said(context: &Context, words: &[u8]) -> Name {
     context.name(NameKind::ServerMessage, words)
 }
@@ -192,8 +192,8 @@ pub fn counted(count: u64, noun: &'static str) -> Sentence {
     say!("{count} {noun}{s}", count = measured(count), noun, s)
 }
 
-/// Where to look if nothing shows who takes the time.
+/// The remedy if the source of a delay is unknown.
 pub(super) const SEE_BREAKDOWN: &str = "The latency breakdown (--table latency) shows where the time goes";
 
-/// Where to look if a broker takes the time.
+/// The remedy if the time is spent in a broker.
 pub(super) const SEE_BROKER: &str = "Check that broker's log and request metrics";

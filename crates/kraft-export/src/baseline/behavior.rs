@@ -88,7 +88,8 @@ pub(super) struct ProgramBehaviors {
 struct SettingRange {
     lowest: i64,
     highest: i64,
-    /// Whether there is one such as 4999, which looks like the rest of a timeout and not like a choice.
+    /// Whether any value is not a round number, such as 4999. That is more likely the time left until a deadline than a
+    /// configured timeout.
     has_odd_value: bool,
 }
 

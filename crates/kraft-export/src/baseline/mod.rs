@@ -46,14 +46,14 @@ const TIMING_DEPENDENT_APIS: [i16; 9] = [
     HEARTBEAT_REQUEST.key,
     GET_TELEMETRY_SUBSCRIPTIONS_REQUEST.key,
     PUSH_TELEMETRY_REQUEST.key,
-    // The line on leaving stands for this, in all group protocols.
+    // The line `leaves group` covers this API, and is the same in all group protocols.
     LEAVE_GROUP_REQUEST.key,
     // A client that closes does not wait for this.
     SHARE_ACKNOWLEDGE_REQUEST.key,
     // A consumer needs one or the other, depending on whether its group has committed an offset yet.
     LIST_OFFSETS_REQUEST.key,
     OFFSET_FOR_LEADER_EPOCH_REQUEST.key,
-    // The line on authentication stands for these. Java sends them without its client id.
+    // The line `authentication` covers these APIs. Java sends them without its client id.
     SASL_HANDSHAKE_REQUEST.key,
     SASL_AUTHENTICATE_REQUEST.key,
 ];
@@ -487,8 +487,8 @@ fn incomplete(text: &str, remedy: &str) -> NotRead {
     }
 }
 
-/// The client that has sent a request. Returns `None` for a node, whose requests follow from elections and from the leaders
-/// of partitions.
+/// The client that has sent a request. Returns `None` for a broker or controller, because its requests depend on
+/// elections and on partition leadership.
 fn client_of(request: PduId, key: i16, connection: &Connection) -> Option<Program> {
     // Only a later request shows who has sent ApiVersions, so `node_client_ids` decides that at the end.
     if is_regular_api(key) && connection.is_from_node_at(request) {

@@ -38,7 +38,7 @@ macro_rules! row {
     };
 }
 
-/// `docs/regression-tests.md` lists these lines.
+/// `docs/reference/output.md` lists these lines.
 #[rustfmt::skip]
 static SETTINGS: &[SettingRow] = &[
     row!(METADATA, "allow.auto.create.topics true", "AllowAutoTopicCreation").when(names_topics).or(FieldValue::Bool(1)),
@@ -321,7 +321,7 @@ mod tests {
 
     #[test]
     fn each_row_has_a_place_for_each_field_in_wire_order_and_is_documented() {
-        let guide = include_str!("../../../../docs/regression-tests.md");
+        let guide = include_str!("../../../../docs/reference/output.md");
         for row in SETTINGS {
             let line = row.line;
             assert!(row.fields.is_sorted_by_key(|field| field.ord), "{line}");

@@ -14,7 +14,7 @@ struct PayloadCounts {
     all: u64,
     /// The number that begin like a Schema Registry prefix.
     possible_prefixes: u64,
-    /// The number of those that cannot just as well be big-endian numbers.
+    /// The number of possible prefixes that cannot be mistaken for big-endian numbers or a length field.
     clear_prefixes: u64,
 }
 
@@ -32,8 +32,9 @@ impl PayloadCounts {
         self.clear_prefixes += other.clear_prefixes;
     }
 
-    /// Returns `None` if all are null. One clear prefix vouches for the possible ones, so that the line does not depend on
-    /// whether some Avro happens to be as long as a number.
+    /// Says how many of the keys or values have a Schema Registry prefix. Returns `None` if all are null. If at least
+    /// one prefix is clear, all possible prefixes count, so that the line does not change when some Avro data happens
+    /// to have the length of an integer.
     fn describe(self, noun: &str) -> Option<String> {
         if self.all == 0 {
             return None;

@@ -51,7 +51,8 @@ pub(super) struct StartTracker {
 }
 
 impl StartTracker {
-    /// Notes an offset in an OffsetFetch response. With another group, the client is a new consumer.
+    /// Notes an offset in an OffsetFetch response. If the client has used another group for the partition before, it is
+    /// tracked as a new consumer.
     pub(super) fn on_committed(&mut self, client: ClientKey, group: Name, partition: TopicPartition, offset: i64) {
         let known = self.partitions.entry((client, partition));
         if known.group.is_some_and(|previous| previous != group) {

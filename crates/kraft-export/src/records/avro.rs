@@ -104,7 +104,8 @@ impl AvroExport {
     }
 }
 
-/// Whether a record is none of Kafka's own. A coordinator's record is also decoded if its topic is only known by its id.
+/// Whether a record may be Avro, which the records of internal topics are not. If only the topic id is known, a
+/// coordinator's record is recognized by its key being decoded already.
 fn may_be_avro(record: &Record) -> bool {
     let topic = record.topic.as_deref().unwrap_or_default();
     !is_internal_topic(topic.as_bytes()) && record.key_decoded.is_none()

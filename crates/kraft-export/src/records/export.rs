@@ -149,7 +149,8 @@ impl RecordExport {
                 break;
             };
             self.next_to_check = PduId(request.0.wrapping_add(1));
-            // In a second pass, connections are in their final state.
+            // In a second pass, a connection already counts as closed if it closes later, so a request with a known
+            // response must keep waiting.
             if !transfer.has_response && state.connection(transfer.connection).is_closed() {
                 self.on_response(request, None, state);
             }

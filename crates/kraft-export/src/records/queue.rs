@@ -112,7 +112,7 @@ impl RecordQueue {
     }
 }
 
-/// Subtracts a record that the client has not asked for from the budget. Printed records need none.
+/// Subtracts a record that the client has not asked for from the budget. Exported records are not charged.
 fn spend_on_skipped_record(transfer: &mut Transfer) -> Result<(), BatchError> {
     let left = transfer.budget.values.checked_sub(VALUES_PER_SKIPPED_RECORD);
     transfer.budget.values = left.ok_or(BatchError::TooLarge)?;

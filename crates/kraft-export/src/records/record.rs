@@ -31,7 +31,8 @@ use crate::escape::write_json_line;
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Record {
-    /// The name of the topic; `None` if the message has only its id, and the capture has not revealed the name so far.
+    /// The name of the topic; `None` if the message has only its id, and the name is not in the capture. In a stream,
+    /// only earlier frames can provide the name.
     pub topic: Option<String>,
     /// The topic id in Kafka's form, if `topic` is `None`.
     pub topic_id: Option<String>,
@@ -61,7 +62,7 @@ pub struct Record {
     pub client_id: Option<String>,
     /// The address and port of the client's connection. The IP address is `0.0.0.0` if the capture has too many hosts.
     pub client_address: SocketAddr,
-    /// The `transactional.id`, if the record is produced in a transaction. That may still be aborted.
+    /// The `transactional.id`, if the record is produced in a transaction. The transaction may still be aborted.
     pub transactional_id: Option<String>,
     /// The outcome of producing or fetching.
     pub status: RecordStatus,
@@ -173,7 +174,7 @@ impl Record {
         Some(&header.value)
     }
 
-    /// Writes the line that `kraftshark records` prints, including its line break. `docs/records.md` lists the keys.
+    /// Writes the line that `kraftshark records` prints, including its line break. `docs/reference/output.md` lists the keys.
     ///
     /// # Errors
     /// If `out` cannot be written.

@@ -4,12 +4,13 @@
 //! which all its partitions and batches share. Nothing else determines it: a message decodes the same in every pass, and
 //! a compression bomb costs other messages nothing.
 
-/// The decompressed bytes for each byte of a message. This is more than lz4 can reach (255).
+/// The number of bytes that may be decompressed per byte of a message. This exceeds the highest ratio of lz4 (255).
 const BYTES_PER_BYTE: usize = 256;
-/// The values for each byte of a message. A record counts as 12 and a header as 4, so log lines that compress 50:1 need
-/// about 5, and 20 if they consist of small headers.
+/// The number of values that may be decoded per byte of a message. A record counts as 12 and a header as 4, so log
+/// lines that compress 50:1 need about 5, and 20 if they consist of small headers.
 const VALUES_PER_BYTE: usize = 24;
-/// The bytes of a message for each compressed part. The smallest batches have 80 bytes and three parts.
+/// A message may have one gzip member, zstd frame or zstd block for every this many bytes. The smallest batches have 80
+/// bytes and three parts.
 const BYTES_PER_PART: usize = 16;
 
 /// The work that may still be done for a message.

@@ -22,7 +22,7 @@ pub enum Fault {
         /// The number of bytes left after the count.
         left: u32,
     },
-    /// The fifth byte of an unsigned varint still has its continuation bit set.
+    /// The fifth byte of a varint, or the tenth byte of a varlong, still has its continuation bit set.
     VarintTooLong,
     /// A null value in a field that is not nullable.
     NullNotAllowed,

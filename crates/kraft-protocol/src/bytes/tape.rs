@@ -27,7 +27,7 @@ impl FieldId {
 /// The value of a leaf. Numbers are stored here; longer values are read from the PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldValue {
-    /// An integer of any width, signed or not.
+    /// An integer of any width, signed or not. For a float64 field, its bits.
     Int(i64),
     /// A boolean, as the byte in the message.
     Bool(u8),
@@ -83,7 +83,7 @@ pub enum TapeEvent {
         at: u32,
         /// The length of the node in bytes, up to its end or to where decoding stopped.
         len: u32,
-        /// Length of the count in bytes; 0 for a struct.
+        /// The size in bytes of the count or the length prefix, or of the marker before a nullable struct; otherwise 0.
         prefix: u8,
         /// For an array or section: the number of elements that it declares. For a struct in an array: its index. For a
         /// message: the number of nonzero error codes and throttle times, see [`StructView::has_error_or_throttle`].
@@ -193,7 +193,8 @@ const MAX_BUFFERS_KEPT: usize = 16;
 /// The capacity in bytes to which the buffer with this index shrinks.
 const fn max_capacity_kept(index: usize) -> usize {
     match index {
-        // A search for faults uses this one for every batch. The room for a batch of 1 MB may be several times its size.
+        // A search for faults reuses the first buffer for every batch. To decompress a batch of 1 MB, a codec may
+        // reserve several times that size.
         0 => 4 << 20,
         1..MAX_BUFFERS_KEPT => 512 << 10,
         _ => 0,
@@ -255,7 +256,7 @@ impl Tape {
         self.lacks_metadata_records = false;
     }
 
-    /// Removes all events and buffers within a message. The work for them stays spent.
+    /// Removes all events and buffers within a message. They still count toward the budget of the message.
     pub(crate) fn discard_content(&mut self) {
         self.discarded_events += self.events.len();
         self.events.clear();
@@ -338,8 +339,8 @@ impl Tape {
         self.decoded_values() >= self.budget.values || self.free_memory() == 0
     }
 
-    /// Records that the events from `first_event` on belong to records. They do not count toward the limit of the
-    /// other fields, so those are the same whichever records are wanted.
+    /// Records that the events from `first_event` on belong to records. They do not count toward the limit of the other
+    /// fields, so the same fields are decoded whichever records are wanted.
     pub(crate) fn end_records(&mut self, first_event: usize) {
         self.record_events += self.events.len() - first_event;
     }
@@ -885,7 +886,7 @@ impl<'a> StructView<'a> {
         let events = self.events;
         self.direct_fields()
             .filter_map(move |(position, ord)| match events.get(position)? {
-                // A struct has no count before it.
+                // This excludes plain structs. Nullable structs and decoded bytes fields pass, with a count of 0.
                 TapeEvent::Open { count, prefix: 1.., .. } => Some((ord, *count)),
                 _ => None,
             })
@@ -1066,7 +1067,7 @@ pub fn contains_hidden(events: &[TapeEvent]) -> bool {
     })
 }
 
-/// Whether Kafka would accept the message with these events.
+/// Whether the events have no fault of severity `Error`. Kafka rejects a message with such a fault.
 pub fn is_sound(events: &[TapeEvent]) -> bool {
     !events
         .iter()

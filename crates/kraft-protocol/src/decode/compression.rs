@@ -55,7 +55,8 @@ impl Codec {
 /// The maximum size of a decompressed batch in bytes: 16 times Kafka's default for `message.max.bytes`.
 pub(crate) const MAX_BATCH_SIZE: usize = 16 << 20;
 
-/// A lower limit for `input_len` compressed bytes, if the analysis reads their records although nobody has asked for them.
+/// The maximum decompressed size of `input_len` bytes, for records that the analysis reads even if they are not
+/// displayed. This limit is stricter than `MAX_BATCH_SIZE`.
 pub(crate) fn max_size_for_analysis(input_len: usize) -> usize {
     input_len.saturating_mul(8).clamp(1 << 10, MAX_BATCH_SIZE)
 }
@@ -98,7 +99,7 @@ pub fn decompress(
         Codec::Lz4 => decompress_lz4(input, legacy_lz4, &mut output),
         Codec::Zstd => decompress_zstd(input, &mut output),
     };
-    // Making room takes less than a quarter of the time that filling it may take.
+    // Zeroing a byte takes less than a quarter of the time that decompressing a byte may take.
     let work = output.bytes.len() + output.unused_room / 4;
     budget.bytes = budget.bytes.saturating_sub(work);
     match result {
@@ -112,7 +113,7 @@ struct BoundedOutput<'a> {
     bytes: &'a mut Vec<u8>,
     max_len: usize,
     parts_left: &'a mut usize,
-    /// The number of bytes for which room was made in vain, beyond what real encoders cause.
+    /// The number of bytes that were zeroed for zstd output but not used, beyond what is normal for real encoders.
     unused_room: usize,
 }
 

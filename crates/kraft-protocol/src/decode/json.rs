@@ -16,7 +16,8 @@ pub struct JsonShape {
 }
 
 impl JsonShape {
-    /// Measures a valid object or array. Returns `None` for anything else: a bare number or word is just as well text.
+    /// Measures a valid object or array. Returns `None` for anything else: a bare number or word could just as well be
+    /// plain text.
     pub fn of(bytes: &[u8]) -> Option<JsonShape> {
         if !matches!(bytes.trim_ascii_start(), [b'{' | b'[', ..]) {
             return None;

@@ -55,7 +55,7 @@ pub(super) enum Encoding {
     NullableStruct,
     Array(LengthEncoding),
     Tags,
-    /// A tagged field that only other versions have, the first of which is this one.
+    /// A tagged field that this version does not have. The number is the first version that has the field.
     NotInVersion(i16),
 }
 

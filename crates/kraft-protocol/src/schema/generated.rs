@@ -8,7 +8,7 @@ pub const RESPONSE: FilterId = FilterId::named("kraft.response");
 /// The topics of any message. Some fields on the wire have this name, too, so as one of the [`SHORT_NAMES`] it would have
 /// their values twice.
 pub const TOPIC_NAME: FilterId = FilterId::named("kraft.topic_name");
-/// The names that people guess, each with the filter whose values it has.
+/// Aliases that users are likely to try, such as `kraft.topic`, each with the filter that it stands for.
 pub const SHORT_NAMES: [(FilterId, FilterId); 6] = [
     (TOPIC, FilterId::named("kraft.topic.name")),
     (PARTITION, FilterId::named("kraft.partition_id")),
@@ -24,7 +24,7 @@ pub const LENGTH_FIELDS: [FilterId; 4] = [
     RECORD_HEADER_KEY_LENGTH,
     RECORD_HEADER_VALUE_LENGTH,
 ];
-/// The fields that show the report on its evidence, and therefore need the whole capture.
+/// The fields that mark a frame as evidence for an entry of the report, and therefore need the whole capture.
 pub const MARK_FIELDS: [&str; 5] = [
     PROBLEM.name(),
     WARNING.name(),

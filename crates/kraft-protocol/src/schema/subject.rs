@@ -51,7 +51,7 @@ impl FieldSubject {
     }
 }
 
-/// A set of error codes, as a bitmap. The last bit stands for all codes outside the range that Kafka uses.
+/// A set of error codes, as a bitmap. All codes below -1 or above 253 share the last bit.
 #[derive(Debug, Default)]
 pub struct ErrorCodeSet([u64; 4]);
 

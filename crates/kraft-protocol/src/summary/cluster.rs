@@ -66,7 +66,7 @@ pub(crate) fn allocate_producer_ids_response(response: AllocateProducerIdsRespon
     }
 }
 
-/// Summarizes an UpdateFeatures request: `, metadata.version to 25 (4.0-IV3), UPGRADE, validate only`.
+/// Summarizes an UpdateFeatures request: `, metadata.version 25 (4.0-IV3), UPGRADE, validate only`.
 pub(crate) fn update_features_request(request: UpdateFeaturesRequest, out: &mut String) {
     let Some(first) = request.feature_updates().next() else {
         return;

@@ -1,4 +1,4 @@
-//! Summaries of IncrementalAlterConfigs and AlterConfigs.
+//! Summaries of IncrementalAlterConfigs.
 
 use super::errors::write_errors;
 use super::phrases;

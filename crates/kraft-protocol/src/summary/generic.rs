@@ -388,7 +388,7 @@ impl<'a> LabelFields<'a> {
 
     fn add(&mut self, field: &'static FieldSpec, value: FoundValue<'a>) {
         if field.names == ValueNames::ErrorCodes {
-            // Use the first error. Later ones belong to nested structs.
+            // A struct may have several error code fields. Use the first one that is not 0.
             if self.error_code == 0 {
                 self.error_code = value.int().unwrap_or(0);
             }

@@ -173,7 +173,8 @@ fn write_record_types(events: &[TapeEvent], out: &mut String) {
 pub(crate) fn write_count_and_types(view: &StructView, out: &mut String) -> bool {
     let mut count = 0;
     for kind in view.events().iter().filter_map(RecordKind::from_event) {
-        // These belong to other topics than the metadata log, whose records are not always decoded.
+        // Transaction markers and coordinator records show that this is not the metadata log. The records of other
+        // topics are not always decoded, so they cannot be counted here.
         if matches!(kind, RecordKind::Control(0 | 1) | RecordKind::Coordinator(_)) {
             return false;
         }

@@ -55,6 +55,7 @@ pub enum Direction {
     Response,
 }
 
-/// The number of a finding in this capture. The state keeps those of protocol violations, for the symptoms that follow.
+/// The number of a finding in this capture. A connection stores the id of its protocol violation, so that a later
+/// failure can name the violation as its cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FindingId(pub u32);

@@ -174,7 +174,7 @@ fn rate_title(quantity: &str, timeline: &Timeline) -> String {
 
 impl Chart {
     fn of_counts(title: String, lines: Vec<ChartLine>) -> Chart {
-        // An axis that ends below 3 would have labels for halves.
+        // An axis that ends below 3 would have fractional labels such as 0.5.
         Chart {
             title,
             lines,

@@ -29,7 +29,8 @@ use crate::selection::TappedPdu;
 const SAMPLED_BATCHES: u32 = 64;
 /// The number of decompressed bytes after which the sample of a producer is complete, even with fewer batches.
 const SAMPLED_BYTES: usize = 256 << 10;
-/// The total work for the compression ratios of all producers. A limit on the ratio would bias them.
+/// The decompression budget for measuring the compression ratios of all producers. It is an absolute limit, because a
+/// limit on the ratio would bias the results.
 const SAMPLING_BUDGET: WorkBudget = WorkBudget {
     bytes: 16 << 20,
     parts: 4096,
@@ -227,7 +228,8 @@ struct ClientRow {
     requests: u32,
     /// The number of responses with an error. `None` if no response was captured.
     errors: Option<u32>,
-    /// The sizes of the requests and of the responses. As in the metrics of a broker, requests come in.
+    /// The sizes of the requests and of the responses. As in the metrics of a broker, "in" means requests and "out"
+    /// means responses.
     bytes_in: i64,
     bytes_out: i64,
     connections: ConnectionCount,
@@ -338,8 +340,9 @@ impl ClientRow {
         self.throttled = self.throttled + pdu.traffic.throttle;
     }
 
-    /// Follows the client's new connections until one of them is served. The choice only depends on the PDUs, because the state
-    /// of a connection differs between passes.
+    /// Picks the connection that identifies the client: the latest one with an ApiVersions request, until the picked
+    /// connection gets a regular response. The choice only depends on the PDUs, because the state of a connection
+    /// differs between passes.
     fn identify(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         if self.stage != ConnectionStage::Served && pdu.is_request_of(API_VERSIONS_REQUEST.key) {
             self.connection = pdu.connection;
@@ -382,16 +385,17 @@ impl ClientRow {
         self.identity.with(analysis.state.connection(self.connection))
     }
 
-    /// Whether the row only has successful logins. Java clients send these without their client id.
+    /// Whether the row only has successful SASL authentications. Java clients authenticate without their client id.
     fn has_only_anonymous_logins(&self, analysis: &Analysis) -> bool {
         let has_regular_request = self.apis.iter().any(|usage| is_regular_api(usage.api.request.key));
         let is_anonymous = self.client.id.is_none();
         is_anonymous && !has_regular_request && self.errors == Some(0) && self.identity(analysis).is_complete
     }
 
-    /// Writes the users that have tried to log in, with commas between them.
+    /// Writes the users that have tried to authenticate, with commas between them.
     fn write_users(&self, analysis: &Analysis, out: &mut RedactableText) {
-        // Java logs in without its client id, so the user may only appear after the last PDU of this row.
+        // The Java client authenticates without its client id, so the user may only appear after the last PDU of this
+        // row.
         let sessions = self
             .connections
             .ids

@@ -32,7 +32,7 @@ struct Fetches {
     last_request: Option<(Timestamp, Option<FetchConfig>)>,
     /// The number of responses.
     responses: u32,
-    /// The pauses are those after responses with records.
+    /// The fetch latencies, and the client's pauses after responses with records.
     times: ClientTimes,
 }
 
@@ -207,8 +207,8 @@ impl ConsumedPartitionRow {
 /// The accounts of a reader in the partitions of one topic.
 type TopicAccounts<'a> = Vec<(TopicPartition, &'a ReaderAccount)>;
 
-/// The table `-z kraft,consumers`. An account covers the whole capture, so a filter only selects whether its numbers are
-/// shown: they are if its last response passes it.
+/// The table `-z kraft,consumers`. An account covers the whole capture, so a display filter does not change its
+/// numbers. They are shown if the last response of the account passes the filter.
 #[derive(Debug, Default)]
 pub(crate) struct ConsumerTable {
     connections: CountedRows<(ClientKey, ConnectionId), FetchingConnection, MAX_CONNECTIONS>,
@@ -277,8 +277,9 @@ impl ConsumerRow {
     }
 }
 
-/// The accounts of consumers and share groups by topic. Returns none if any was evicted, because the others may then
-/// lack their beginning. So do those of a client that has come back after its eviction.
+/// The accounts of consumers and share groups by topic. The result is empty if the map of accounts has overflowed,
+/// because any account may then have lost its earlier counts. For the same reason, a client that has come back after
+/// its eviction is left out.
 fn accounts_by_topic<'a>(context: &TableContext<'a>) -> BTreeMap<(ReaderId, Name), TopicAccounts<'a>> {
     let all = &context.analysis.state.partitions.reader_accounts;
     let mut by_topic = BTreeMap::<_, TopicAccounts>::new();
@@ -289,7 +290,8 @@ fn accounts_by_topic<'a>(context: &TableContext<'a>) -> BTreeMap<(ReaderId, Name
         if matches!(reader, ReaderId::Consumer(client) if context.analysis.state.was_evicted(client)) {
             continue;
         }
-        // The offsets of two logs say nothing about repeated or skipped records.
+        // The account mixes topics with the same name in two clusters, so its offsets say nothing about repeated or
+        // skipped records.
         if context.analysis.state.names.namespaces().is_mixed(target.topic) {
             continue;
         }

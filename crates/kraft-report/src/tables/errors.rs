@@ -142,7 +142,7 @@ impl ErrorRow {
         self.period = later.period.including(Some(self.period));
     }
 
-    /// Writes a display filter for the client's responses with this error, from any server and about any resource.
+    /// Returns a display filter for the client's responses with this error, from any server and about any resource.
     fn filter(&self, context: &TableContext) -> Cell {
         // The fields of an Envelope response name the broker and the Envelope.
         let (client, api) = match self.key.forwarded_by {

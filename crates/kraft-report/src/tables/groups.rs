@@ -139,8 +139,9 @@ impl GroupRow {
         analysis.state.groups.all.get(&self.group)
     }
 
-    /// The group, unless it may have moved, or only looks empty: the coordinator may hold a JoinGroup request for members
-    /// that were not captured, or the capture may have nothing but the offsets of the group.
+    /// The group, if its members are known. Returns `None` if the group may have moved to another coordinator, or if it
+    /// may only look empty: the coordinator may hold a JoinGroup request for members that were not captured, or the
+    /// capture may have nothing but the offsets of the group.
     fn with_known_members<'a>(&self, analysis: &'a Analysis) -> Option<&'a ConsumerGroup> {
         let group = self.group(analysis)?;
         let last_member = group.last_active_member();

@@ -23,7 +23,7 @@ use crate::selection::TappedPdu;
 /// The length of the list of the slowest requests.
 const MAX_SLOWEST: usize = 10;
 
-/// The phases that the table shows, each with those of the state that it adds up.
+/// The phases that the table shows, each with the `Phase` values that it is the sum of.
 const PHASES: [(&str, &[Phase]); 11] = [
     ("client", &[Phase::Client, Phase::ClientZeroWindow]),
     ("network", &[Phase::Network]),

@@ -88,7 +88,7 @@ pub(super) fn partitions_of(
             .all()
             .get(&target)
             .and_then(|progress| progress.last_fetch);
-        // A tree of whole rows would take twice their memory.
+        // The rows are boxed, because a `BTreeMap` with the rows inline would take twice their memory.
         Box::new(OffsetRow {
             group: name,
             target,

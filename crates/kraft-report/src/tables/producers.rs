@@ -226,7 +226,7 @@ impl ProducerTable {
         merged
     }
 
-    /// The number of accounts that were evicted, or whose topic has found no room.
+    /// The number of accounts that were evicted, or whose row for the topic was omitted because the table is full.
     fn omitted_partitions(&self, state: &State) -> u64 {
         let accounts = &state.partitions.producer_accounts;
         let keys = accounts.iter().map(|((client, target), _)| (client, target.topic));

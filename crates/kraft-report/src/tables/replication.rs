@@ -24,7 +24,7 @@ pub(super) struct ReaderPosition {
     pub(super) next_offset: Option<i64>,
     /// The high watermark in the last response. `None` if that had an error, or is out of date.
     pub(super) end_offset: Option<i64>,
-    /// The number of records between the two. `None` if either is unknown.
+    /// The number of records between `next_offset` and `end_offset`. `None` if either is unknown.
     pub(super) lag: Option<u64>,
     fetched_at: Timestamp,
 }
@@ -106,8 +106,8 @@ impl Row for FollowerRow {
 }
 
 impl FollowerRow {
-    /// Orders the partitions of one follower and leader from the least to the most telling. A lag is mostly unknown because the
-    /// partition has moved.
+    /// Orders the partitions of one follower and leader from the least to the most telling. An unknown lag ranks below
+    /// any known lag, because it usually means that the partition has moved.
     fn rank(&self, context: &TableContext) -> impl Ord + use<> {
         let entry = context.entries.of(RowOwner::Follower(self.follower, self.target));
         let open_entry = entry.filter(|entry| !entry.problem.is_over);

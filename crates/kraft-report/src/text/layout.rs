@@ -13,7 +13,8 @@ use crate::rows::{STATUS_COLUMN, TableSection, json_key};
 /// The width of tables in a pipe.
 pub(super) const TABLE_WIDTH: usize = 120;
 
-/// A longer name shifts the rest of its row, instead of taking columns from all rows. The address of a client comes on top.
+/// The maximum width of a name that still widens its column. A longer name only shifts the rest of its own row. In
+/// `ID@ADDRESS`, the limit applies to each part separately.
 const MAX_NAME_WIDTH: usize = 60;
 
 const COLUMN_GAP: &str = "  ";

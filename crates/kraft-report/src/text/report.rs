@@ -21,8 +21,8 @@ use crate::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdic
 const MAX_ENTRIES_ON_SCREEN: usize = 10;
 /// The number of related entries that are shown under one entry.
 const MAX_RELATED_SHOWN: usize = 5;
-/// The number of lines that the overview of a brief report may bring it to, at [`TABLE_WIDTH`]. With the empty line
-/// before it and the closing verdict, that makes 60.
+/// The maximum number of lines of a brief report including its overview, when wrapped at [`TABLE_WIDTH`]. The empty
+/// line before the overview and the closing verdict bring the total to 60.
 const MAX_BRIEF_LINES: usize = 57;
 /// The lines that say how to get the rest of a brief report.
 const POINTER_LINES: usize = 2;
@@ -64,9 +64,9 @@ impl EntryList<'_> {
 }
 
 impl Report {
-    /// Writes the report as text that fits a screen or two. With a problem or warning, it has those, what was not read, and the
-    /// main events of the cluster. Otherwise, it has all entries and a short overview. A narrowed report is always
-    /// [verbose](Report::write_verbose_text).
+    /// Writes the report as text that fits a screen or two. If there are problems or warnings, the text has these
+    /// entries, what was not read, and the main events of the cluster. Otherwise, it has all entries and a short
+    /// overview. A narrowed report is always [verbose](Report::write_verbose_text).
     ///
     /// # Errors
     /// Fails if `out` fails.
@@ -242,7 +242,7 @@ impl Report {
                 let gone = groups.values().filter(|is_present| !**is_present).count();
                 count = count.saturating_sub(gone as u64);
             }
-            // Such a component is a client in one partition.
+            // A producer or consumer has one component for each partition, so cap the count at the number of clients.
             if let Some(table) = table {
                 count = count.min(self.count_working_clients(table));
             }

@@ -16,7 +16,8 @@ use crate::{EVENTS_TABLE, Report};
 /// The name that stands for all tables.
 const ALL: &str = "all";
 
-/// Without this, the counts would pass for all traffic of a topic, and some partitions would look unused.
+/// The footnote of tables with record counts. Without it, the counts could be mistaken for all traffic of a topic, and
+/// some partitions would look unused.
 const PARTIAL_COUNTS: &str = "(A capture on one broker lacks the records of the partitions that other brokers lead.)";
 
 impl Report {
@@ -137,7 +138,8 @@ impl Report {
         lines.line(BOLD, &line);
     }
 
-    /// Adds all events. There may be thousands, so the lines before each one are written before it is rendered.
+    /// Adds all events. There may be thousands, so they are written to `out` one by one. The last event remains in
+    /// `lines`.
     fn write_events(
         &self,
         is_named: bool,
@@ -157,7 +159,8 @@ impl Report {
     }
 }
 
-/// The tables that a list of names stands for, each once, and whether the list has its own name.
+/// The tables that a list of names stands for, each once, and whether the table was named explicitly instead of through
+/// `all`.
 fn selected_tables(names: &[impl AsRef<str>]) -> io::Result<Vec<(&'static str, bool)>> {
     let mut selected = Vec::new();
     for name in names.iter().map(AsRef::as_ref) {

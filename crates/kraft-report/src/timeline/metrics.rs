@@ -108,7 +108,8 @@ pub(super) fn largest_lags(groups: impl Iterator<Item = Name>, grid: TimeGrid, s
     lags
 }
 
-/// The lag of a group over time. It ends with the lag in its row. Returns `None` if it was never known.
+/// The lag of a group over time. The last value is the lag that the groups table shows. Returns `None` if it was never
+/// known.
 fn group_lag(name: Name, grid: TimeGrid, state: &State) -> Option<GroupLag> {
     let group = state.groups.all.get(&name)?;
     let history = group.history.as_ref()?;

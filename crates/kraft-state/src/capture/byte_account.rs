@@ -1,7 +1,8 @@
 //! Accounts for all payload to and from Kafka servers.
 //!
 //! The TCP headers say how many bytes were sent, and each message is subtracted when it is read. Whatever remains needs
-//! an explanation, and counts as unrecognized if it has none. So no host can skip bytes unnoticed.
+//! an explanation, and counts as unrecognized if it has none. So neither the plugin nor the offline reader can skip
+//! bytes unnoticed.
 
 use std::net::SocketAddr;
 
@@ -147,7 +148,8 @@ impl State {
 
     /// Whether only the requests of a connection were decrypted, because the key log lacks the secret of the server.
     fn has_encrypted_responses(&self, connection: &Connection) -> bool {
-        /// A client waits for its first response. Only a session ticket would follow one or two requests in vain.
+        /// A client waits for its first response before it goes on, so this many requests imply that the server has
+        /// responded. After fewer requests, the server's data may be just a TLS session ticket.
         const MIN_REQUESTS: usize = 3;
 
         if !connection.tls.is_decrypted
@@ -170,7 +172,8 @@ impl State {
             .is_some_and(|first| from_server.last_at > first)
     }
 
-    /// Counts a connection, and each of its defects that may cost any of its bytes. Returns the gravest defect.
+    /// Adds a connection to `account`, with each capture defect that may have made some of its bytes unreadable.
+    /// Returns the most serious defect.
     fn add_defects(&self, connection: &Connection, account: &mut ByteAccount) -> Option<UnreadReason> {
         let gaps = connection.transport.gaps;
         let has_messages = connection.usage.first_request_at.is_some() || connection.transport.has_server_data;
@@ -199,7 +202,8 @@ impl State {
             Some(outcome) if connection.tls.is_decrypted && !is_encrypted => outcome.failed_records,
             _ => 0,
         };
-        // The offline reader goes on after a gap, so the gap or the failed records say it all.
+        // The offline reader resumes decryption after a gap. If the gap or the failed records are reported, do not also
+        // report that decryption has stopped.
         let is_loss_listed = outcome.is_some_and(|it| it.failed_records > 0 || gaps.missing() > 0);
         let has_stopped = connection.tls.has_stopped_decrypting() && !is_loss_listed;
         let counts = [
@@ -317,7 +321,8 @@ impl HalfAccount<'_> {
             return 0;
         }
         let sent = &self.stream.tcp.sent[self.sender as usize];
-        // A slow message is only credible if the messages after it were found.
+        // Bytes that arrived later than `TRANSIT` after the first byte only count as the tail of a slow message if a
+        // message was recognized after them.
         let tail = match self.read.before_first_message {
             Some(_) => sent.first_run,
             None => sent.first_run.min(sent.early_bytes),

@@ -16,7 +16,7 @@ pub struct Coverage {
     pub frames: u32,
     /// Whether any request has had a readable header.
     pub has_requests: bool,
-    /// The bytes whose category is final: those of messages, and all of evicted connections.
+    /// The bytes whose category is final: the bytes of the messages that were read, and all bytes of evicted streams.
     pub settled: ByteAccount,
     /// The number of times that tshark has discarded the analysis of earlier frames (`-b` or `-M`).
     pub session_resets: u64,
@@ -51,7 +51,7 @@ pub enum UnreadReason {
     Encrypted,
     /// Connections use TLS, and the offline reader could not decrypt them with the secrets that it has.
     NotDecrypted(DecryptionFailure),
-    /// TLS records could not be opened, although others of their connections were.
+    /// TLS records could not be decrypted, although other records on the same connections could.
     FailedRecords,
     /// Connections were decrypted, but only up to a gap.
     DecryptionStopped,
@@ -67,7 +67,8 @@ pub enum UnreadReason {
     BuiltinDissector,
     /// Connections have data that belongs to no request, or to no response with a known request.
     Unrecognized,
-    /// Connections have such data, and segments out of order, which Wireshark does not reassemble by default.
+    /// Connections have unrecognized data and also out-of-order segments, which Wireshark does not reassemble by
+    /// default.
     OutOfOrder,
     /// Messages were never completed.
     Incomplete,
@@ -109,7 +110,7 @@ pub struct UnreadBytes {
 pub struct ByteAccount {
     /// Messages, also malformed ones, and what carries them: PROXY headers, TLS handshakes and record headers.
     pub decoded: u64,
-    /// The far legs of NATs and TCP proxies.
+    /// Traffic that was captured a second time, on the other side of a NAT or a TCP proxy.
     pub copies: u64,
     /// Messages in transit at the start or end of the capture, and responses to requests from before its start.
     pub cut_off: u64,
@@ -127,7 +128,7 @@ pub struct ByteAccount {
     pub tls_connections: u64,
     /// The hosts of the connections with messages that were captured in both directions.
     pub two_way_hosts: HashSet<Name>,
-    /// The hosts of those that lack a direction.
+    /// The hosts of the connections with messages that were captured in only one direction.
     pub one_way_hosts: HashSet<Name>,
 }
 
@@ -161,7 +162,7 @@ pub struct ReadProgress {
     pub settled: u64,
     /// The number of bytes before the first request or matched response. `None` until there is one.
     pub before_first_message: Option<u32>,
-    /// The number of later bytes that were passed to the decoder, but are no such message.
+    /// The number of later bytes that were passed to the decoder, but are neither a request nor a matched response.
     pub unidentified: u32,
     /// The number of messages that were evicted before their reassembly was complete.
     pub evicted_messages: u32,

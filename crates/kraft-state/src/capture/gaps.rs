@@ -1,4 +1,4 @@
-//! Where the capture lacks traffic, and whose.
+//! Tracks when the capture has missed traffic, and which hosts that affects.
 //!
 //! Something that was not seen only proves anything if the capture would have shown it. The engine asks this module
 //! before it accepts such a claim.
@@ -51,7 +51,8 @@ pub struct RecentGaps {
 impl RecentGaps {
     /// Records that the capture has dropped packets at some time from `start` to `end`.
     pub fn record_drop(&mut self, start: Timestamp, mut end: Timestamp) {
-        // A connection that was idle for long does not tell when. Its drop is most likely that of the latest packets.
+        // If the connection was idle for long, the period is too wide to be useful. Assume that the packets were
+        // dropped just before `end`.
         let mut start = if end - start > STALE { end - SAME_EVENT } else { start };
         while let Some(previous) = self.drops.back().filter(|it| start - *it.end() < SAME_EVENT) {
             start = start.min(*previous.start());
@@ -161,13 +162,14 @@ impl State {
 
     /// Whether the capture would have each message that some senders have sent or received after `since`.
     pub fn would_show(&self, senders: Senders, since: FrameRef) -> bool {
-        // Nodes keep exchanging messages, so a later segment of their own shows a drop. A client may just be gone.
+        // Nodes keep exchanging messages, so a later segment reveals any drop on their connections. A client may have
+        // exited, and then no later segment reveals that its last packets were dropped.
         let may_lack_end = matches!(senders, Senders::Host(_)) && self.may_lack_end_after(since);
         !may_lack_end && self.gap_after(senders, since).is_none()
     }
 
     /// Whether the capture may have dropped the end of a connection whose last segment is `last`. Only a later segment
-    /// shows a gap, so the other connections have to tell.
+    /// shows a gap, so this checks whether packets of any connection were dropped shortly after `last`.
     pub fn may_lack_end_after(&self, last: FrameRef) -> bool {
         self.capture.gaps.has_drop_between(last.time, last.time + STALE)
     }

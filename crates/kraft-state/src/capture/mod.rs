@@ -28,8 +28,7 @@ pub struct CaptureState {
 }
 
 impl State {
-    /// For how long nothing has been seen of something that last happened at `time`. The silence only counts from the
-    /// last interruption of the capture.
+    /// The time that has passed since `time`, or since the last interruption of the capture if that is later.
     pub fn silence_since(&self, time: Timestamp) -> TimeDelta {
         self.capture.clock.observed_time(time, self.now)
     }

@@ -30,7 +30,7 @@ pub(crate) const MAX_CONNECTIONS: usize = 8;
 pub struct Client {
     /// The most recent connections, newest first.
     pub connections: SmallVec<[ConnectionId; MAX_CONNECTIONS]>,
-    /// The role that its requests have proven. A node stays one.
+    /// The role that its requests have proven. Once a client is known as a node, it never becomes an application again.
     pub(crate) role: Option<ClientRole>,
     /// The topic in the last Metadata request that named exactly one.
     pub topic: Option<Name>,
@@ -187,7 +187,8 @@ pub struct RejectedForward {
     pub began: Timestamp,
 }
 
-/// A single rejoin may be that of an application that unsubscribes and subscribes again.
+/// The number of rejoins from which a client is in a rejoin loop. A single rejoin may come from an application that
+/// unsubscribes and subscribes again.
 const MIN_REJOINS_OF_LOOP: u8 = 2;
 
 /// The state of a client as a group member. Several processes on one host may count as one client.
@@ -332,8 +333,8 @@ pub struct Clients {
     pub lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, PduId), MAX_CLIENTS>,
     /// The clients that use versions which Kafka 4 has removed.
     pub outdated: Cache<ClientKey, OutdatedRequests, MAX_OUTDATED_CLIENTS>,
-    /// The users that have authenticated with SASL, each with whether that was within one host. That a node accepts its own
-    /// password says nothing about other nodes.
+    /// The users that have authenticated with SASL, each with a flag that is true if client and server were on the same
+    /// host. That a node accepts its own password says nothing about other nodes.
     pub users: BoundedMap<(Name, bool), (), MAX_CLIENTS>,
 }
 
@@ -359,8 +360,8 @@ impl Clients {
 }
 
 impl State {
-    /// Adds a connection to the client on `side` that has sent its last request, unless that has been done before,
-    /// or no request has shown yet whether the client has an id.
+    /// Adds a connection to the connection list of its client, which is identified by the host on `side` and the latest
+    /// client id. Does nothing if it was already added, or if no request has shown yet whether the client has an id.
     pub fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
         let connection = self.connection_mut(id);
         let Some(client_id) = connection.parties.client_ids.last() else {

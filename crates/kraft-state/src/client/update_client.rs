@@ -61,7 +61,7 @@ pub(crate) fn on_metadata_response(facts: &Facts, response: MetadataResponse, st
     for broker in metadata::brokers(response) {
         record_advertised(&broker, facts, state);
     }
-    // One rack outweighs any number of responses without one, and those outweigh `None`.
+    // `Some(true) > Some(false) > None`, so once a response has shown a rack, later responses do not reset the flag.
     let view = state.cluster_view_mut(facts.connection);
     view.has_racks = view.has_racks.max(metadata::has_racks(response));
     count_bootstrap_attempt(facts, state);

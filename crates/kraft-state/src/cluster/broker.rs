@@ -1,4 +1,4 @@
-//! The one record of a broker, from its registrations, its heartbeats and the metadata log (KIP-631).
+//! The state of a broker, combined from its registrations, its heartbeats and the metadata log (KIP-631).
 
 use kraft_protocol::util::{ConnectionId, Endpoint, PduId, PduRef, TimeDelta, Timestamp};
 use smallvec::SmallVec;
@@ -123,11 +123,13 @@ pub struct Broker {
     pub fresh_start: Option<Unfencing>,
     /// The start of a controlled shutdown, until the broker is unfenced again.
     pub shutdown_at: Option<Timestamp>,
-    /// The end of the connection of a running process, with its last heartbeat, unless that process was seen again.
+    /// The frame in which the running broker closed its heartbeat connection, paired with the PDU of its last
+    /// heartbeat. Cleared if that process turns out to be still alive, or when the broker is next unfenced.
     pub(super) disconnected: Option<PduRef>,
     /// The latest planned restarts, oldest first.
     pub restarts: Vec<PlannedRestart>,
-    /// The accepted registrations of the processes since the last one that has done its work.
+    /// The accepted registrations in the current series of restarts. A new series begins after a process that has shut
+    /// down in an orderly way or has run for a long time (see `BrokerProcess::has_done_its_work`).
     pub starts: Option<Occurrences<PduRef>>,
     /// The time of its registration, if it was the first broker of a new cluster.
     pub first_start: Option<Timestamp>,
@@ -232,7 +234,8 @@ pub enum BrokerStatus {
     Running,
     /// The broker has requested a controlled shutdown.
     ShuttingDown,
-    /// The broker has shut down, was unregistered, or has sent no heartbeat for longer than the session timeout.
+    /// The broker has shut down or was unregistered, or a newer process has replaced this one. An expired session does
+    /// not set this status (see `ProcessStatus::SessionEnded`).
     Gone,
 }
 

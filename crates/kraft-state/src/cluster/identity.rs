@@ -55,7 +55,7 @@ impl State {
         }
     }
 
-    /// Stands for a cluster if nothing tells which one is meant.
+    /// The key to use if nothing shows which cluster is meant.
     pub fn unknown_cluster(&self) -> ClusterKey {
         ClusterKey(self.names.intern(NameKind::Cluster, b""))
     }
@@ -90,7 +90,8 @@ impl State {
         }
     }
 
-    /// The cluster that a client wants to reach at a server. If nothing ties that to Kafka, it is the client's own.
+    /// The cluster that a client wants to reach at a server. If no Kafka request was seen among the hosts related to
+    /// the server, this is the cluster of the client's host.
     pub fn cluster_on_path(&self, client_host: Name, server: Endpoint) -> ClusterKey {
         if self.host_facts(server.host).has_requests {
             self.cluster_at(server)
@@ -167,8 +168,8 @@ impl State {
 
 /// The updates.
 impl State {
-    /// Gives the cluster of a node's message its key, before anything is stored under that. `cluster` is the id that the node
-    /// claims, which may be wrong, or a placeholder.
+    /// Assigns a key to the cluster in a node's message. Call this before any state of that cluster is stored.
+    /// `cluster` is the id that the node claims, which may be wrong, or a placeholder.
     pub fn record_claimed_cluster(&mut self, cluster: Name, server: Endpoint) {
         let key = match self.cluster.keys.by_name.get(&cluster) {
             Some(key) => *key,
@@ -177,8 +178,9 @@ impl State {
         self.host_facts_mut(server.host).cluster.get_or_insert(key);
     }
 
-    /// Makes the placeholder of a connection a cluster of its own, if its first heartbeat may not be of the server's cluster:
-    /// the server has several, or the broker id has a live session with another epoch.
+    /// Treats the sender of a connection's first heartbeat as part of a separate cluster if it may not belong to the
+    /// server's cluster. That is the case if the server has accepted several cluster ids, or if the same broker id
+    /// already has a live session with another broker epoch.
     pub fn separate_namesake(&mut self, heartbeat: &HeartbeatRequest, server: Endpoint) {
         if self.cluster.keys.by_name.contains_key(&heartbeat.cluster) {
             return;

@@ -1,4 +1,5 @@
-//! The transitions between the statuses of a broker. Its own messages and the metadata log both lead here.
+//! The transitions between the statuses of a broker. They are driven both by the broker's own messages and by the
+//! records of the metadata log.
 
 use kraft_protocol::util::PduRef;
 
@@ -98,7 +99,8 @@ impl Broker {
         })
     }
 
-    /// Notes the start of a controlled shutdown. That of a broker which is not running anyway is no planned one.
+    /// Records the start of a controlled shutdown, unless the broker is known not to be running. In that case, the
+    /// shutdown does not begin a planned restart.
     fn begin_shutdown(&mut self, at: PduRef) {
         if self.status == BrokerStatus::Running || self.seen.is_none() {
             self.shutdown_at.get_or_insert(at.time);

@@ -236,8 +236,8 @@ impl State {
         matches!(self.cluster.log_readers.get(&node), Some(None))
     }
 
-    /// Whether a node may be a broker. One whose fetch was rejected is taken for one, unless it turns out to be a
-    /// controller.
+    /// Whether a node may be a broker. A node that is only known from a rejected fetch of the metadata log is assumed
+    /// to be a broker, unless it turns out to be a controller.
     pub fn may_be_broker(&self, node: NodeId) -> bool {
         let id = self.cluster.brokers.of_broker(node, self.capture.pdus.next_id());
         id.and_then(|id| self.cluster.brokers.process(id))

@@ -68,7 +68,8 @@ pub struct BrokerProcess {
 }
 
 impl BrokerProcess {
-    /// Whether the process was stopped in order, or was unfenced long before `now`.
+    /// Whether this run of the broker counts as successful: it has ended with a regular controlled shutdown, or it was
+    /// unfenced more than `WINDOW` before `now`.
     pub fn has_done_its_work(&self, now: Timestamp) -> bool {
         match self.stage {
             Stage::Stopped => true,
@@ -77,7 +78,8 @@ impl BrokerProcess {
         }
     }
 
-    /// Follows the start of the process by the status in a heartbeat response. A later fencing is no part of it.
+    /// Advances `stage` according to the status in a heartbeat response. Once the process is running, being fenced
+    /// again does not change its stage.
     pub(super) fn advance(&mut self, status: BrokerStatus, wants_fence: bool, now: Timestamp) {
         self.stage = match (self.stage, status) {
             (Stage::StoppedAtOnce | Stage::Stopped, _) => return,

@@ -14,8 +14,8 @@ use crate::timeline::changes::{Change, ElectionRound};
 
 /// A normal election has fewer rejected votes than this.
 const MANY_REJECTED_VOTES: u32 = 4;
-/// The number of times that two processes with one `node.id` must show. Once is not enough, because packets may be
-/// captured out of order.
+/// The number of times that the Fetch requests must indicate two processes with one `node.id` before that counts as
+/// proven. Once is not enough, because packets may be captured out of order.
 const REQUIRED_DUPLICATE_PROOFS: u8 = 2;
 
 /// The maximum number of clusters.
@@ -524,7 +524,7 @@ impl Quorum {
         (&self.voters, self.voters_pdu)
     }
 
-    /// Whether a node is a voter, has led the quorum, or has taken part in an election.
+    /// Whether a node is a voter, is the last known leader, or has taken part in an election.
     pub fn is_controller(&self, node: i32) -> bool {
         self.voters.contains(&node)
             || self.electors.contains(&node)

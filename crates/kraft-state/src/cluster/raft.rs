@@ -121,7 +121,8 @@ pub fn silent_voters<'a>(
 pub struct LostLeader {
     /// The period without a leader.
     pub period: LeaderlessPeriod,
-    /// The voters that have sent nothing in that period. Empty unless they are known to leave no majority.
+    /// The voters that have sent nothing in that period. Empty unless the remaining voters are known not to be a
+    /// majority.
     pub silent_voters: SmallVec<[i32; 8]>,
 }
 
@@ -226,7 +227,7 @@ fn runs_beside_original(facts: &Facts, cluster: Name, node: i32, state: &State) 
         });
     }
 
-    // The same request may have passed a proxy that the capture cannot prove.
+    // An equal correlation id may be the same request, captured again behind a proxy that was not detected.
     if original.correlation_id == fetch.correlation_id {
         return false;
     }

@@ -200,7 +200,8 @@ impl State {
         for (cluster, quorum) in working.into_iter().chain(others) {
             let hosts = self.host_in(self.cluster_key(cluster)).map(|host| self.host_set(host));
             for id in quorum.controllers() {
-                // A cluster that never had a leader may only be the wrong id of a node, whose peers are counted already.
+                // A cluster that never had a leader may just be the wrong cluster id of a misconfigured node. Its
+                // controllers are then already counted in the real cluster.
                 let is_new = counted.insert((hosts, id));
                 voters += usize::from(is_new || quorum.leader().is_some());
             }

@@ -307,15 +307,16 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
 }
 
 impl State {
-    /// Records the end of a connection, if it may be the end of a running broker. A broker only closes the connection of its
-    /// heartbeats if one fails, or if it exits.
+    /// Records that a broker's heartbeat connection was closed, if that may mean that a running broker has exited. A
+    /// broker only closes this connection if a heartbeat fails, or if it exits.
     pub fn record_broker_disconnect(&mut self, id: ConnectionId, is_by_client: bool, at: FrameRef) -> Option<()> {
         let connection = self.connections.get(id);
         let Requester::Broker(process) = connection.parties.requesters.last()? else {
             return None;
         };
         let BrokerProcess { node, epoch, .. } = *self.cluster.brokers.process(process)?;
-        // A combined node closes both ends in any order. Unlike a broker beside a controller, it does not fetch as an observer.
+        // A node with both roles (broker and controller) owns both ends of the connection, so either end may close
+        // first when it exits. Unlike a separate broker on a controller's host, it does not fetch as an observer.
         let is_observer = self
             .cluster
             .quorums

@@ -238,7 +238,7 @@ fn apply_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State
     let log = state.cluster.logs.entry(cluster);
     let live_from = log.live_from.unwrap_or(i64::MAX);
     let mut from = log.next_change_offset;
-    // Older changes could only show which replicas are out of sync.
+    // Changes from before the capture only serve to find out-of-sync replicas, which requires knowing the replicas.
     if !report.knows_replicas {
         from = from.max(live_from);
     }

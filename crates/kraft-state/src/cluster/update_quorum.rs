@@ -449,7 +449,8 @@ impl QuorumUpdater<'_> {
         }
     }
 
-    /// A broker that goes on fetching on an older connection has not exited when that of its heartbeats ended.
+    /// Withdraws the assumption that a broker exited when its heartbeat connection was closed, if the broker still
+    /// fetches on a connection that it had opened before.
     fn refute_exit(&mut self, replica: i32) {
         let opened_at = self.state.connection(self.facts.connection).usage.first_request_at;
         let node = self.state.node_in(self.cluster, replica);
@@ -559,7 +560,7 @@ impl QuorumUpdater<'_> {
         let replicas = quorum::replicas(response);
         let voters = replicas.iter().filter(|replica| replica.is_voter).map(|voter| voter.id);
         self.record_high_watermark(high_watermark);
-        // A part of the voters must not pass for all of them.
+        // An incomplete response may list only some of the voters.
         if facts.is_complete {
             self.quorum().set_voters(voters, facts.id);
         }

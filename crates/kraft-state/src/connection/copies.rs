@@ -21,7 +21,7 @@ const MAX_PROXIES: usize = 1024;
 /// all of them, so only the start of the capture can hide the first few.
 const MAX_UNRELATED_EXCHANGES: u8 = 16;
 
-/// Whether a PDU counts.
+/// Whether a PDU is an original, which is counted and diagnosed, or a copy of another PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CopyStatus {
     /// The PDU counts.
@@ -37,7 +37,8 @@ pub enum CopyStatus {
 pub struct CopyRelation {
     /// Whether another connection has the same packets, and counts in its place.
     pub is_duplicate: bool,
-    /// The connection that gets the bytes which this one has had before, if a host has passed any.
+    /// The separate connection on which retransmitted or duplicate bytes of this connection are decoded. `None` until
+    /// Wireshark passes such bytes to the dissector.
     pub(crate) repeats: Option<ConnectionId>,
     /// The role of the connection as a leg of a TCP proxy.
     pub proxy: ProxyLeg,
@@ -251,7 +252,8 @@ impl State {
         }
     }
 
-    /// Removes the client that a proxy seemed to be while its connection was opened.
+    /// Removes a proxy's outbound connection from the client state. Until the proxy was proven, it was recorded as a
+    /// client of its own.
     fn retract_client_connection(&mut self, copy: &SuspectedPdu) {
         let key = BreakdownKey {
             client: copy.client,
@@ -288,7 +290,8 @@ impl State {
         }
     }
 
-    /// The connection for bytes that the connection `id` has had before. It is added when it is first needed.
+    /// The separate connection on which retransmitted or duplicate bytes of the connection `id` are decoded without
+    /// being counted. It is added when it is first needed.
     pub fn connection_for_repeats(&mut self, id: ConnectionId) -> ConnectionId {
         let original = self.connection(id);
         let may_be_token = original.session.has_had_sasl_tokens;

@@ -41,7 +41,8 @@ impl FetchState {
         self.added.sort_unstable();
     }
 
-    /// Whether the latest request has begun or resumed to fetch a partition that it lists. Without a session, it may have.
+    /// Whether the latest request has added `partition` to its fetch session. Without a session that is unknown, and
+    /// the result is true.
     pub fn may_have_added(&self, partition: PartitionKey) -> bool {
         !self.config.has_session || self.added.binary_search(&partition).is_ok()
     }

@@ -53,7 +53,8 @@ pub struct PendingRequest {
     pub shares_segment: bool,
     /// The hash of the request, if a proxy may be forwarding it.
     pub hash: Option<MessageHash>,
-    /// Whether the request violates the protocol. Faults in its batches do not count, because they are not always sought.
+    /// Whether the request violates the protocol. Faults in its batches do not count, because they are not always
+    /// checked.
     pub is_invalid: bool,
     /// Whether the message is malformed or invalid, perhaps only because earlier bytes are missing.
     pub is_doubtful: bool,
@@ -127,7 +128,8 @@ impl Connection {
         }
     }
 
-    /// Whether the connection is the far leg of a NAT or of a TCP proxy, so that another one counts in its place.
+    /// Whether the connection repeats the traffic of another one, as on the other side of a NAT or a TCP proxy. Only
+    /// the other connection is counted and diagnosed.
     pub const fn is_copy(&self) -> bool {
         self.copy.is_duplicate || self.copy.proxy.is_outbound
     }
@@ -227,7 +229,7 @@ impl Connection {
         ];
 
         if key == FETCH_REQUEST.key {
-            // A request that was cut may be for the metadata log.
+            // A Fetch request that the snap length has truncated may be for the metadata log, which controllers serve.
             return self.parties.roles.last() != Some(ClientRole::Node) && !self.transport.gaps.is_truncated;
         }
         BROKER_ONLY_APIS.contains(&key)
@@ -320,8 +322,8 @@ impl Connection {
         }
     }
 
-    /// Whether the connection is closed, and the server has got all requests on it. One may cross the server's FIN, or get
-    /// a reset because the server has closed before the capture.
+    /// Whether the connection is closed, and the server has received all requests on it. A request is not received if
+    /// it crosses the server's FIN, or if it gets an RST because the server had closed before the capture began.
     pub(crate) fn is_closed_after_requests(&self) -> bool {
         let Some(closing) = self.transport.closing else {
             return false;
@@ -374,14 +376,14 @@ impl Connection {
 /// The state of all connections.
 #[derive(Debug)]
 pub struct Connections {
-    /// The connections with Kafka messages or TLS records, by id. Each has more than a kilobyte, so the spare capacity of
-    /// the list must not.
+    /// The connections with Kafka messages or TLS records, by id. A `Connection` takes more than a kilobyte, so it is
+    /// boxed to keep the unused capacity of the list small.
     pub(crate) all: NumberedList<Box<Connection>>,
     /// The stand-in for any evicted connection: closed, and with nothing else known.
     evicted: Connection,
     /// All TCP streams, including those that carry no Kafka message.
     pub streams: TcpStreams,
-    /// The PDUs that do not count.
+    /// The PDUs that are, or may be, copies from the other side of a NAT or a TCP proxy.
     pub copies: Copies,
     /// The secrets in requests that a server may repeat in its response.
     pub echoes: EchoedSecrets,

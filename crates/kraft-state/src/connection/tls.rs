@@ -15,9 +15,11 @@ pub struct Encryption {
     pub is_decrypted: bool,
     /// Whether decryption still works, indexed by sender.
     pub decryption: [DecryptionStatus; 2],
-    /// The number of bytes that were decrypted, indexed by sender. Wireshark passes those of an incomplete message again.
+    /// The number of bytes that were decrypted, indexed by sender. Wireshark passes the bytes of an incomplete message
+    /// again, so they may count more than once.
     plaintext_bytes: [u32; 2],
-    /// The number of its peer's bytes that the sender of the first alert had not acknowledged with it.
+    /// The number of bytes from its peer that the sender of the first TLS alert had not acknowledged when it sent the
+    /// alert.
     pub unacknowledged_at_alert: Option<u32>,
 }
 

@@ -94,7 +94,7 @@ impl RoleEvidence<'_> {
 pub fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut State) {
     let connection = state.connection(id);
     let proof = connection.parties.role_proven_by;
-    // A node stays one, and most requests of an application have the same API as the one before.
+    // Fast path: the role of a node never changes, and another request with the same API proves nothing new.
     if proof.is_some_and(|key| key == evidence.key || connection.is_from_node()) {
         return;
     }
@@ -117,8 +117,9 @@ pub fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut State) 
     }
 }
 
-/// Recognizes a node that begins its SASL authentication at a controller. Kafka's `SaslClientAuthenticator` sends ApiVersions
-/// v0 with the `client.id` of its configuration. Only that of a node has none: an admin client's is at least empty.
+/// Recognizes a node that begins its SASL authentication at a controller. Kafka's `SaslClientAuthenticator` sends
+/// ApiVersions v0 with the `client.id` of its configuration. That id is only null for a node: an admin client sends at
+/// least an empty string.
 pub(super) fn on_controller_found(response: &Facts, state: &mut State) {
     let has_client_id = state
         .connection(response.connection)

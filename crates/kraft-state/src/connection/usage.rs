@@ -39,15 +39,16 @@ pub struct ConnectionUsage {
     pub is_one_way: bool,
     /// The group that a member has left on this connection, until the next request to join.
     pub left_group: Option<Name>,
-    /// The latest requests in a row with which a member has left without a reason, and may have outlasted
-    /// `max.poll.interval.ms`.
+    /// The latest consecutive requests to leave a group that gave no reason, from members that may have been in the
+    /// group for at least `max.poll.interval.ms`.
     pub unexplained_leaves: Vec<PduRef>,
 }
 
 impl ConnectionUsage {
     /// Records a request to leave a group.
     pub(crate) fn record_leave(&mut self, request: PduRef, is_unexplained: bool) {
-        /// A loop is recognized after two leaves. One more may be that of a member which is older than the capture.
+        /// A rejoin loop is recognized after two leaves. They may be preceded by the leave of a member that had joined
+        /// before the capture began.
         const MAX_LEAVES: usize = 3;
 
         if !is_unexplained {
@@ -109,7 +110,8 @@ pub struct ReceivedResponse {
     pub is_too_late: bool,
 }
 
-/// Whether an API is neither ApiVersions nor part of SASL authentication. A server responds to those for anybody.
+/// Whether an API is neither ApiVersions nor part of SASL authentication. A server responds to ApiVersions and SASL
+/// requests even before the client has authenticated.
 pub fn is_regular_api(key: i16) -> bool {
     key != API_VERSIONS_REQUEST.key && key != SASL_HANDSHAKE_REQUEST.key && key != SASL_AUTHENTICATE_REQUEST.key
 }

@@ -8,7 +8,8 @@ use kraft_protocol::util::{Direction, FindingId, PduId, Timestamp};
 pub struct Validation {
     /// The violation of the protocol that the connection has not recovered from.
     pub last_violation: Option<LastViolation>,
-    /// The violation after which the peer gives up the connection, until it responds after all.
+    /// The finding for a violation that makes the receiver close the connection. Cleared by the next well-formed
+    /// response.
     pub fatal_violation: Option<FindingId>,
     /// Whether throttle times count although their response has trailing bytes.
     pub throttle_doubt: ThrottleDoubt,
@@ -37,13 +38,14 @@ pub enum LastViolation {
     ImplausibleSize(Direction, i32),
 }
 
-/// The doubt about throttle times in responses with trailing bytes. Those may have been misread.
+/// Whether to trust the throttle time in a response with trailing bytes, whose fields may have been misread. Such
+/// throttle times are trusted once the client has been seen to pause for one.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum ThrottleDoubt {
-    /// Nothing has confirmed them.
+    /// The client has not been seen to pause for a throttle time.
     #[default]
     Unconfirmed,
-    /// The next request confirms the last one if it is not sent before this time.
+    /// The last throttle time ends at this time. It is confirmed if the client sends no request before then.
     Until(Timestamp),
     /// The client has paused before this request, so later throttle times count.
     ConfirmedBy(PduId),

@@ -37,7 +37,8 @@ impl State {
     /// The packet that the client of a connection has waited for, in a silence from `since` until now. Returns `None` if it
     /// has not waited, or only at the beginning.
     pub fn awaited_on(&self, connection: &Connection, since: Timestamp) -> Option<Awaited> {
-        // TCP doubles its intervals, so the last retransmission may come at half of the time.
+        // TCP doubles its retransmission timeout each time, so the last retransmission may come only halfway through
+        // the silence.
         let explains_silence = |end: Timestamp| (end - since) * 3 > self.now - since || end - since >= LONG;
         if connection.transport.retransmitted_at.is_some_and(explains_silence) {
             return Some(Awaited::Ack);
@@ -47,13 +48,16 @@ impl State {
         explains_silence(waited_until).then_some(Awaited::Response)
     }
 
-    /// Like [`awaited_on`](State::awaited_on), with the server, for all connections of a client. One thread may serve them all.
+    /// Like [`awaited_on`](State::awaited_on), but checks all connections of a client, because one thread may serve
+    /// them all. Also returns the server that the client has waited for.
     pub fn awaited_by(&self, client: ClientKey, since: Timestamp) -> Option<(Awaited, Endpoint)> {
         self.connections_of(client)
             .find_map(|connection| self.awaited_on(connection, since).zip(connection.server()))
     }
 
-    /// The time until which a request without a response has waited, if it is overdue and not from long before `since`.
+    /// The time until which the oldest in-flight request has waited for its response: now, or the end of the
+    /// connection. Returns `None` if the request is not overdue, if it was sent long before `since`, or if the server
+    /// may have responded.
     fn overdue_until(&self, connection: &Connection, since: Timestamp) -> Option<Timestamp> {
         let request = connection.exchanges.next_expected()?;
         // A response stops in the middle if the client does not read it.

@@ -143,7 +143,8 @@ impl State {
                 continue;
             };
             let host = self.names.host(ip);
-            // The loopback address of another machine is not that of the capture.
+            // A loopback address that a remote server advertises does not refer to the machine on which the capture was
+            // made.
             if !host.is_known() || (is_loopback(broker.host) && !is_local) {
                 continue;
             }
@@ -166,7 +167,8 @@ impl State {
         }
     }
 
-    /// Gives a cluster the names that a server has used, if `response` is the first to show the cluster of that server.
+    /// Assigns the topics, groups and transactional ids in a server's earlier messages to `cluster`, if `response` is
+    /// the first to show the cluster of that server.
     fn confirm_names(&mut self, server: Endpoint, cluster: Name, response: PduRef) {
         if self.endpoints.cluster_of_server(server).is_none() {
             self.names.namespaces_mut().confirm(server, cluster, response);
@@ -187,7 +189,8 @@ impl State {
             }
         }
 
-        // The state of a namesake lacks the messages that were stored under the mixed name.
+        // If a name has turned out to exist in several clusters, its state starts anew in each cluster and lacks the
+        // earlier messages. Treat that like a gap in the capture.
         let cluster = self.connection(id).parties.cluster();
         let Some(separation) = cluster.and_then(|cluster| self.names.namespaces().last_separation(cluster)) else {
             return;

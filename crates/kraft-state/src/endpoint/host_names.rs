@@ -81,7 +81,9 @@ impl State {
         Some(self.names.intern(NameKind::Host, name)).filter(|name| name.is_known())
     }
 
-    /// The only name of an address among the hosts that have tried to reach Kafka. Of several, any might be the wrong one.
+    /// The name that DNS has resolved to `address`, counting only queries from localhost and from hosts that have tried
+    /// to reach Kafka. Returns `None` if there are several names, because it is unknown which one the Kafka client
+    /// uses.
     fn resolved_name(&self, address: IpAddr) -> Option<&[u8]> {
         let answers = self.endpoints.host_names.from_dns.get(&address)?.iter();
         let mut relevant =

@@ -1,4 +1,4 @@
-//! The sets of related hosts, and what each has achieved.
+//! The sets of related hosts, and the Kafka activity that was seen in each set.
 //!
 //! Two hosts are related if one sends a Kafka request to the other or advertises it, or if both are related to a third. So
 //! the nodes and clients of a cluster share their facts, and traffic between other hosts does not change them.
@@ -12,7 +12,8 @@ use crate::State;
 use crate::cluster::key::ClusterKey;
 use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
 
-/// Identifies a set of related hosts by one of them, until the next message.
+/// Identifies a set of related hosts by a representative host. The value is only valid until the next message, which
+/// may merge sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum HostSet {
     /// All names and addresses of localhost.
@@ -82,7 +83,8 @@ impl HostFacts {
 
     /// The facts about two different sets together.
     fn union(self, other: HostFacts) -> HostFacts {
-        // Nodes may have state under a placeholder, which the id then takes over.
+        // Prefer a placeholder key, because nodes may have state stored under it. The cluster id takes that key over
+        // later.
         let clusters = [other.cluster, self.cluster].into_iter().flatten();
         let cluster = clusters.min_by_key(|cluster| !cluster.is_host());
         let mut controllers = [self.recent_controllers, other.recent_controllers];
@@ -160,7 +162,8 @@ impl State {
         self.endpoints.hosts.facts.entry(set).or_default()
     }
 
-    /// The facts about the hosts at both ends of a connection. If that fails, they need not be related.
+    /// The facts about the hosts at both ends of a connection. If the connection attempt has failed, the two hosts may
+    /// be in different sets, whose facts are then combined.
     pub fn path_facts(&self, client_host: Name, server: Endpoint) -> HostFacts {
         let of_client = self.host_facts(client_host);
         if self.host_set(client_host) == self.host_set(server.host) {
@@ -184,7 +187,8 @@ impl State {
         hosts.parents.insert(smaller, larger);
     }
 
-    /// Whether a host may have a part in the readable Kafka traffic. Localhost may be any of the other hosts.
+    /// Whether a host may be involved in the readable Kafka traffic. A loopback address may belong to the same machine
+    /// as any other address, so requests on localhost count for every host, and vice versa.
     pub(crate) fn may_have_requests(&self, address: IpAddr) -> bool {
         if address.is_loopback() {
             return self.capture.coverage.has_requests;

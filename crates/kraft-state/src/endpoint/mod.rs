@@ -34,7 +34,7 @@ pub struct EndpointState {
     pub(crate) clusters: ClusterViews,
     /// The host names of addresses.
     pub host_names: host_names::HostNames,
-    /// The sets of related hosts, and what each has achieved.
+    /// The sets of related hosts, and the Kafka activity that was seen in each set.
     pub hosts: RelatedHosts,
     /// The connections on which no Kafka message was read.
     pub survey: Survey,
@@ -89,7 +89,8 @@ impl State {
         if let Some(advertised) = advertised.filter(|advertised| advertised.is_certain) {
             return advertised.broker;
         }
-        // A port that has never accepted a connection may be anybody's, and the active controller fetches from nobody.
+        // A port that has never accepted a connection may not belong to the node on that host. The active controller
+        // does not fetch, so the node that fetches from a controller's host may be a different node.
         let server = self.endpoints.servers.get(address);
         if !server.is_up || server.is_controller {
             return None;
@@ -97,8 +98,9 @@ impl State {
         self.endpoints.servers.only_node_on(address.host)
     }
 
-    /// The broker that advertises the address which a host tries. Returns `None` unless that host may have been given
-    /// it: an advertised host name matches any address with its port.
+    /// The broker that advertises `server`, to which `client_host` tries to connect. Returns `None` unless the client
+    /// may have received the advertised address. This check is needed because an advertised host name matches any IP
+    /// address with the same port.
     pub fn advertised_to(&self, client_host: Name, server: Endpoint) -> Option<AdvertisedBroker> {
         let found = self.endpoints.advertised.find(server, &self.names)?;
         let may_know =

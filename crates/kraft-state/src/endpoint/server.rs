@@ -43,7 +43,8 @@ pub struct Server {
     pub is_plaintext: bool,
     /// Whether the server has responded on a connection that began with a PROXY protocol header.
     pub accepts_proxy_header: bool,
-    /// The last cluster id that the server accepted in a quorum request, and the response.
+    /// The last cluster id that the server has accepted, and the PDU that shows it: a quorum response, or an accepted
+    /// BrokerRegistration request.
     pub cluster: Option<(Name, PduId)>,
     /// Whether the server has also accepted another cluster id, as a proxy for several clusters does.
     pub(crate) has_several_clusters: bool,
@@ -56,7 +57,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Whether the server stopped accepting connections right after `event`, which its end then explains.
+    /// Whether the server stopped accepting connections right after `event`, so that a shutdown or crash of the server
+    /// explains the event.
     pub fn went_down_after(&self, event: FrameRef) -> bool {
         self.down_since
             .is_some_and(|down| down.frame > event.frame && down.time - event.time <= BRIEF)
@@ -189,7 +191,8 @@ impl Servers {
     }
 
     /// Whether `address` is an IPv6 address whose port has accepted a connection over IPv4 at or after `since`. Clients
-    /// try all addresses of a host name in turn. If they were seen not to, that connection is somebody else's.
+    /// try all addresses of a host name in turn. But if clients have kept trying only the IPv6 address, the IPv4
+    /// connection belongs to another client, and the result is false.
     pub fn works_over_ipv4(&self, address: Endpoint, since: Timestamp, names: &NameTable) -> bool {
         is_ipv6(address, names)
             && self.ipv4_attempts(address, names).accepted_at >= Some(since)

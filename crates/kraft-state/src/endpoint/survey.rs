@@ -51,7 +51,7 @@ pub struct TlsServer {
 }
 
 impl TlsServer {
-    /// The least number of connections.
+    /// A lower bound for the number of connections.
     pub fn connections(&self) -> u32 {
         self.handshakes.max(self.with_data)
     }
@@ -103,12 +103,14 @@ pub struct Survey {
 }
 
 impl Survey {
-    /// Whether a server speaks another protocol. Somebody may also try curl on a port that Kafka's clients use.
+    /// Whether a server speaks another protocol. That is not assumed if it has also had TLS handshakes that may be
+    /// Kafka's, because somebody may just have tried curl on a Kafka port.
     pub fn is_foreign(&self, server: SocketAddr) -> bool {
         self.foreign.get(&server).is_some() && self.tls.get(&server).is_none_or(|tls| tls.handshakes == 0)
     }
 
-    /// Forgets the TLS of a stream's server, because a host dissects it, and the checks know more.
+    /// Removes the TLS survey data of a stream and its server once the stream is dissected. From then on, the checks
+    /// have better information.
     pub fn on_dissected(&mut self, index: u32, stream: &TcpStream) {
         self.probes.remove(&index);
         for address in &stream.addresses {

@@ -22,11 +22,11 @@ pub enum TlsHint {
     DecryptedPort,
     /// A broker runs on the same host.
     BrokerHost,
-    /// No Kafka request of these hosts was read, so any server may be the one.
+    /// No Kafka request of these hosts was read, so any server may be the Kafka server that the user is looking for.
     NoKafka,
 }
 
-/// A server whose TLS no host has dissected, and may carry Kafka.
+/// A server whose TLS connections were not dissected, and may carry Kafka.
 #[derive(Clone, Copy, Debug)]
 pub struct UnidentifiedTls<'a> {
     /// The address of the server.
@@ -162,7 +162,8 @@ fn broker_hosts(state: &State) -> HashSet<Name> {
     hosts
 }
 
-/// The hosts among which readable messages show an application at work. An evicted one has the benefit of the doubt.
+/// The sets of related hosts in which readable messages show a working application. Evicted clients are assumed to have
+/// worked.
 fn hosts_with_readable_clients(state: &State) -> HashSet<HostSet> {
     let all = state.clients.all.iter();
     let clients = all.filter(|(key, _)| state.role_of(*key) == ClientRole::Application);

@@ -195,7 +195,8 @@ impl ChangeSubject {
     }
 }
 
-/// The changes that one of the [`REQUESTS`] asks for. A deletion needs nothing but its response, so it has none.
+/// The changes that one of the [`REQUESTS`] asks for. The result is empty for a delete request, because its response
+/// names everything that was deleted.
 pub(crate) fn requested(request: StructView, names: &NameTable) -> Vec<ClusterChange> {
     if AnyMessage::from(request).validate_only() == Some(true) {
         return Vec::new();
@@ -417,7 +418,7 @@ fn logged_change(record: Body, names: &NameTable) -> Option<ClusterChange> {
 fn add_partition(record: PartitionRecord, names: &NameTable, changes: &mut [ClusterChange]) -> Option<ClusterChange> {
     let topic = names.topic_name_or_id(record.topic_id()?);
     let count = i64::from(record.partition_id()?) + 1;
-    // The configs of a new topic lie between it and its partitions.
+    // In the metadata log, the ConfigRecords of a new topic come between its TopicRecord and its PartitionRecords.
     let mut recent = changes.iter_mut().rev().take(MAX_REQUESTED);
     match recent.find(|change| !matches!(change.subject, ChangeSubject::Config(_))) {
         Some(change) if change.subject == ChangeSubject::Topic(topic) => {

@@ -28,7 +28,7 @@ pub struct TopicPartition {
 }
 
 impl TopicPartition {
-    /// The partition under the name of its topic, if that is a placeholder which has got one. Otherwise it is unchanged.
+    /// Replaces the placeholder of a topic id with the topic's name, if that is known by now.
     pub fn named(self, names: &NameTable) -> TopicPartition {
         let topic = names.resolve_placeholder(self.topic);
         TopicPartition { topic, ..self }

@@ -408,7 +408,7 @@ impl<'a> GroupResponse<'a> {
 
     /// The ids of all members. Empty unless this is the JoinGroup response to the group leader.
     pub fn listed_members(&self) -> HashSet<MemberId> {
-        // A part of the list must not pass for all of it.
+        // An incomplete response may list only some of the members.
         let (Some(response), true) = (self.view.cast::<JoinGroupResponse>(), self.is_complete) else {
             return HashSet::default();
         };

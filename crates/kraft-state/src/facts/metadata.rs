@@ -71,10 +71,11 @@ pub fn first_address(message: StructView<'_>) -> Option<BrokerAddress<'_>> {
     }
 }
 
-/// The topic, group or transactional id in a Metadata, FindCoordinator, OffsetFetch or InitProducerId request. The
-/// response does not repeat it.
+/// The topic, group or transactional id in a Metadata, FindCoordinator or OffsetFetch request. The response may not
+/// repeat it.
 ///
-/// Returns `None` if the request names none, or if it names several topics or several groups.
+/// Returns `None` if the request names none, or if a Metadata or OffsetFetch request names several. Of several
+/// FindCoordinator keys, the first is returned.
 pub(crate) fn lookup_key(message: StructView, names: &NameTable) -> Option<Name> {
     let (kind, key) = match Body::new(message) {
         Body::MetadataRequest(request) => (NameKind::Topic, only_element(request.topics())?.name()?),

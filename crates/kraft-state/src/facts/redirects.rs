@@ -11,7 +11,7 @@ pub const NOT_LEADER: i64 = code("NOT_LEADER_OR_FOLLOWER");
 /// The error of a broker that does not coordinate a group or a transactional id.
 pub const NOT_COORDINATOR: i64 = code("NOT_COORDINATOR");
 
-/// The errors after which a client looks for a partition or a coordinator anew, and goes on where that is now.
+/// The errors after which a client looks up the partition leader or the coordinator again, and retries there.
 pub const REDIRECTS: [i64; 3] = [NOT_LEADER, code("FENCED_LEADER_EPOCH"), NOT_COORDINATOR];
 
 /// Whether an error says that a leader or a coordinator cannot serve for now, as when a broker that it needs is missing.

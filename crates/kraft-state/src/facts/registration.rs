@@ -97,7 +97,7 @@ pub struct Registration {
     pub directories: Directories,
     /// The supported features, up to `MAX_FEATURES`.
     pub features: Rc<[SupportedFeature]>,
-    /// The first security protocol of a listener that does not exist.
+    /// The id of the first unknown security protocol among the listeners.
     pub unknown_protocol: Option<i64>,
     /// Whether the broker is migrating from ZooKeeper (KIP-866).
     pub is_migrating: bool,

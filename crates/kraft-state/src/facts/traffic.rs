@@ -198,7 +198,8 @@ fn resource_of(api: i16, error: &ResponseError, names: &NameTable) -> Option<Nam
     }
 }
 
-/// The name under which the tables count a topic. It is no inferred one, because a later message may correct that.
+/// The name under which the tables count a topic. Inferred names of topic ids are not used, because a later message may
+/// correct them.
 fn counted_topic(id_or_name: &FoundValue, names: &NameTable) -> Option<Name> {
     match id_or_name.uuid() {
         Some(id) => Some(names.stated_topic_name_or_id(id)),

@@ -43,7 +43,7 @@ impl ApiVersions {
             apis.push((key, Versions::range(min, max)));
             let is_removed = |version| removed_in_kafka_4((key, version)).is_some();
             versions.forces_removed_versions |= is_removed(max);
-            // Produce does not tell: Kafka 4 still lists v0, because some clients need to see it there.
+            // Test Fetch and not Produce: Kafka 4 still lists Produce v0, because some clients need to see it there.
             if key == FETCH_REQUEST.key && !is_removed(min) {
                 versions.is_kafka_4 = true;
             }

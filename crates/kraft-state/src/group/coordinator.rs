@@ -43,7 +43,7 @@ impl ConsumerGroup {
         matches!(self.coordinator, Coordinator::Moved(_))
     }
 
-    /// Whether the group has done so after this time.
+    /// Whether the group has moved to a coordinator outside the capture after `time`.
     pub fn has_moved_since(&self, time: Timestamp) -> bool {
         matches!(self.coordinator, Coordinator::Moved(moved_at) if moved_at > time)
     }
@@ -113,7 +113,8 @@ impl State {
         group.has_moved() || (self.now - member.last_request.time >= STALE && self.has_lost_coordinator(member))
     }
 
-    /// Whether the capture would show a later commit than the stored one. `members` are those by client.
+    /// Whether the capture would show a later commit than the stored one. `members` is the result of
+    /// `GroupMembers::by_client`.
     pub fn is_commit_current(
         &self,
         group: &ConsumerGroup,

@@ -1,8 +1,9 @@
 //! The commits that each coordinator has accepted while its cluster was unknown.
 //!
-//! If a group or a topic turns out to exist in several clusters, its state starts anew in each cluster. Most of
-//! it comes back with the next messages, but the commits of a consumer that is stuck by then do not. The group
-//! itself cannot keep them, because those of the other cluster replace them there.
+//! If a group or a topic turns out to exist in several clusters, its state starts anew in each cluster. Most of it
+//! comes back with the next messages, but the commits of a consumer that is stuck by then do not. The group's own state
+//! cannot preserve these commits, because the commits in both clusters overwrite each other there until the clusters
+//! are told apart.
 
 use kraft_protocol::util::{Cache, Endpoint, Name, TimeDelta, Timestamp};
 
@@ -56,7 +57,8 @@ impl CoordinatorCommits {
 }
 
 impl State {
-    /// Gives the commits under mixed names to the groups in the clusters of their coordinators.
+    /// Restores the commits of groups and topics whose name has turned out to exist in several clusters. Each commit
+    /// goes to the group in the cluster of its coordinator.
     pub(crate) fn restore_commits(&mut self) {
         let is_mixed = |name| self.names.namespaces().is_mixed(name);
         let newest_first = self.groups.coordinator_commits.0.iter().rev();

@@ -35,7 +35,8 @@ const MAX_GROUPS: usize = 100_000;
 const MAX_MEMBERS: usize = 20_000;
 /// The maximum number of partitions that are stored per group.
 const MAX_PARTITIONS: usize = 100_000;
-/// The number of partitions of all groups from which on monitoring adds no more. A group counts as [`GROUP_WEIGHT`].
+/// Once all groups together have this many partitions, groups and partitions that only appear in responses to
+/// monitoring tools are no longer added. Each group also counts as [`GROUP_WEIGHT`] partitions.
 const MAX_MONITORED: usize = 150_000;
 /// The number of partitions that take about as much memory as a group.
 const GROUP_WEIGHT: usize = 5;
@@ -359,9 +360,10 @@ pub struct LagTrend {
     peak_at: Timestamp,
     /// The time of the first sample after `best`, or of `best` until there is one.
     rose_at: Timestamp,
-    /// The sample whose records are being timed, until the consumer has reached their end.
+    /// The sample from which the wait of records is being measured. It is replaced once the consumer reaches the end
+    /// offset of this sample.
     timed: LagSample,
-    /// The time for which the last of the records that were timed before was seen waiting.
+    /// The wait that was measured for the previous `timed` sample.
     previous_wait: TimeDelta,
 }
 
@@ -550,7 +552,7 @@ pub struct GroupProgress {
     pub advanced_at: Option<Timestamp>,
     /// The last committed offset.
     pub committed: Option<CommittedOffset>,
-    /// Set if that offset was seen again while the log was longer, according to others than the consumer.
+    /// Set if the same committed offset was seen again while ListOffsets or Produce responses showed records beyond it.
     pub standstill: Option<Box<Standstill>>,
     /// The commits of that same offset while records were waiting.
     pub stalled_commits: Option<Box<Occurrences<PduRef>>>,
@@ -655,11 +657,13 @@ impl GroupProgress {
         self.restarts = None;
     }
 
-    /// Adds the progress under another name of the partition. Fetches, commits and monitoring may each use either name.
+    /// Merges the progress that was stored under the topic id with the progress under the topic name. Fetches, commits
+    /// and monitoring tools may each use either the id or the name.
     fn merge(&mut self, mut other: GroupProgress) {
         let offset_seen_in = |progress: &GroupProgress| progress.committed.map(|committed| committed.response.pdu);
         let fetched_at = |progress: &GroupProgress| progress.fetch_trend().map(|trend| trend.last.response.time);
-        // The group's own commits tell more than the offsets that monitoring shows. Of those, the later one is added.
+        // Keep the entry with the group's own commits, which tell more than OffsetFetch responses. If both entries only
+        // have offsets from OffsetFetch, keep the earlier entry and apply the later offset to it.
         let is_other_later = offset_seen_in(&other) > offset_seen_in(self);
         let takes_other = match (self.advance_count, other.advance_count) {
             (0, 0) if self.committed.is_some() && other.committed.is_some() => !is_other_later,
@@ -727,7 +731,8 @@ impl GroupProgress {
     pub(crate) fn record_fetched_offset(&mut self, offset: i64, log_end: LogEnd, response: PduRef) -> bool {
         let mut by = None;
         if let Some(known) = self.committed {
-            // The response may be overtaken by that to a commit, and lacks the offsets of an open transaction.
+            // Ignore a lower offset shortly after a higher one. An OffsetCommit response may overtake the OffsetFetch
+            // response, which also lacks the offsets of an open transaction.
             if offset < known.offset && response.time - known.response.time < STALE {
                 return false;
             }
@@ -767,7 +772,8 @@ impl GroupProgress {
         previous
     }
 
-    /// Whether the capture shows the group at work in the partition. It may have an offset from long ago.
+    /// Whether the capture shows the group at work in the partition. A committed offset alone does not show that,
+    /// because it may be from long ago.
     pub const fn is_consumed(&self) -> bool {
         self.last_fetch.is_some() || self.advanced_at.is_some() || self.stalled_commits.is_some()
     }
@@ -782,7 +788,8 @@ impl GroupProgress {
 
     /// Counts a commit that advances the offset, and restarts the wait of the records that are still uncommitted.
     fn record_advance(&mut self, has_backlog: bool, response: PduRef) {
-        /// After this many commits, a far longer delay is a stall, which must not excuse the next one.
+        /// After this many commits, the usual commit delay is known. A far longer delay is then a stall. It is not
+        /// recorded as usual, because that would hide the next stall.
         const KNOWN_PACE: u32 = 10;
 
         self.advance_count = self.advance_count.saturating_add(1);
@@ -977,7 +984,8 @@ pub struct ConsumerGroup {
     /// The last request of a member that had [lost its coordinator](crate::State::has_lost_coordinator). Its commits
     /// before that may have failed, or may have gone to another broker.
     pub reconnected_at: Option<PduId>,
-    /// The last response that has shown a member after a long time without any. A quick restart of a stuck consumer is none.
+    /// The last response that showed a member after the group had been empty for a long time. The quick restart of a
+    /// stuck consumer does not update this.
     pub occupied_since: Option<PduRef>,
     /// The time of the last request of a member that had joined.
     active_at: Option<Timestamp>,
@@ -1088,7 +1096,8 @@ impl ConsumerGroup {
         !self.has_exact_commit && progress.is_some_and(|progress| u32::from(progress.short_commits) >= REPEATED)
     }
 
-    /// The committed offset of a partition, if it is one short and the group [always commits so](Self::commits_one_short).
+    /// The committed offset of a partition, if it is the offset of the last delivered record instead of the next one,
+    /// and the group [always makes that mistake](Self::commits_one_short).
     pub fn habitual_short_commit(&self, target: TopicPartition) -> Option<i64> {
         let progress = self.partitions.all().get(&target)?;
         if !progress.is_commit_short || !self.commits_one_short(target) {

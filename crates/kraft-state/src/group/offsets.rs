@@ -135,8 +135,8 @@ impl State {
         }
     }
 
-    /// The partitions that a group has used or was assigned, and then all of their topics and of its subscriptions. Many
-    /// come more than once.
+    /// The partitions that a group has used or was assigned, followed by all partitions of the topics that it has used
+    /// or subscribes to. The result may contain duplicates.
     pub fn partitions_of(&self, group: &ConsumerGroup) -> impl Iterator<Item = TopicPartition> {
         let mut known: Vec<TopicPartition> = group.partitions.all().iter().map(|(target, _)| target).collect();
         let mut topics: BTreeSet<Name> = known.iter().map(|target| target.topic).collect();

@@ -20,7 +20,8 @@ use crate::facts::{
 };
 use crate::timeline::changes::{Change, GroupChange};
 
-/// The codes of a coordinator that serves a group. After a JoinGroup request, it goes on with the rebalance.
+/// The error codes that show that the server is the group's coordinator. In a JoinGroup response, they do not count as
+/// a rejected join, because the rebalance goes on.
 const SERVING_CODES: [i64; 4] = [
     code("NONE"),
     code("MEMBER_ID_REQUIRED"),
@@ -166,7 +167,8 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &m
     state.connection_mut(facts.connection).usage.left_group = Some(name);
     for leaving in request.leaving_members() {
         let id = MemberId::of(leaving.member_id).or_else(|| static_member_id(&leaving, name, state));
-        // An admin client does not leave by removing a member that the capture does not show.
+        // An admin client removes a static member that the capture does not show. Do not record that as a leave of the
+        // admin client itself.
         if id.is_none() && leaving.instance_id.is_some() {
             continue;
         }
@@ -230,7 +232,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
     if error == 0 {
         let assigned = response.assigned_partitions(&state.names);
         let has_assignment = assigned.is_some();
-        // A part of an assignment must not pass for all of it.
+        // An incomplete response may have only a part of the assignment.
         let assigned = if facts.is_complete { assigned } else { None };
         update_rebalance::on_success(facts, request, response, assigned.as_ref(), state);
         on_success(facts, request, response, state);
@@ -247,7 +249,7 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
         update_rebalance::on_error(facts, request, response, state);
         on_error(facts, request, error, state);
     }
-    // A member may still commit after it was told to rejoin.
+    // A successful commit does not clear the last error, because a member may still commit after it was told to rejoin.
     if let (Some(id), true) = (request.member, error != 0 || facts.kind.id != OFFSET_COMMIT_RESPONSE.id) {
         let members = &mut state.groups.entry(request.group).members;
         members.record_error(id, if error == 0 { None } else { Some(error) });
@@ -372,7 +374,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
 
 /// Applies the groups in a DescribeGroups or ConsumerGroupDescribe response, whoever has asked for them.
 pub(crate) fn on_descriptions(facts: &Facts, descriptions: Vec<DescribedGroup>, state: &mut State) {
-    // A part of the members must not pass for all of them.
+    // An incomplete response may list only some of the members.
     if !facts.is_complete {
         return;
     }

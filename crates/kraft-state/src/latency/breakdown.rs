@@ -135,7 +135,8 @@ impl PacketLoss {
         self.stalled.percent_of(self.total)
     }
 
-    /// Whether loss costs time. A link without any also has a few retransmissions, when an acknowledgment is late.
+    /// Whether loss costs time. Even a link without packet loss has a few retransmissions, when an acknowledgment is
+    /// late.
     pub fn is_significant(&self) -> bool {
         let retransmits = self.traffic.retransmits;
         retransmits >= 5 && retransmits >= self.traffic.segments / 100 && self.percent() >= 5

@@ -256,7 +256,8 @@ impl LatencyTracker {
         ExchangeLatency { before, during, timing }
     }
 
-    /// Records that a request is `held` after its time in the `queue`. Returns for how much of that time an earlier one was held.
+    /// Records that the broker has held a request for the duration `held`, starting at the end of its `queue` period.
+    /// Returns the part of `queue` during which the broker was holding an earlier request.
     fn pass_queue(&mut self, queue: Range<Timestamp>, held: TimeDelta) -> TimeDelta {
         let overlap = queue.end.min(self.last_hold.end) - queue.start.max(self.last_hold.start);
         if held > TimeDelta::ZERO {

@@ -108,7 +108,8 @@ pub fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId, now: T
     }
 }
 
-/// Stores the totals of a Fetch response in its outcome, if a follower gets it. So a follower that is behind is not idle.
+/// Stores the totals of a Fetch response to a follower in its `ResponseOutcome`, so that the pauses of a follower that
+/// is behind do not count as idle time.
 pub fn on_follower_response(partitions: &[PartitionEntry], id: ConnectionId, state: &mut State) {
     if state.latency.is_skipped {
         return;

@@ -12,7 +12,8 @@ use super::streams::Duplicate;
 /// writes the packets of each in batches of about 250 ms.
 pub const MAX_DISORDER: TimeDelta = TimeDelta::from_secs(1);
 
-/// A smaller offset between two clocks is not reported: NTP leaves as much, and a packet may take as long.
+/// A smaller offset between two clocks is not reported: clocks that NTP synchronizes can differ by this much, and a
+/// packet may be in transit for this long.
 const MIN_OFFSET: TimeDelta = TimeDelta::from_millis(10);
 
 /// The steps back of the clock.

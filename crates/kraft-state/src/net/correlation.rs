@@ -74,10 +74,10 @@ struct LastResponse {
 /// The requests on one connection that have no response yet.
 #[derive(Debug)]
 pub struct InFlightRequests<F> {
-    /// Sorted by correlation id, then in capture order. The values are boxed, because a node has room for eleven, and
-    /// most connections have one.
+    /// Sorted by correlation id, then in capture order. The values are boxed, because a `BTreeMap` node allocates room
+    /// for eleven values, and most connections have only one pending request.
     pending: BTreeMap<(i32, PduId), Box<Exchange<F>>>,
-    /// The memory of the last request that has got its response, for the next one.
+    /// The allocation of the last completed request, which is reused for the next request.
     spare: Option<Box<Exchange<F>>>,
     last_response: Option<LastResponse>,
 }

@@ -1,6 +1,7 @@
 //! The reasons why a TLS connection was not decrypted although there are secrets. Only the offline reader knows them.
 
-/// The reason why no record in one direction of a connection could be decrypted. Of two, the earlier one says more.
+/// The reason why no record in one direction of a connection could be decrypted. The variants are ordered from the most
+/// to the least informative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DecryptionFailure {
     /// The key log lacks a secret of the handshake.

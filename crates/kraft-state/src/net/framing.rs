@@ -490,7 +490,7 @@ impl Framer {
             PduStart::Likely if is_whole || !can_wait => FramingState::InSync,
             PduStart::Likely | PduStart::Possible if can_wait => FramingState::Guessed(segments),
             PduStart::Aligned => FramingState::Guessed(0),
-            // A short snap length never leaves more to go by.
+            // Accept the guess, because a short snap length never captures enough bytes for better evidence.
             PduStart::Possible if held_segments == 0 && !was_lost => FramingState::InSync,
             _ => FramingState::Lost,
         };
@@ -588,7 +588,8 @@ impl ExpectedPdus<'_> {
         }
     }
 
-    /// The offset of a PDU inside a segment. Each byte has a chance to look like one, so this needs more proof.
+    /// The offset of a PDU inside a segment. Any offset may look like the start of a PDU by chance, so this requires
+    /// stronger evidence than at the start of a segment.
     fn find_inside(&self, segment: &Segment) -> Option<u32> {
         if self.from_client != Some(false) {
             if let Some(offset) = find_produce(segment.captured, segment.max_size) {

@@ -314,7 +314,8 @@ impl HalfStream {
         let original = self.in_flight.get_mut(index)?;
         let is_hole = original.status == SegmentStatus::Hole;
 
-        // Segmentation offload cuts the same transmission differently at two capture points. Its clock stays the same.
+        // Segmentation offload cuts the same transmission differently at two capture points. Both copies have the same
+        // TCP timestamp (`TSval`), whereas a retransmission has a later one.
         if let (Some(tsval), Some(original_tsval)) = (segment.tsval, original.last.tsval) {
             if !is_hole && seq_distance(tsval, original_tsval) <= 0 {
                 return None;

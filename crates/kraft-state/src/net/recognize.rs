@@ -329,7 +329,7 @@ impl RequestCandidate<'_> {
         };
         let is_exact = is_body_valid && reader.remaining() == 0;
 
-        // The key of Produce is a run of zeros, so it has a stricter test of its own.
+        // The API key of Produce is 0, which any run of zeros matches, so Produce has a stricter test in `is_produce`.
         let is_split = ran_out_of_bytes(tape) && self.length - 4 <= MAX_SPLIT_REQUEST_SIZE;
         if is_split
             && is_strong

@@ -178,7 +178,8 @@ impl RelayedRequests {
 }
 
 impl IdenticalRequests {
-    /// Removes an inbound request that has got its response, and the outbound one that this decides.
+    /// Removes an inbound request that has got its response. If that settles whether an outbound request is a copy,
+    /// also removes the outbound request and returns the outcome.
     fn complete_inbound(&mut self, request: PduId, response: &[u8]) -> Option<RelayOutcome> {
         self.inbound.retain(|inbound| inbound.id != request);
         if self.outbound.is_empty() {

@@ -24,7 +24,7 @@ use super::tcp_tracker::{SeqAnalysis, TcpTracker};
 
 /// If a retransmission would have the same header, a repeated segment is only a duplicate within this time.
 const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(3);
-/// The time for a repeated SYN. TCP waits much longer before it retransmits one (RFC 6298).
+/// Like `DUPLICATE_WINDOW`, for a SYN. TCP waits much longer before it retransmits a SYN (RFC 6298).
 const DUPLICATE_SYN_WINDOW: TimeDelta = TimeDelta::from_millis(100);
 /// If a packet has not appeared on the other side of a NAT after this time, the capture of that side has ended.
 const NAT_WINDOW: TimeDelta = TimeDelta::from_secs(1);
@@ -94,8 +94,8 @@ pub struct TcpStream {
     pub connection: Option<ConnectionId>,
     /// Whether the survey knows what the connection carries, and needs no further segments.
     pub is_surveyed: bool,
-    /// Whether nobody needs more than the number of its bytes: it has another protocol, or is not dissected while the
-    /// analysis is off.
+    /// Whether the bytes of the stream are only counted, without full TCP tracking: it carries another protocol, or it
+    /// is not dissected and the analysis is off.
     pub is_skipped: bool,
     /// The result of decryption in the offline reader. `None` without TLS or without any secrets, and in the plugin.
     pub decryption: Option<DecryptionOutcome>,
@@ -465,8 +465,8 @@ impl TcpStreams {
         self.stream_mut(original).leg = NatLeg::Original { server };
     }
 
-    /// Lets the copy of a connection count if the original is of no use: it has ended earlier, as the file of another
-    /// machine may, or only the copy is dissected, because only it has a port of Kafka.
+    /// Swaps the roles of the two NAT legs if the original is of no use. Either its capture has ended earlier, which
+    /// can happen if the files of two machines were merged, or only the copy has a Kafka port and is dissected.
     fn promote_if_needed(&mut self, header: &TcpHeader, segment: &mut TrackedSegment, ports: &Ports) {
         if !self.stream_mut(segment.stream).is_copy() {
             return;
@@ -533,7 +533,7 @@ fn differs_in_one_address([client, server]: [SocketAddr; 2], [other_client, othe
     has_same_ports && (client == other_client || server == other_server)
 }
 
-/// Whether two connections go from one host to the same server. No NAT makes one into the other.
+/// Whether two connections go from one host to the same server. Such connections cannot be the two legs of a NAT.
 fn differs_only_in_client_port(
     [client, server]: [SocketAddr; 2],
     [other_client, other_server]: [SocketAddr; 2],

@@ -89,7 +89,8 @@ impl StallFrames {
         self.of(StallCause::Loss)
     }
 
-    /// The segments in which the client closes its window, among those that were taken.
+    /// The segments in which the client advertises a zero window. Only valid for frames that were collected with
+    /// `take_from`, which makes the client side A.
     pub fn zero_windows(&self) -> impl Iterator<Item = FrameRef> {
         self.of(StallCause::ZeroWindow(Side::A))
     }

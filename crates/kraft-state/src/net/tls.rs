@@ -432,7 +432,8 @@ impl TlsReader {
         }
     }
 
-    /// Processes `length` bytes of decrypted data. If their record has the length of an alert, it was none after all.
+    /// Processes `length` bytes of decrypted data. If their record has the length of an alert, it was mistaken for one,
+    /// and that alert is withdrawn.
     pub(crate) fn on_plaintext(&mut self, sender: Side, length: usize) {
         let looks_like_alert = length == ALERT_LENGTH || length == ALERT_LENGTH + JAVA_PADDING;
         if let (TlsState::Active { session, .. }, true) = (&mut self.state, looks_like_alert) {
@@ -805,7 +806,8 @@ impl TlsHandshake {
     }
 }
 
-/// Whether a ClientHello is for another protocol. Kafka has no registered name, and Istio offers its own for whatever it carries.
+/// Whether a ClientHello is for another protocol. Kafka has no registered ALPN id. Istio offers its own ALPN ids for
+/// any protocol that it carries, so they do not count.
 fn offers_other_protocol(client_hello: &[u8]) -> bool {
     first_alpn_protocol(client_hello).is_some_and(|protocol| !protocol.starts_with(b"istio") && protocol != b"kafka")
 }

@@ -1,4 +1,5 @@
-//! Follows the start of a TLS connection that no host dissects, and so has to reassemble its records itself.
+//! Follows the start of a TLS connection that is not dissected. Neither Wireshark nor the offline reader reassembles
+//! such a connection for the analysis, so this module reassembles the records itself.
 
 use kraft_protocol::util::Timestamp;
 

@@ -1,6 +1,7 @@
 //! The records that each Produce request sends to each partition, and the offsets that its response assigns to them.
 //!
-//! The request has the number of records, and the response the first offset. Each is shown with both.
+//! The request has the number of records, and the response the first offset. Both values are stored, so that the
+//! request and the response can each show them.
 
 use std::ops::Range;
 
@@ -12,7 +13,8 @@ use kraft_protocol::util::{PduId, SearchCursor};
 
 use crate::facts::{PartitionEntry, PartitionKey, TopicTraffic, partition_key};
 
-/// The records that one request sends to one partition. The fields use sentinels, because `Option` would add a half.
+/// The records that one request sends to one partition. The fields use sentinels, because `Option` would make the
+/// struct larger.
 #[derive(Clone, Copy, Debug)]
 pub struct Append {
     request: PduId,

@@ -1,4 +1,5 @@
-//! The end of each partition as others than its consumers show it: ListOffsets responses to anybody, and Produce responses.
+//! The end offset of each partition, from sources other than its consumers' fetches: ListOffsets responses to any
+//! client, and Produce responses.
 
 use kraft_protocol::util::{BoundedMap, Cache, Endpoint, NameTable, PduRef};
 
@@ -65,7 +66,8 @@ impl LogEnds {
         *self.watched.get_or_insert_with(target, take_listed)
     }
 
-    /// Like [`watch`](Self::watch), but evicts no other partition. This one may have an offset from long ago.
+    /// Like [`watch`](Self::watch), but evicts no other partition. This is for a partition in an OffsetFetch response,
+    /// which its group may have stopped consuming long ago.
     pub(crate) fn watch_if_room(&mut self, target: TopicPartition) -> LogEnd {
         if self.watched.has_room_for(&target) {
             return self.watch(target);
@@ -117,7 +119,7 @@ impl LogEnds {
         }
     }
 
-    /// Records an append, if anybody is interested in its partition.
+    /// Records an append, if a group has an offset in the partition or a ListOffsets response has listed it.
     pub(crate) fn record_appended(&mut self, target: TopicPartition, sample: EndSample) {
         if let Some(end) = self.peek_mut(target) {
             end.appended = Some(sample);

@@ -45,7 +45,7 @@ pub struct PartitionState {
     pub producer_accounts: ProducerAccounts,
     /// The number of producer accounts that were evicted with rejected records, which may have been lost.
     evicted_rejections: u64,
-    /// The ends of partitions, according to others than their consumers.
+    /// The end offsets of partitions, according to ListOffsets and Produce responses.
     pub log_ends: LogEnds,
     /// The partitions whose log was truncated.
     pub truncations: Truncations,
@@ -109,7 +109,8 @@ pub struct Truncation {
 }
 
 impl Truncation {
-    /// Records a later append. A former leader cannot have dropped its records, caught up and led again so soon.
+    /// Records a later append. If the former leader soon continues at its old offsets, the two servers have separate
+    /// logs: it cannot have truncated its log, caught up and become the leader again in so short a time.
     pub(crate) fn record_append(&mut self, append: LastAppend) {
         let is_at_former_leader = self.servers.is_some_and(|[former, _]| former == append.server);
         if is_at_former_leader && append.offset >= self.from && append.response.time - self.response.time < LONG {
@@ -182,14 +183,15 @@ impl ProducedPartition {
         }
     }
 
-    /// Takes the progress under another name of the partition, if that is more recent.
+    /// Merges the entries for the topic id and the topic name of one partition, by keeping the more recent entry.
     pub(crate) fn merge(&mut self, other: ProducedPartition) {
         if other.last.response.time > self.last.response.time {
             *self = other;
         }
     }
 
-    /// Makes an append the `start` of a transaction, unless one has begun since the producer's `last_end` of one.
+    /// Records an append as the `start` of a transaction, unless a transaction is already open in this partition.
+    /// `last_end` is the PDU that ended the producer's previous transaction.
     pub(crate) fn record_transactional_append(&mut self, start: TransactionStart, last_end: PduId) {
         let is_open = self
             .transaction
@@ -315,7 +317,8 @@ pub struct ConsumedPartition {
 }
 
 impl ConsumedPartition {
-    /// Adds the progress under another name of the partition. A consumer may ask for its offset by name, and fetch by id.
+    /// Merges the entries for the topic id and the topic name of one partition. A consumer may ask for its offset by
+    /// name, and fetch by id.
     pub(crate) fn merge(&mut self, mut other: ConsumedPartition) {
         let last_fetch = |consumed: &ConsumedPartition| consumed.last.map(|last| last.response.pdu);
         if last_fetch(&other) > last_fetch(self) {

@@ -85,7 +85,7 @@ impl ProducerAccount {
         }
     }
 
-    /// Adds the account under another name of the partition.
+    /// Merges the accounts for the topic id and the topic name of one partition.
     pub(crate) fn merge(&mut self, other: ProducerAccount) {
         self.sent += other.sent;
         self.acknowledged = sum(self.acknowledged, other.acknowledged);

@@ -54,7 +54,7 @@ pub enum ReaderChange {
     Redelivered {
         /// The offset of the record.
         offset: i64,
-        /// The number of deliveries.
+        /// The number of offsets that have been delivered that often so far.
         count: u64,
         /// The times that the consumer has gone back.
         rewinds: Option<Occurrences<PduRef>>,
@@ -64,8 +64,8 @@ pub enum ReaderChange {
 /// A return of a consumer to records that it has had, with the totals of its account.
 #[derive(Clone, Copy, Debug)]
 pub struct Rewind {
-    /// Whether the return may belong to the retries of one record. An error handler that gives up returns once more, to the
-    /// next record.
+    /// Whether the consumer may have moved back in order to retry one record. An error handler that gives up on a
+    /// record seeks back once more, to the record after it.
     pub may_be_retry: bool,
     /// The records in all responses.
     pub delivered: u64,
@@ -139,7 +139,8 @@ impl ReaderAccount {
         }
     }
 
-    /// Adds the account under another name of the partition. The more recent one has the position.
+    /// Merges the accounts for the topic id and the topic name of one partition. The position is taken from the more
+    /// recent account.
     pub(crate) fn merge(&mut self, mut other: ReaderAccount) {
         if other.last_response.pdu > self.last_response.pdu {
             std::mem::swap(self, &mut other);

@@ -36,7 +36,8 @@ pub(crate) struct IsrReport {
     source: IsrSource,
     pub(crate) at: PduRef,
     server: Endpoint,
-    /// Whether its cluster has a source other than the metadata log, whose changes do not say which replicas there should be.
+    /// Whether Metadata or AlterPartition responses have reported ISRs in this cluster. The changes in the metadata log
+    /// alone do not say which replicas a partition should have.
     pub(crate) knows_replicas: bool,
 }
 
@@ -312,7 +313,8 @@ impl ReplicaSets {
             return;
         }
         let Some(isr) = &update.isr else { return };
-        // A partition with a single replica also gets such an ISR, together with its leader, when that returns.
+        // Exclude changes that also set the leader: a partition with a single replica gets a leader and an ISR of size
+        // one when its broker comes back.
         let has_lost_followers = isr.len() == 1 && update.leader.is_none();
         if isr[..] == *previous_isr {
             // The metadata log and the AlterPartition response have the same change.

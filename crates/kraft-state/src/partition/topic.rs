@@ -142,7 +142,8 @@ impl InferredTopics {
             }
         }
         while let Some(Pairing { name, id, .. }) = fetches.unambiguous() {
-            // A name from a message may still wait for its merge.
+            // A message may already have named this id, with the merge of its state still pending. Do not overwrite
+            // that name.
             if names.resolve_placeholder(id) == id {
                 names.name_placeholder(id, name);
             }

@@ -170,7 +170,7 @@ fn on_acquired(partition: &PartitionEntry, response: &Facts, state: &mut State) 
     }
 }
 
-/// Moves an account to the better name of its reader. An account that is already there adds it up.
+/// Moves the account of a consumer to its share group. If the group already has an account, the counts are added to it.
 fn move_account(from: ReaderKey, to: ReaderKey, state: &mut State) {
     if from == to {
         return;

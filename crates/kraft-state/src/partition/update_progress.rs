@@ -111,8 +111,8 @@ pub(crate) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], 
     }
 }
 
-/// Ends what is known of the partitions that a consumer has to fetch elsewhere. The offsets that it has received stay, because
-/// they show whether the next leader has lost records.
+/// Resets the lag, rewinds and open transaction of the partitions that a consumer has to fetch from another broker. The
+/// offsets that it has received stay, because they show whether the next leader has lost records.
 fn on_fetch_redirects(facts: &Facts, state: &mut State) {
     let redirected = facts.partitions.iter().filter(|partition| partition.is_redirected());
     for target in redirected.filter_map(|partition| partition.target(&state.names)) {
@@ -382,7 +382,7 @@ pub(crate) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
             group.members.record_advance(id, response);
         }
     }
-    // From version 10 on, OffsetCommit has topic ids itself (KIP-848), so two ids are two topics.
+    // From version 10 on, OffsetCommit has topic ids instead of names (KIP-848), so there is no name to infer from it.
     if commit.is_transactional || facts.version < 10 {
         infer_topic_names(facts.client, &advanced, state);
     }

@@ -1,5 +1,4 @@
-//! The durations and counts by which health is judged and causes are recognized, each with its reason. The table in `docs/health.md` is generated
-//! from this file.
+//! The durations and counts by which health is judged and causes are recognized, each with its reason.
 
 use kraft_protocol::util::TimeDelta;
 
@@ -7,12 +6,14 @@ use kraft_protocol::util::TimeDelta;
 /// needs up to a second.
 pub const LATE_RESPONSE: TimeDelta = TimeDelta::from_secs(2);
 
-/// A shorter episode is a blip. Elections, leader changes and rebalances take less.
+/// An episode that is shorter than this counts as a blip. Normal elections, leader changes and rebalances take less
+/// time.
 pub const BRIEF: TimeDelta = TimeDelta::from_secs(5);
 /// A message crosses even a slow link within this time, and TCP has retransmitted a lost segment several times by then.
 pub(crate) const TRANSIT: TimeDelta = TimeDelta::from_secs(5);
 
-/// One observation speaks for this long. Clients and nodes retry more often.
+/// An observation, such as a failure or a fetch, is out of date after this time. Clients and nodes retry at shorter
+/// intervals, so a condition that still holds would have been seen again.
 pub const STALE: TimeDelta = TimeDelta::from_secs(10);
 
 /// After this time without a failure, the next one belongs to another incident.
@@ -21,7 +22,8 @@ pub const QUIET: TimeDelta = TimeDelta::from_secs(15);
 /// A component that has not worked for this long is failing. If it then recovers, the episode is still worth a warning.
 pub const LONG: TimeDelta = TimeDelta::from_secs(20);
 
-/// The patience with an application that has records waiting, and with steps that depend on the size of a cluster.
+/// How long a normal wait may last before it is reported. This applies to records that wait for an application, and to
+/// steps whose duration depends on the size of the cluster.
 pub const PATIENCE: TimeDelta = TimeDelta::from_secs(30);
 
 /// A server responds within `request.timeout.ms` (30 s), if only with an error. Until then, a request is just pending.
@@ -30,13 +32,16 @@ pub const RESPONSE_TIMEOUT: TimeDelta = TimeDelta::from_secs(35);
 /// A broker registers within this time. It gives up after a minute (`initial.broker.registration.timeout.ms`).
 pub const REGISTRATION: TimeDelta = TimeDelta::from_secs(45);
 
-/// After this time without a failure, the next one starts a new episode. TCP's backoff for a SYN reaches half of it.
+/// After this time without a failure, the next failure starts a new episode. The interval between TCP's retransmissions
+/// of a SYN grows to half of this time.
 pub const EPISODE_GAP: TimeDelta = TimeDelta::from_secs(64);
 
-/// Short episodes of slowness or retriable errors are no longer a warning if they have stopped this long before the end.
+/// Short episodes of slowness or retriable errors are no longer a warning if they have stopped this long before the end
+/// of the capture.
 pub const LONG_AGO: TimeDelta = TimeDelta::from_secs(60);
 
-/// Episodes only add up within this sliding window, so hours of healthy traffic give no warning.
+/// Repeated episodes are only counted together within this sliding window, so that rare blips in hours of healthy
+/// traffic do not add up to a warning.
 pub const WINDOW: TimeDelta = TimeDelta::from_secs(300);
 /// The longest time until a leader drops a silent follower from the ISR: 1.5 times the default `replica.lag.time.max.ms`.
 pub const MAX_ISR_SHRINK_DELAY: TimeDelta = TimeDelta::from_secs(45);
@@ -50,23 +55,26 @@ pub const GIVING_UP: TimeDelta = TimeDelta::from_secs(4);
 /// A Metadata response is out of date after this time.
 pub const METADATA_AGE: TimeDelta = TimeDelta::from_secs(15);
 
-/// This many attempts, setbacks or episodes are no accident.
+/// The number of attempts, failures or episodes from which they count as a pattern and not as a coincidence.
 pub const REPEATED: u32 = 3;
 
-/// This many blips in the window are more than a restart or a rebalance brings.
+/// This many blips (brief episodes) within `WINDOW` are more than a restart or a rebalance causes.
 pub const MANY_BLIPS: u32 = 10;
 
 /// This many repeats of a normal step, such as an election or a rebalance, are a loop. A rolling restart of three
 /// controllers brings three elections.
 pub const MANY_REPEATS: u32 = 5;
 
-/// Repeats with progress are only a loop if they come at least this often, which is twice as often as a cron job can run.
+/// If a client makes progress between the repeats of a step, the repeats only count as a loop if their mean interval is
+/// at most this long. That excludes cron jobs, which run at most once a minute.
 pub const LOOP_INTERVAL: TimeDelta = TimeDelta::from_secs(30);
 
-/// A consumer that neither fetches nor commits for this long, while its log grows, is stuck. Before, it may be busy.
+/// A consumer that neither fetches nor commits for this long, while its log grows, is stuck. During a shorter pause, it
+/// may just be processing records.
 pub const LONG_STANDSTILL: TimeDelta = TimeDelta::from_secs(60);
 
-/// The offsets and members that a monitoring tool has asked for speak for this long. Most tools ask at least once a minute.
+/// The offsets and group members in a response to a monitoring tool count as current for this long. Most tools poll at
+/// least once a minute.
 pub const MONITORING_INTERVAL: TimeDelta = TimeDelta::from_secs(65);
 
 /// A consumer that gets this many empty Fetch responses per second does not use long polls. With the shortest default of
@@ -79,20 +87,22 @@ pub const MANY_DELIVERIES: u32 = 5;
 /// A group has stopped committing after this many of its own commit intervals.
 pub const MISSED_COMMITS: u32 = 3;
 
-/// Clients give up after `request.timeout.ms` (30 s). A broker responds much sooner, unless the request asks it to wait.
+/// A request without a response for this long is considered to hang. A healthy broker responds much sooner, unless the
+/// request asks it to wait. Clients only give up after `request.timeout.ms` (30 s).
 pub const HANG: TimeDelta = TimeDelta::from_secs(10);
 
 /// A restart takes up to ten seconds on a busy machine. After this time, a server is considered down.
 pub const RESTART: TimeDelta = TimeDelta::from_secs(11);
 
-/// A broker that requests a shutdown within this time after it was first unfenced has not completed its start. It only opens
-/// its listeners then.
+/// A broker that requests a shutdown within this time after it was first unfenced has not completed its start. A broker
+/// only opens its listeners after it is unfenced, so its start can still fail at that point.
 pub const FAILED_START: TimeDelta = TimeDelta::from_secs(1);
 
 /// Two gaps between heartbeats that differ by less than this come from the same timer.
 pub(crate) const HEARTBEAT_JITTER: TimeDelta = TimeDelta::from_millis(500);
 
-/// If all controllers are known, the address of a further one that fails for this long is considered wrong.
+/// A supposed controller address is considered wrong after connections to it have failed for this long. If they are
+/// refused, this only applies when all controllers are known and none has that address.
 pub const WRONG_ADDRESS: TimeDelta = TimeDelta::from_secs(8);
 
 /// Kafka's nodes retry a connection every half second. Attempts at a slower pace come from another program.
@@ -119,16 +129,18 @@ pub const FAILED_AUTHENTICATION_DELAY: TimeDelta = TimeDelta::from_millis(90);
 /// A broker closes the connection within this time after it has rejected an authentication.
 pub const CLOSE_AFTER_REJECTION: TimeDelta = TimeDelta::from_millis(100);
 
-/// A shorter latency breakdown only shows the start of a client.
+/// The minimum duration of traffic from which performance is judged. A shorter period only shows a client's startup.
 pub const SHORTEST_BREAKDOWN: TimeDelta = TimeDelta::from_secs(2);
 
-/// With a shorter round trip, neither a small socket buffer nor Nagle's algorithm costs much.
+/// The round-trip time from which a broker counts as far away. With a shorter round trip, neither a small socket buffer
+/// nor Nagle's algorithm costs much.
 pub const FAR: TimeDelta = TimeDelta::from_millis(5);
 
-/// A client that does something this often does it as a rule.
+/// The number of occurrences from which something counts as the regular behavior of a client.
 pub const OFTEN: u32 = 20;
 
-/// A record that takes less time than this is hardly held up.
+/// A producer that waits for the response to each record only counts as slowed down if a record takes at least this
+/// long on average.
 pub const SLOW_RECORD: TimeDelta = TimeDelta::from_millis(10);
 
 /// Retransmissions hold a client up if they cost this much time in all.
@@ -159,7 +171,7 @@ pub(crate) const STOP_AFTER_REMOVAL: TimeDelta = TimeDelta::from_secs(5);
 /// `controller.quorum.fetch.timeout.ms` is 2 s).
 pub(crate) const MAX_ELECTION_TIME: TimeDelta = TimeDelta::from_secs(10);
 
-/// The shorter limit for a quorum that is known to have no majority.
+/// Replaces `MAX_ELECTION_TIME` if so many voters are silent that the others are not a majority.
 pub(crate) const MAX_ELECTION_TIME_WITHOUT_MAJORITY: TimeDelta = TimeDelta::from_secs(4);
 
 /// A running node fetches within this time: it does so at least twice per second.
@@ -187,7 +199,8 @@ pub(crate) const MAX_DISCOVERY_TIME: TimeDelta = TimeDelta::from_secs(1);
 /// A queue or service time that people notice. A broker without load takes a few milliseconds.
 pub const NOTICEABLE_DELAY: TimeDelta = TimeDelta::from_millis(100);
 
-/// A lag has only grown if it has done so by this many records. Fewer come and go with each batch or transaction marker.
+/// The number of records by which consumer lag must increase to count as growing. The lag fluctuates by smaller amounts
+/// with each batch or transaction marker.
 pub(crate) const ADDED_LAG: u32 = 10;
 
 /// A lag that has grown by this many records is large enough to predict the wait from the consumer's rate.

@@ -92,7 +92,8 @@ impl LatestValue {
         let is_same_change = match (self.author, author) {
             (Some(first), Some(second)) => is_recent && first.client_id == second.client_id,
             (None, Some(_)) => is_recent,
-            // Two secrets look alike. The record of a request follows it at once.
+            // Secret values cannot be compared. A metadata record with a secret only counts as the same change if it
+            // closely follows a client's request.
             (first, None) => *value != ChangeValue::Secret || (is_recent && first.is_some()),
         };
         is_same_change && self.value == fingerprint(value)
@@ -136,7 +137,8 @@ impl ClusterChanges {
         self.all.get(&id)
     }
 
-    /// Lists a change, or else counts it for the last one of its burst. Returns its entry if it is listed.
+    /// Stores a change and returns its id. If its burst already has the maximum number of listed changes, only
+    /// increments `similar` of the last listed change, and returns `None`.
     fn add(&mut self, change: ClusterChange, author: Option<Author>, now: Timestamp) -> Option<ClusterChangeId> {
         let id = ClusterChangeId(self.next_id);
         let new_burst = Burst {
@@ -181,7 +183,7 @@ impl ClusterChanges {
         }
     }
 
-    /// Removes the latest change of a subject, because it has turned out to be none.
+    /// Removes the latest change of a subject, because it has turned out not to be an administrative change.
     pub(crate) fn withdraw(&mut self, subject: ChangeSubject) {
         if let Some(id) = self.latest.remove(&subject).and_then(|latest| latest.id) {
             self.all.remove(&id);
@@ -210,7 +212,8 @@ impl State {
             return;
         }
 
-        // The result of an edit is only in the metadata log, so it has nothing to be compared with.
+        // A request that appends to a list or subtracts from it does not show the resulting value, so such an edit
+        // cannot be recognized as a revert.
         let is_edit = change.value == ChangeValue::Edited;
         let id = self.timeline.cluster_changes.add(change, author, at.time);
         let previous = latest.map(|latest| latest.value);

@@ -11,7 +11,8 @@ use nix::sys::signal::Signal;
 
 use super::system::{failure, one_line, send_signal};
 
-/// The kernel hands packets to dumpcap in blocks, a quarter of a second late. Packets that the kernel still holds at the end are lost.
+/// How long dumpcap keeps running after the program has exited. The kernel hands packets to dumpcap in blocks, a
+/// quarter of a second late. Packets that the kernel still holds at the end are lost.
 const LINGER: Duration = Duration::from_secs(1);
 /// The kernel's buffer in MB. The default of 2 drops packets of a single large Fetch response.
 const BUFFER_MB: &str = "64";
@@ -35,7 +36,7 @@ impl Dumpcap {
     pub fn start(filter: &str) -> io::Result<Dumpcap> {
         let mut command = Command::new("dumpcap");
         command.args(["-q", "-i", "any", "-B", BUFFER_MB, "-f", filter, "-w", "-"]);
-        // In a group of its own it does not get Ctrl+C, and captures how the program closes its connections.
+        // In its own process group, dumpcap does not get Ctrl+C, and captures how the program closes its connections.
         command
             .process_group(0)
             .stdin(Stdio::null())

@@ -47,7 +47,7 @@ impl ProgramKeyLog {
         if let Some(agent) = java_agent {
             open(agent)?;
             let agent = path::absolute(agent)?;
-            // Java takes all after the first = as the argument of the agent.
+            // Java takes everything after the first `=` as the argument of the agent.
             variables.push(with_option(
                 "JAVA_TOOL_OPTIONS",
                 &format!("-javaagent:{}={keys}", quotable(&agent, &['='])?),

@@ -21,7 +21,8 @@ use crate::pipe::is_ignored;
 const INTERRUPTS: [i32; 2] = [SIGINT, SIGTERM];
 /// The signals that end the capture at once. Many programs survive them: they reload their config or dump their threads.
 const ABORTS: [i32; 2] = [SIGHUP, SIGQUIT];
-/// An interrupt so soon after the first is the same one: `timeout` sends its signal to the process, and again to the group.
+/// A second interrupt within this time of the first is ignored as a duplicate: `timeout` sends its signal to the
+/// process, and again to the process group.
 const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
 
 /// The command for a program and its arguments. With `redirects_stdout`, its output goes to our standard error.

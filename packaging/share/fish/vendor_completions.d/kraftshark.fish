@@ -24,7 +24,7 @@ function __fish_kraftshark_using_subcommand
     contains -- $cmd[1] $argv
 end
 
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l table -d 'Print a table instead of the report; repeatable, or all. With --json, it has all columns' -r -f -a "clients\t''
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l table -d 'Print this table instead of the report; repeatable. Add --json to get all columns' -r -f -a "clients\t''
 errors\t''
 producers\t''
 consumers\t''
@@ -41,33 +41,33 @@ latency\t''
 events\t''
 all\t''"
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
-strict\t'Warnings fail it, too'"
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l allow -d 'With --check: accept the problems and warnings of this rule; repeatable' -r
+strict\t'Problems and warnings fail the check'"
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l allow -d 'With --check: do not fail on the problems and warnings of this rule; repeatable' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l client -d 'Keep only what concerns this client; repeatable' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l controller-port -d 'A controller port, in addition to 9093' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s q -l quiet -d 'Print only the verdict and all its entries, without tables and events'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s q -l quiet -d 'Print only the problems (also resolved ones), warnings, notes and what could not be read, without tables and timeline'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l verify -d 'Decompress and check the records of every batch'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l follow -d 'Print each incident when it opens and when it closes; Ctrl+C prints the report'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s V -l version -d 'Print version'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "report" -d 'Print the report of capture files (the default)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "report" -d 'Diagnose capture files and print the report (the default)'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "messages" -d 'Print each request and response as a line of JSON'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "baseline" -d 'Print how the programs behave, as lines that stay the same from run to run'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a small capture with the connections of one problem, warning, client, group or topic'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "help" -d 'Print this message or the help of the given subcommand(s)'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l table -d 'Print a table instead of the report; repeatable, or all. With --json, it has all columns' -r -f -a "clients\t''
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l table -d 'Print this table instead of the report; repeatable. Add --json to get all columns' -r -f -a "clients\t''
 errors\t''
 producers\t''
 consumers\t''
@@ -84,57 +84,57 @@ latency\t''
 events\t''
 all\t''"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
-strict\t'Warnings fail it, too'"
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l allow -d 'With --check: accept the problems and warnings of this rule; repeatable' -r
+strict\t'Problems and warnings fail the check'"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l allow -d 'With --check: do not fail on the problems and warnings of this rule; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l client -d 'Keep only what concerns this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l controller-port -d 'A controller port, in addition to 9093' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s q -l quiet -d 'Print only the verdict and all its entries, without tables and events'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s q -l quiet -d 'Print only the problems (also resolved ones), warnings, notes and what could not be read, without tables and timeline'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l verify -d 'Decompress and check the records of every batch'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l follow -d 'Print each incident when it opens and when it closes; Ctrl+C prints the report'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l follow -d 'Print each problem when it begins and when it ends; Ctrl+C prints the report'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l topic -d 'Print only the records of this topic, given by name or by id; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l direction -d 'Print only the records that are produced, or only those that are fetched' -r -f -a "produce\t'From producers to brokers'
 fetch\t'From brokers to consumers'"
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder' -r -f -a "(__fish_complete_directories)"
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l client -d 'Print only the lines of this client; repeatable' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode Avro keys and values with the schemas in this folder' -r -f -a "(__fish_complete_directories)"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l client -d 'Limit the output to this client; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l api -d 'Print only the messages of this API, given by name or by key; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l api -d 'Print only the messages of this API, given by name or by API key; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s t -l topic -d 'Print only the messages that mention this topic, given by name or by id; repeatable' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l client -d 'Print only the lines of this client; repeatable' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l client -d 'Limit the output to this client; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l client -d 'Print only the lines of this client; repeatable' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l client -d 'Limit the output to this client; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l port -d 'A broker port, in addition to 9092. Only needed if its traffic is not recognized as Kafka' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l api-versions -d 'List each API with the highest version that the client has used'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s w -l write -d 'The pcapng file to create. It must not exist' -r -F
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l problem -d 'Keep the problem with this number in the report of the same files and options' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l warning -d 'Keep the warning with this number' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l problem -d 'Extract problem N, as numbered in the report for the same files and options' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l warning -d 'Extract warning N, as numbered in the report for the same files and options' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l client -d 'Keep only what concerns this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l controller-port -d 'A controller port, in addition to 9093' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l keys -d 'Decrypt TLS with this key log; repeatable' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Decompress and check the records of every batch'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l java-agent -d 'The agent that logs the TLS keys of a Java program' -r -F
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l capture-filter -d 'The packets to capture, in the syntax of tcpdump' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l table -d 'Print a table instead of the report; repeatable, or all. With --json, it has all columns' -r -f -a "clients\t''
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l capture-filter -d 'The capture filter (BPF), in the syntax of tcpdump' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l table -d 'Print this table instead of the report; repeatable. Add --json to get all columns' -r -f -a "clients\t''
 errors\t''
 producers\t''
 consumers\t''
@@ -151,32 +151,32 @@ latency\t''
 events\t''
 all\t''"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
-strict\t'Warnings fail it, too'"
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l allow -d 'With --check: accept the problems and warnings of this rule; repeatable' -r
+strict\t'Problems and warnings fail the check'"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l allow -d 'With --check: do not fail on the problems and warnings of this rule; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l client -d 'Keep only what concerns this client; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l controller-port -d 'A controller port, in addition to 9093' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l session-timeout -d 'The value of broker.session.timeout.ms on the controllers, if it is not the default of 9000' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l json -d 'Print the whole report as one JSON object'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l html -d 'Print the report as one HTML page with charts'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s q -l quiet -d 'Print only the verdict and all its entries, without tables and events'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s q -l quiet -d 'Print only the problems (also resolved ones), warnings, notes and what could not be read, without tables and timeline'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s v -l verbose -d 'Also print the resolved problems, the notes and the whole overview. With --table: more columns'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l verify -d 'Decompress and check the records of every batch'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api -d 'The API of a response without its request: a name such as Metadata, or an API key' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api-version -d 'The API version of a response without its request' -r
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l request -d 'Take each message for a request, even if it is too broken to look like one'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l size-prefix -d 'Each message starts with its int32 size; by default, this is detected'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l no-size-prefix -d 'The messages start with their headers'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api -d 'The API of a response whose request is not in the input: a name such as Metadata, or an API key' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api-version -d 'The API version of a response whose request is not in the input' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l request -d 'Decode every message as a request, even if it is too broken to look like one'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l size-prefix -d 'Each message starts with a 4-byte size prefix. By default, this is detected'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l no-size-prefix -d 'The messages have no size prefix, and start with the request or response header'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l json -d 'Print one JSON object instead of text'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "report" -d 'Print the report of capture files (the default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "report" -d 'Diagnose capture files and print the report (the default)'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "messages" -d 'Print each request and response as a line of JSON'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "baseline" -d 'Print how the programs behave, as lines that stay the same from run to run'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "baseline" -d 'Print the settings and behavior of clients and brokers, in a stable form for diff'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a small capture with the connections of one problem, warning, client, group or topic'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'

@@ -36,7 +36,7 @@ pub(super) fn registration<'a>(context: &Context<'a>) -> Option<&'a Registration
     }
 }
 
-/// The features whose minimum is above their maximum, each with its bytes and in words.
+/// The features whose minimum is above their maximum, each with its byte range and a description.
 pub(super) fn inverted_ranges(registration: &Registration) -> impl Iterator<Item = (ByteRange, Sentence)> {
     let inverted = registration.features.iter().filter(|feature| feature.min > feature.max);
     inverted.map(|&SupportedFeature { name, min, max, range }| {
@@ -90,8 +90,8 @@ pub(super) struct UnsupportedLevel {
 
 /// The finalized levels outside the ranges of a registration.
 ///
-/// If a feature is not listed, the controller assumes 1-1 for `metadata.version`, and 0-0 for any other. Those others
-/// give one result together, because they have the same place and the same remedy.
+/// If a feature is not listed, the controller assumes 1-1 for `metadata.version`, and 0-0 for any other. All other
+/// unlisted features are combined into one result, because they have the same byte range and the same remedy.
 pub(super) fn unsupported_levels(registration: &Registration, context: &Context) -> Vec<UnsupportedLevel> {
     let mut unsupported = Vec::new();
     let mut missing = Vec::new();
@@ -136,7 +136,8 @@ pub(super) fn unsupported_levels(registration: &Registration, context: &Context)
     unsupported
 }
 
-/// One result for all finalized features that a broker does not list. Each has its level, and the response with it.
+/// One result for all finalized features that a broker does not list. `missing` has the name and level of each feature,
+/// and the response that shows this level.
 fn missing_features(missing: &[(Name, i64, PduId)]) -> Option<UnsupportedLevel> {
     let &(feature, level, evidence) = missing.first()?;
     let more = (missing.len() > 1).then(|| {

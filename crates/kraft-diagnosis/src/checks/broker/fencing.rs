@@ -48,7 +48,8 @@ pub(super) fn on_unfenced(node: NodeId, unfencing: Unfencing, out: &mut Recorder
 /// Adds the brokers that are silent or fenced at the end.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (node, record) in state.cluster.brokers.observed() {
-        // Without the broker's heartbeats, nothing follows its unfencing.
+        // A start is normally recorded once the broker shows that it keeps running. If its heartbeats are not captured,
+        // that never happens.
         if let Some(start) = record.fresh_start {
             on_unfenced(node, start, out);
         }
@@ -144,7 +145,7 @@ fn add_causes(episode: &mut OpenEpisode) {
     episode.inherit(node, Detail::Api(FETCH_REQUEST.key), any_of(&[&CONTROLLERS_LOST_LOG]));
 }
 
-/// Whether the broker has been unfenced since an episode, or leaves.
+/// Whether the broker has been unfenced since an episode, or is shutting down or gone.
 fn has_run_since(episode: &Episode, state: &State) -> bool {
     broker_of(episode, state).is_some_and(|broker| {
         broker.running_at >= Some(episode.last.at.time)
@@ -266,8 +267,8 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
         .because(cause);
 }
 
-/// Reported once for each time that a broker stays fenced. A broker asks to stay fenced until it has caught up. Therefore, the
-/// time counts from the first response that leaves it fenced, whatever the broker asks for.
+/// Reports a broker that stays fenced, once for each fenced period. A broker asks to stay fenced until it has caught
+/// up. Therefore, the time counts from the first response that leaves it fenced, whatever the broker asks for.
 pub(super) fn still_fenced(context: &Context, out: &mut Recorder) {
     let (Some(fenced), Some(beat), Some(answer)) = (
         context.broker.and_then(|broker| broker.fenced),
@@ -320,7 +321,8 @@ fn is_log_longer(context: &Context, beat: &HeartbeatRequest) -> bool {
         .is_some_and(|end| end > beat.offset)
 }
 
-/// Why a broker does not get on in the metadata log, and what to do: it does not process the records, or does not receive them.
+/// Why a broker makes no progress in the metadata log, and what to do: it does not process the records, or does not
+/// receive them.
 fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static str) {
     let cluster = context.state.cluster_name(context.cluster());
     let node = context.state.cluster.quorums.node(cluster, beat.broker);

@@ -18,7 +18,7 @@ pub(super) fn at_end(out: &mut Recorder) {
     out.resolve(&[&FORWARDING_STUCK], forwards_again);
 }
 
-/// Checks a heartbeat. A broker that sends one knows who leads.
+/// Checks a heartbeat. It shows that the broker knows the active controller, and so should forward its requests there.
 pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
     let (Some(forward), Some((_, id))) = (
         context.known_client().and_then(|client| client.rejected_forward),
@@ -35,7 +35,7 @@ pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
             .and_then(|(key, _)| schema::api(key));
         let such = api.map(|api| say!(", such as {api}", api = api.name));
         let cause = say!("Broker {id} no longer forwards admin requests{such}", id, such);
-        let remedy = "It only contacted a controller that is not the leader. Restart the broker";
+        let remedy = "It got NOT_CONTROLLER, and was not seen forwarding to the leader. Restart the broker";
         let finding = FORWARDING_STUCK
             .says(cause, remedy)
             .citing(forward.request)
@@ -44,7 +44,7 @@ pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// A controller has answered a forwarded request of the broker since.
+/// Whether a forwarded request of the broker has got a response other than NOT_CONTROLLER since the episode.
 fn forwards_again(episode: &Episode, state: &State) -> bool {
     let client = broker_of(episode, state).and_then(|broker| broker.client);
     client

@@ -106,7 +106,7 @@ fn local_listener(context: &Context, request: BrokerRegistrationRequest, out: &m
         for (found, host) in local {
             let host = context.name(NameKind::Host, host);
             let cause = say!(
-                "Only clients on the broker's own machine can use the listener at {host}; others have another listener",
+                "Only clients on the broker's own machine can use the listener at {host}; remote clients have another listener",
                 host
             );
             out.report(LOCAL_LISTENER.at(found.range(), cause, ""));

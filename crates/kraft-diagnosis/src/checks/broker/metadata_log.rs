@@ -49,7 +49,8 @@ fn fenced(context: &Context, out: &mut Recorder) {
         let known = context.state.cluster.brokers.all.get(&context.cluster().node(broker));
         let beat = known.and_then(|known| known.heartbeat);
         let seen = beat.map(|beat| beat.request);
-        // A record that comes later ends the session of a broker that was starting, or had shut down.
+        // The broker only asked for this fencing if the record closely follows its heartbeat. A later record means that
+        // the session of a starting or stopped broker has expired.
         let has_asked = beat.is_some_and(|beat| {
             let last = beat.history.last;
             last.is_leaving && entry.written_at(last.time, context.now) - last.time < LATE_RESPONSE

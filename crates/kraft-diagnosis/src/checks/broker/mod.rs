@@ -1,5 +1,6 @@
-//! A broker works if it is registered, unfenced, and sends heartbeats, or if it has shut down in order. It is one
-//! component across all its processes, so restarts and fencings add up even if each one heals.
+//! A broker is healthy if it is registered, is unfenced and sends heartbeats, or if it has completed a controlled
+//! shutdown. All processes with its id count as one broker, so restarts and fencings add up even if it recovers each
+//! time.
 
 mod duplicates;
 mod features;

@@ -63,8 +63,8 @@ impl RegisteredProcess {
     }
 }
 
-/// The registered process, if it is another one than that of this request and in this state: its registration, the place of the
-/// incarnation id, and the broker id.
+/// Checks that another process than the sender is registered with the broker id, and is in the `wanted` state. Returns
+/// its registration, the byte range of the incarnation id in `request`, and the broker id.
 fn registered_process(
     context: &Context,
     request: BrokerRegistrationRequest,

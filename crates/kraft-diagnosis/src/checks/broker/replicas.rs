@@ -65,7 +65,7 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
             .in_cluster(cluster);
         out.failure(partition, failure.lasting(Persistence::Damage));
     }
-    // The first change does not say who has left, but each return shows it.
+    // Count returns to the ISR rather than removals: the first captured change does not show which replica has left.
     for &broker in &change.returned {
         let text = say!(
             "Broker {broker} returned to the in-sync replicas (ISR) of {target} ({often})",
@@ -80,7 +80,8 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
     }
 }
 
-/// Records the replicas that return to an ISR after they had dropped out. The longest absence stands for those of a broker.
+/// Records the replicas that return to an ISR after they had dropped out. Of a broker's overlapping absences, only the
+/// longest is kept.
 pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mut Recorder) {
     for replica in &change.caught_up {
         let node = context.cluster().node(replica.broker);

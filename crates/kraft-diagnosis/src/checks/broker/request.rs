@@ -158,7 +158,7 @@ fn directories(request: BrokerRegistrationRequest<'_>) -> impl Iterator<Item = (
     fields.filter_map(|found| Some((found, found.uuid()?)))
 }
 
-/// How two log directories get the same id.
+/// The remedy for two log directories with the same id, which names the usual reason.
 pub(super) const COPIED: &str = "Was it copied with its meta.properties?";
 
 fn duplicate_log_dir(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
@@ -262,7 +262,8 @@ fn odd_cluster_id(request: BrokerRegistrationRequest, out: &mut Recorder) {
 fn zk_migration(request: BrokerRegistrationRequest, out: &mut Recorder) {
     if request.is_migrating_zk_broker() == Some(true) {
         let cause = "The broker is migrating from ZooKeeper: only a controller in migration accepts it";
-        let remedy = "Others respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it";
+        let remedy =
+            "Other controllers respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it";
         out.report(ZK_MIGRATION.at(place(request.is_migrating_zk_broker_field()), cause, remedy));
     }
 }

@@ -1,4 +1,4 @@
-//! Checks for BrokerRegistration responses, which explain why a registration was refused.
+//! Checks for BrokerRegistration responses, which explain why a registration was rejected.
 //!
 //! The response contains only an error code. The possible reasons come from Kafka's `ControllerApis`, `QuorumController` and
 //! `ClusterControlManager`. Which one applies follows from the request, from earlier responses of the controller, and from
@@ -172,7 +172,7 @@ fn time_without_retry(cluster: Name, id: i32, state: &State) -> Option<TimeDelta
     if idle >= limit { Some(idle) } else { None }
 }
 
-/// The registration that is answered: the request, and what it asked for.
+/// The request that this response belongs to, and the registration in it.
 fn waiting<'a>(context: &Context<'a>) -> Option<(PduId, &'a Registration)> {
     if let RequestInfo::Registration(asked) = context.facts.request_info {
         Some((context.request?, asked))
@@ -190,7 +190,7 @@ pub(super) fn timeout(context: &Context) -> Sentence {
         None | Some(DEFAULT_SESSION_TIMEOUT | TimeDelta::MAX) => {
             say!("default {timeout}", timeout = DEFAULT_SESSION_TIMEOUT)
         }
-        // It is measured, and not as exact as that.
+        // The timeout is measured from the traffic, so round it to 100 ms.
         Some(TimeDelta(nanos)) => {
             say!(
                 "{timeout}",
@@ -248,7 +248,7 @@ fn holder(context: &Context, waiting: &Registration) -> Option<(RegistrationOrig
     if let Some(accepted) = broker.accepted {
         return (accepted.incarnation != waiting.incarnation).then_some((accepted.origin, accepted.request));
     }
-    // The refused broker may have read in the metadata log who has its id.
+    // The metadata log, which the rejected broker fetches, may show which process has its id.
     let is_unfenced = matches!(broker.status, BrokerStatus::Running | BrokerStatus::ShuttingDown);
     if let Some(logged) = broker
         .logged
@@ -315,7 +315,7 @@ fn restart_or_second_broker(id: i32, origins: [RegistrationOrigin; 2], timeout: 
                 other
             ),
             say!(
-                "Give a new broker another id, then empty and format it. One that has moved must wait out its old session ({timeout})",
+                "Give a new broker another id, then empty and format it. A moved broker must wait out its old session ({timeout})",
                 timeout
             ),
         ),

@@ -55,7 +55,8 @@ pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder)
     }
 }
 
-/// Ends the failed starts that a good one has followed, and explains the restart loops with the stage of each start.
+/// Ends the episodes of failed starts if a successful start has followed, and explains the restart loops with the stage
+/// of each start.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&BROKER_STOPS_AFTER_START], |episode, state| {
         let Component::Broker(node) = episode.component else {
@@ -79,7 +80,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// Explains the failures of a broker with its series of `starts`, if that is a restart loop.
 fn explain_loop(node: NodeId, starts: Occurrences<PduRef>, state: &State, out: &mut Recorder) {
-    /// The number of starts whose stages are told.
+    /// The number of starts whose stages the text lists.
     const MAX_STAGES: u32 = 4;
 
     let count = starts.count.min(MAX_STAGES) as usize;

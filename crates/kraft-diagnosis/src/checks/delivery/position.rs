@@ -57,7 +57,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             waiting.extend(fetches.map(|fetch| fetch.client));
         }
     }
-    // The note would repeat that, with the count of one partition.
+    // For these clients, `starts_at_latest` would only repeat `waits_at_end`, with the count of a single partition.
     out.revise(&[&STARTS_AT_LATEST], |episode, _| {
         episode
             .component
@@ -69,7 +69,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let Component::GroupPartition(group, target) = episode.component else {
             return true;
         };
-        // A group that may have been evicted has the benefit of the doubt.
+        // If the state of the group may have been evicted, its commits are unknown, so the cause is dropped.
         let was_evicted = state.evicted.groups.contains_key(&group);
         let holds = !was_evicted
             && state.groups.all.get(&group).is_some_and(|group| {
@@ -160,7 +160,7 @@ fn waits_at_end(name: Name, group: &ConsumerGroup, state: &State) -> Option<Fail
         .find_map(|progress| progress.last_fetch)?
         .client;
     let last = state.clients.get(client)?.fetches?.last;
-    // A second offset shows records from a broker that the capture lacks.
+    // If the committed offset has advanced again, the group gets records from a broker that is not in the capture.
     let has_advanced = partitions.values().any(|progress| progress.advance_count > 1);
     if last.time - first.time < PATIENCE
         || has_advanced
@@ -260,7 +260,8 @@ fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &m
     episode.because(one_short(resuming.group, fetched.target))
 }
 
-/// The cause is only likely: an application may also hold each record back until the next one arrives.
+/// The cause for commits that are off by one. It is only likely: an application may also hold each record back until
+/// the next one arrives.
 pub(super) fn one_short(group: Name, target: TopicPartition) -> Finding {
     let cause = say!(
         "Group {group} {LIKELY}commits the last consumed offset of {target} instead of the next one, so its lag never reaches zero",

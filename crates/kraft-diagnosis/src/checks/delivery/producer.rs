@@ -117,7 +117,7 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
     }
 }
 
-/// For each partition, the consumer that has last started at its first offset, that offset, and the response.
+/// For each partition, the consumer that most recently started at the log start offset, that offset, and the response.
 fn starts(state: &State) -> HashMap<TopicPartition, (ClientKey, i64, PduRef)> {
     let all = state
         .partitions
@@ -193,7 +193,7 @@ fn check_retention(
     }
 }
 
-/// Whether a time is that of these years, if it is taken for seconds instead of milliseconds.
+/// Whether a timestamp would be a plausible date (2001 to 2096) if it were read as seconds instead of milliseconds.
 fn is_in_seconds(time: Timestamp) -> bool {
     (Timestamp::from_millis(1_000_000_000)..Timestamp::from_millis(4_000_000_000)).contains(&time)
 }

@@ -1,7 +1,7 @@
 //! A reader does not advance, or does not get each record once.
 //!
 //! Within a fetch session, both sides only repeat what has changed (KIP-227). In a capture that begins in the middle, a
-//! quiet partition is therefore invisible, and one that is stuck only shows a growing end.
+//! quiet partition is therefore invisible, and one that is stuck only shows a growing high watermark.
 
 use kraft_protocol::util::PduRef;
 use kraft_state::facts::TopicPartition;
@@ -72,7 +72,8 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
     }
 }
 
-/// `offset` is `None` if it was sent before the capture began.
+/// The failure of a reader that makes no progress. `offset` is `None` if the fetch offset was sent before the capture
+/// began.
 fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response: PduRef) -> Failure {
     let at = offset.map(|offset| say!(" at offset {offset}", offset = measured(offset)));
     let text = say!(
@@ -97,8 +98,8 @@ fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response:
     failure.saying(text, remedy).normal_for(PATIENCE)
 }
 
-/// A return to earlier records as the repeat of a loop. It only matters if they make up most of the traffic. Returns to the
-/// same offset are retries, which have their own symptoms.
+/// The failure for one rewind to earlier records, which counts toward a loop. It only matters if most delivered records
+/// are refetched ones. Rewinds to the same offset are retries, which have their own symptoms.
 fn refetched((reader, target): ReaderKey, rewind: Rewind, response: PduRef) -> Failure {
     let is_explained = rewind.may_be_retry || rewind.delivered_again <= rewind.delivered / 2;
     let text = say!(
@@ -146,7 +147,8 @@ fn on_aborted(context: &Context, (reader, target): ReaderKey, records: u64, out:
         .because(READS_UNCOMMITTED.says(cause, remedy).about(target));
 }
 
-/// Applications seek, retry, read uncommitted records and tolerate duplicates on purpose, too.
+/// A failure that cannot be undone, but is at most a warning: applications also seek, retry, read uncommitted records
+/// and tolerate duplicates on purpose.
 pub(super) fn damage(symptom: &'static Rule, at: PduRef) -> Failure {
     Failure::new(symptom, at)
         .lasting(Persistence::Damage)

@@ -1,7 +1,8 @@
-//! The committed offset of a group stands while the log grows.
+//! The committed offset of a group does not advance while the log grows.
 //!
-//! A consumer that got stuck before the capture may send nothing but heartbeats. Others still show it: a lag exporter asks
-//! for the offsets of the group and the end of the log, and producers append to that log.
+//! A consumer that got stuck before the capture may send nothing but heartbeats. The traffic of other clients still
+//! reveals the stall: a lag exporter asks for the offsets of the group and the end of the log, and producers append to
+//! that log.
 
 use std::cell::OnceCell;
 
@@ -106,7 +107,8 @@ impl<'a> StandstillFinder<'a> {
         if latest.offset <= standstill.first_end || self.is_unassigned(target, progress) {
             return None;
         }
-        // Much later, the offset may have advanced unseen.
+        // Ignore log end offsets from long after the committed offset was last seen: the group may have advanced by
+        // then.
         let concurrent = log_end.samples().filter(|it| it.response.time - last.time < STALE);
         let end = concurrent
             .map(|sample| sample.offset)

@@ -119,7 +119,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for ((client, target), consumed) in state.partitions.consumed.iter() {
         if let Some((offset, failure)) = refetch_loop(client, target, consumed, state) {
             let reader = Component::Reader(ReaderId::Consumer(client), target);
-            // The deliveries of the same record are this loop.
+            // The repeated deliveries come from this loop, so do not report them separately.
             if !failure.is_excused() {
                 out.retract(reader, &REDELIVERED);
             }
@@ -249,7 +249,7 @@ impl Progress<'_> {
         }
 
         let committed = self.progress.committed?;
-        // A later commit may have been cut, and is not repeated while no records arrive.
+        // A later commit may have been truncated in the capture, and is not repeated while no records arrive.
         let gaps = &self.state.connection(member.connection).transport.gaps;
         if gaps.is_truncated && gaps.last_gap_at > Some(committed.response.time) {
             return None;
@@ -465,7 +465,7 @@ fn refetch_loop(
     ))
 }
 
-/// Whether something still happens at its pace, for as long as a consumer fetches.
+/// Whether an event has occurred at least `REPEATED` times, and was still recurring at the consumer's last fetch.
 fn is_still_repeated(seen: &Occurrences<PduRef>, client: ClientKey, state: &State) -> bool {
     let fetches = state.clients.get(client).and_then(|client| client.fetches);
     seen.count >= REPEATED && fetches.is_none_or(|fetches| seen.is_ongoing(fetches.last.time))
@@ -474,7 +474,7 @@ fn is_still_repeated(seen: &Occurrences<PduRef>, client: ClientKey, state: &Stat
 /// Finds out what is wrong with the record at which a consumer is stuck.
 struct RecordInspector<'a> {
     state: &'a State,
-    /// The producer of the first record that each client has written to each partition, by partition and offset.
+    /// The producers, by the partition and offset of the first record that each has written there.
     producers: OnceCell<HashMap<(TopicPartition, i64), ClientKey>>,
 }
 
@@ -489,7 +489,8 @@ impl<'a> RecordInspector<'a> {
 
     /// The defect that keeps a consumer at an offset. Returns `None` if the capture shows no defect.
     fn explain(&self, client: ClientKey, target: TopicPartition, offset: i64) -> Option<Finding> {
-        /// A consumer that commits after each `poll()` stands up to `max.poll.records` before the record on which it fails.
+        /// A consumer that commits after each `poll()` has its committed offset up to `max.poll.records` before the
+        /// record on which it fails.
         const MAX_POLL_RECORDS: i64 = 500;
 
         let (at, defect) = self.state.partitions.consumed.get(&(client, target))?.defect()?;

@@ -65,7 +65,8 @@ pub(super) fn on_fetch_response(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Compares a long transaction that has ended with the later ones. Returns false if they show that it was usual.
+/// Compares a long transaction that has ended with the later ones. Returns false if they show that its length is normal
+/// for this partition.
 fn compare_with_later(ended: &mut Episode, state: &State) -> bool {
     let Component::Reader(ReaderId::Consumer(client), target) = ended.component else {
         return true;

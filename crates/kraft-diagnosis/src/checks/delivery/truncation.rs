@@ -49,7 +49,7 @@ pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
     }
 }
 
-/// Adds the partitions that have lost their end.
+/// Adds the partitions that have lost records at the end of their log.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (target, truncation) in state.partitions.truncations.iter() {
         // Partitions in two clusters have offsets of their own.

@@ -75,7 +75,8 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
     }
 }
 
-/// Keeps the clients that have not connected to a broker, unless a failed lookup or connection says more.
+/// Decides which `never_connects` episodes to keep. One is dropped if a failed DNS lookup or connection already shows
+/// why its client reaches no broker.
 fn judge_unused_addresses(state: &State, achievements: &Achievements, out: &mut Recorder) {
     let serious = out
         .episodes()
@@ -108,7 +109,7 @@ fn judge_unused_addresses(state: &State, achievements: &Achievements, out: &mut 
         if !keeps_asking {
             episode.add_circumstance(Circumstance::FewAttempts);
         }
-        // Docker forwards a published port from localhost, so there that address is right.
+        // An advertised localhost is correct if Docker forwards a published port from there.
         let is_forwarded =
             achievements.has_begun_work(client) || working_paths.contains(&(client.host, episode.involved.server));
         keeps_asking || (!is_forwarded && wants_broker(client, episode, state))
@@ -185,7 +186,7 @@ fn progress_by_origin(state: &State, achievements: &Achievements) -> HashMap<Ori
     by_origin
 }
 
-/// Records failed lookups, if they are those of a client for an advertised name.
+/// Records failed lookups, if they come from the host of a client and are for an advertised name.
 fn unresolved_name(
     host: IpAddr,
     lookups: &LookupSeries,
@@ -272,8 +273,8 @@ fn wants_broker(key: ClientKey, episode: &Failure, state: &State) -> bool {
     (has_asked || state.connections_of(key).any(has_stayed)) && state.would_show(key.into(), episode.first.at)
 }
 
-/// Checks a response to a client that has not got to work. The capture may lack its lookups and its connection attempts,
-/// because of a filter or because they are on another host.
+/// Checks a response to a client that has only sent bootstrap requests so far. The capture may lack its lookups and its
+/// connection attempts, because of a filter or because they are on another host.
 fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     let client = context.known_client()?;
     // Without TCP headers, the capture would not show an attempt to connect.
@@ -329,8 +330,9 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     episode.because(ADVERTISED_NAME.says(cause.symptom(), remedy).once_per(host))
 }
 
-/// Whether a client keeps asking where the brokers are. If nothing is seen of its attempts, only this tells it from one that
-/// works with another broker. A health check asks again and again, too, but at its leisure.
+/// Whether a client keeps requesting the addresses of the brokers. If its connection attempts are not captured, only
+/// this distinguishes it from a client that works with another broker. A health check repeats such requests, too, but
+/// more slowly.
 fn keeps_asking(context: &Context, client: &Client) -> bool {
     let state = context.state;
     let Some(search) = client.bootstrap.filter(|search| search.is_ongoing(context.now)) else {
@@ -354,7 +356,8 @@ fn keeps_asking(context: &Context, client: &Client) -> bool {
     !is_there && (client.has_producer_id_or_coordinator || (client.topic.is_some() && is_in_hurry))
 }
 
-/// A proxy that understands Kafka may stand for all brokers.
+/// Reports brokers that advertise the same address. This is only a note, because a Kafka-aware proxy may serve all
+/// brokers at one address.
 fn shared_address(context: &Context, out: &mut Recorder) {
     let Some(response) = context.message.cast::<MetadataResponse>() else {
         return;
@@ -369,8 +372,9 @@ fn shared_address(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// The failure of a client that has only reached a controller, which offers no Metadata. An admin client may want that
-/// (KIP-919), but would soon go on. Kafka's own producers and consumers never do.
+/// The failure of a client that has only reached a controller, which offers no Metadata. An admin client may connect
+/// there on purpose (KIP-919), but would soon send further requests. Kafka's own producers and consumers never need a
+/// controller.
 fn at_controller(key: ClientKey, client: &Client, state: &State) -> Option<Failure> {
     const NOT_ADMIN: [&[u8]; 3] = [b"producer-", b"consumer-", b"console-"];
     let (server, seen) = **client.controller_contact.as_ref()?;

@@ -1,4 +1,4 @@
-//! Connections work, but do not last. One of them means nothing, so their episodes only get words when they add up.
+//! Connections work, but are closed again and again. A single close means nothing, so only a series is reported.
 
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{FindingId, Timestamp};
@@ -49,8 +49,8 @@ pub(super) fn on_close(context: &EventContext, out: &mut Recorder) {
     }
 }
 
-/// Whether a client closes a connection at a response, or instead of waiting for one. Any consumer that is done cancels a
-/// long poll.
+/// Whether a client resets a connection, or closes it while a response is arriving or overdue. Canceling a long poll
+/// does not count, because every consumer does that when it exits.
 fn is_cut_off(context: &EventContext, connection: &Connection) -> bool {
     let Some(request) = context.pending_request() else {
         return context.tcp.is_some_and(|tcp| tcp.has(seen::RST));
@@ -71,7 +71,8 @@ fn has_reason_to_close(context: &EventContext, opened_at: Timestamp) -> bool {
     changed_at.is_some_and(|at| context.at.time - at <= BRIEF) || !state.connections_of(context.client).any(stays)
 }
 
-/// The end of a connection as the repeat of a loop. The client has made progress if a request of its work was served.
+/// The failure for one closed connection, which counts toward a reconnect loop. The client has made progress if a
+/// workload request was served on the connection, or if it produces with acks=0.
 fn reconnect(context: &EventContext, connection: &Connection, is_by_client: bool) -> Failure {
     let server = context.server;
     let often = Extent::HowOften;
@@ -140,7 +141,7 @@ pub(super) fn on_server_close(context: &EventContext, out: &mut Recorder) -> Opt
     if context.pending_request().is_none() && !is_closed_after_records(context) {
         return None;
     }
-    // A restart closes all connections at once. Only one that was opened since then makes it happen again.
+    // A restart closes all connections at once. Only one that was opened since then counts as a repeat.
     let before = out.current(context.endpoint(), &CLOSED_REPEATEDLY);
     if before.is_some_and(|before| connection.usage.first_request_at <= Some(before.last.at.time)) {
         return None;
@@ -222,7 +223,7 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
     CLOSED_REPEATEDLY.says(cause, remedy)
 }
 
-/// A later connection of the client has lasted much longer than those that were closed.
+/// Whether a later connection of the client has lasted much longer than those that were closed.
 fn a_connection_lasts(episode: &Episode, state: &State) -> bool {
     let Some(client) = episode.involved.client else {
         return false;

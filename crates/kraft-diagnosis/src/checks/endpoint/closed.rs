@@ -52,7 +52,8 @@ pub(super) fn on_close(context: &EventContext, known_cause: Option<FindingId>, o
     }
 }
 
-/// The causes that count the connections of a whole host, because responses or new client ids come in between.
+/// Checks the causes that are counted per client host. The episode of a single client cannot count them, because
+/// successful responses or new client ids come between the closes.
 fn cause_across_connections(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
     if context.closed_by_server().is_none() || too_old(context).is_some() {
         return None;
@@ -65,7 +66,8 @@ fn cause_across_connections(context: &EventContext, out: &mut Recorder) -> Optio
 
 /// The cause of the closes in `streak`, which are all at the same step.
 pub(super) fn cause(context: &EventContext, step: Step, streak: Occurrences) -> Option<Finding> {
-    // A second proxy that expects the header, and has no broker behind it, looks the same unless it was seen working.
+    // The server may be a second proxy that expects the header but has no broker behind it. That case can only be
+    // recognized if the server has accepted the header before.
     if context.tcp?.has_proxy_header && context.is_unanswered() && !context.known_server().accepts_proxy_header {
         return proxy_header(context);
     }
@@ -125,7 +127,8 @@ pub(super) fn weigh(mut failure: Failure, failed: FailedStep, context: &EventCon
         }
         _ => is_turned_away(context, failed, engine),
     };
-    // Only a report knows who is turned away, so that must not change where an episode and its expert items begin.
+    // `is_turned_away` depends on successes, which are only recorded for a report. Keep the default `max_gap`, so that
+    // episodes and their expert items begin at the same frames with and without a report.
     if is_final {
         failure.lasting(Persistence::Final).max_gap(EPISODE_GAP)
     } else {
@@ -190,7 +193,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     });
 }
 
-/// Whether a few closes may be those of a server that stops, or that has been restarted since an old connection was opened.
+/// Whether a few closed connections may be explained by a server that stops, or that has been restarted since an old
+/// connection was opened.
 fn may_follow_from_stop(episode: &Episode, state: &State) -> bool {
     let (Some(client), Some(server)) = (episode.component.client(), episode.server()) else {
         return false;
@@ -349,8 +353,8 @@ fn too_large(context: &EventContext, bytes: u32, out: &mut Recorder) -> Option<F
     episode.because(REQUEST_TOO_LARGE.says(cause.likely(), remedy))
 }
 
-/// Before an authentication, a broker only responds to ApiVersions. A broker that stops closes connections like this, too,
-/// but not one after the other.
+/// The cause for a client that does not authenticate on a SASL listener. Such a listener responds to ApiVersions, and
+/// closes the connection at a regular request. A broker that stops closes connections, too, but all at once.
 fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let (fits, remedy) = if encrypted::is_closed_at_request(context) {
         (

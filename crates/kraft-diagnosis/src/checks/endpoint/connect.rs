@@ -29,7 +29,8 @@ const CHECK_ADDRESS: &str = "Check this address in controller.quorum.voters or c
 /// The minimum number of refusals for a controller to count as unreachable. Kafka retries within a second.
 const REFUSALS: u32 = 8;
 
-/// Sets how soon a failed connection attempt counts. Returns `None` if the server is a broker that has shut down in order.
+/// Sets how soon a failed connection attempt counts. Returns `None` if the server is a broker that has announced a
+/// controlled shutdown.
 pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Recorder) -> Option<Failure> {
     let state = context.state;
     let servers = &state.endpoints.servers;
@@ -92,7 +93,7 @@ fn is_refused(context: &EventContext) -> bool {
     context.after(TcpEvent::Refused).is_some()
 }
 
-/// The cause and the remedy, if a client takes localhost for ::1 and does not try 127.0.0.1.
+/// The cause and the remedy, if a client resolves localhost to ::1 and does not try 127.0.0.1.
 fn only_over_ipv6(context: &EventContext) -> Option<(Sentence, &'static str)> {
     let server = context.server;
     let names = &context.state.names;
@@ -238,7 +239,7 @@ fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
     let remedy = if is_certain {
         "Check whether this controller was running at the time"
     } else {
-        "Is it up, with listeners not only on localhost? Check its address in controller.quorum.* or advertised.listeners"
+        "Is it down, or listening only on localhost? Check its address in controller.quorum.* or advertised.listeners"
     };
     Some(CONNECTION_REFUSED.says(cause, remedy))
 }
@@ -292,7 +293,7 @@ fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Times
         say!("Check that the server has this address, and that no firewall blocks this port")
     } else if !context.known_server().is_up {
         say!(
-            "Check that it runs, with listeners not only on localhost. {address}",
+            "Check whether it is down, or listening only on localhost. {address}",
             address = CHECK_ADDRESS
         )
     } else if context
@@ -327,7 +328,8 @@ fn encrypted_contact(context: &EventContext) -> Option<BootstrapContact> {
     Some(*contact)
 }
 
-/// The Metadata responses cannot be read, so no cause is proven.
+/// The cause for a TLS client that cannot connect to a further broker. Its Metadata responses cannot be read, so no
+/// cause is proven.
 fn advertised_over_tls(context: &EventContext, contact: BootstrapContact, streak: Occurrences) -> Option<Finding> {
     let state = context.state;
     let server = context.server;

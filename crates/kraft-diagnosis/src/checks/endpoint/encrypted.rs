@@ -1,8 +1,9 @@
 //! Observations about TLS connections that cannot be decrypted, from the times and lengths of their records. The checks
 //! use them in place of messages.
 //!
-//! A port alone does not make TLS Kafka's. A client that offers an application protocol (ALPN), as those of HTTPS do, never
-//! gets here. Of the others, only those count that have a message too short for HTTP.
+//! The port alone does not prove that a TLS connection carries Kafka. Connections whose client offers an application
+//! protocol (ALPN), as HTTPS clients do, never get here. The others only count if they have a message that is too short
+//! for HTTP.
 
 use kraft_protocol::util::{Endpoint, Name, TimeDelta, Timestamp};
 use kraft_state::net::tls::TlsEvent;
@@ -153,8 +154,9 @@ pub(super) fn has_lost_request(context: &EventContext) -> bool {
     is_this_one && request.is_some_and(|request| context.at.time - request.started_at >= HANG)
 }
 
-/// A name that a client keeps looking up in vain after its first responses, and the server of those. A program may look for
-/// other names, too, so the name must be like a broker's, or its client must not get to any broker.
+/// A host name that a client keeps failing to resolve after its first encrypted responses, and the server that sent
+/// these responses. A program may look up unrelated names, too, so either the name must look like a broker's, or the
+/// client must not have got past its bootstrap connection.
 pub(crate) fn unresolvable_name(context: &EventContext) -> Option<(Name, Endpoint)> {
     let NetworkEvent::UnknownHost { name, since, .. } = *context.event else {
         return None;

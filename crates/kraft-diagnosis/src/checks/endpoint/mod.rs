@@ -1,7 +1,7 @@
-//! An endpoint works if connections are accepted, their handshakes succeed, and their requests get a response in time. A
-//! client that sends nothing is a probe.
+//! An endpoint works if connections are accepted, their handshakes succeed, and their requests get a response in time.
+//! A client that connects and sends nothing is treated as a health check.
 //!
-//! `setup` gives the one account of how far a new connection has got, in the words of `step`. The causes are in
+//! `setup` determines at which step a new connection fails, and `step` has the steps and their texts. The causes are in
 //! `addresses`, `connect`, `tls`, `foreign`, `closed` and `unanswered`.
 
 pub(crate) mod addresses;
@@ -74,7 +74,8 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Checks an encrypted response of the recorder's endpoint. After a few of them, the client must be past its login.
+/// Checks an encrypted response of the recorder's endpoint. After a few of them, the client must be past its SASL
+/// authentication.
 pub fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
     let endpoint = out.occasion().component;
     path::on_response(endpoint, 0, out);

@@ -49,7 +49,8 @@ pub(super) fn on_event(context: &EventContext, fails_setup: bool, out: &mut Reco
     }
 }
 
-/// Records a response. `size` is that of the larger message of its exchange in bytes, or 0 if it is unknown.
+/// Records a response. `size` is the size in bytes of the request or the response, whichever is larger, or 0 if it is
+/// unknown.
 pub(super) fn on_response(endpoint: Component, size: u32, out: &mut Recorder) {
     out.recovery(endpoint, Detail::Whole, any_of(&[&DATA_UNACKNOWLEDGED, &REQUEST_LOST]));
     if size > 2 * LARGE_SEGMENT {
@@ -57,7 +58,7 @@ pub(super) fn on_response(endpoint: Component, size: u32, out: &mut Recorder) {
     }
 }
 
-/// A server that exits loses its idle connections itself.
+/// Drops the losses of idle connections whose server turned out to be down, because that explains them.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let has_exited = |involved: Involved, lost_at| {
         involved
@@ -132,7 +133,8 @@ fn with_lost_request(mut failure: Failure, context: &EventContext) -> Failure {
     failure.shown_by(context.at, end)
 }
 
-/// Small packets do not get lost if the server accepts new connections in between.
+/// Records a connection that ends in the middle of a large message. If that repeats although the server accepts new
+/// connections, small packets get through, which points to the MTU.
 fn on_incomplete_transfer(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
     let text = say!(
         "A connection from {host} to {server} was closed in the middle of a large message {often}",
@@ -155,7 +157,8 @@ fn on_incomplete_transfer(context: &EventContext, out: &mut Recorder) -> Option<
     episode.because(only_small_packets(context))
 }
 
-/// A client does not send the rest of a request as long as its first segment is not acknowledged.
+/// Records a retransmission while no complete, readable request is pending. A client does not send the rest of a
+/// request as long as its first segment is not acknowledged.
 fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder) -> Option<FindingId> {
     let connection = context
         .connection
@@ -224,7 +227,7 @@ fn why_request_is_lost(context: &EventContext, request: &Exchange<PendingRequest
     if was_busy && is_reachable && is_large {
         return Some(only_small_packets(context));
     }
-    // What becomes of a new connection says more.
+    // If a new connection was attempted since, its outcome is better evidence.
     let has_tried_again = is_reachable || server.unreachable_frame > server.accepted_frame;
     (lost_call(context)?.request == request.request && !has_tried_again).then(|| lost_when_idle(context))
 }

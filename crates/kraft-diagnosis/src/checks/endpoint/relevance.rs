@@ -176,7 +176,7 @@ fn is_conclusive(episode: &Episode, state: &State) -> bool {
     };
     let is_kafka = is_kafka(client_host, server, state);
     let known = state.endpoints.servers.get(server);
-    // Until then, the server may be starting, and the next attempt may be due.
+    // Within `BRIEF` of the last attempt, the server may still be starting, and the client may still retry.
     let has_stayed_away = state.capture.clock.observed_time(episode.last.at.time, state.now) >= BRIEF;
     if *episode.symptom == CANNOT_CONNECT {
         return is_kafka && !known.is_up && has_stayed_away;
@@ -259,7 +259,7 @@ fn is_kafka(client_host: Name, server: Endpoint, state: &State) -> bool {
     is_known_as_kafka(client_host, server, state) || is_controller || state.capture.ports.brokers.contains(&server.port)
 }
 
-/// Whether brokers usually have the port of a server. An ephemeral port only counts if something listens on it.
+/// Whether the port of `server` is a common broker port. An ephemeral port only counts if something listens on it.
 fn has_broker_port(server: Endpoint, symptom: &Rule) -> bool {
     let is_listening = *symptom != CANNOT_CONNECT;
     let is_common = is_common_broker_port(server.port) && (is_listening || server.port < FIRST_EPHEMERAL_PORT);

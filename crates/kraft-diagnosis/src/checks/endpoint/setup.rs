@@ -51,7 +51,7 @@ fn pending_step(context: &EventContext, engine: &Engine) -> Option<Step> {
         return None;
     }
     match context.pending_sasl_step() {
-        // The client has taken its turn, with something that is no request.
+        // The client did send something, but it was not a valid request.
         Some(SaslTurn::Client) if context.connection?.validation.fatal_violation.is_some() => return None,
         Some(SaslTurn::Client) if tcp.sender == context.side => return Some(Step::SaslToken),
         Some(_) => return Some(Step::Sasl),
@@ -74,7 +74,8 @@ fn pending_step(context: &EventContext, engine: &Engine) -> Option<Step> {
     if context.asks_versions() || is_fallback {
         return Some(Step::ApiVersions);
     }
-    // The client answers for a request with which it works, because its other connections may be served.
+    // If the server closes at a workload request, the failure is recorded for the client (`disconnected`) and not for
+    // the endpoint, because the client's other connections may be served.
     let (api, _) = request.api;
     let is_work = is_workload_api(api) && !request.fact.info.is_controller_request();
     if is_work && tcp.sender != context.side {

@@ -110,7 +110,8 @@ pub(super) struct FailedStep {
     pub(super) ending: Ending,
 }
 
-/// Words the episodes in which some connections were refused, and others got no response. Neither was as frequent as both.
+/// Rewords the episodes in which some connections were refused and others got no response. The count covers both
+/// outcomes, so a text that names only one would be wrong.
 pub(super) fn at_end(out: &mut Recorder) {
     out.revise(&[&CANNOT_CONNECT], |episode, _| {
         if let (Component::Endpoint { client_host, server }, true) = (episode.component, episode.has_mixed_failures) {
@@ -289,7 +290,7 @@ pub(super) fn is_at_client_hello(failure: &Failure) -> bool {
 
 fn describe_lookup(host: Argument, name: Name, resolver: Name, result: DnsKind) -> Sentence {
     let reason = match result {
-        DnsKind::Query => "has no response in the capture",
+        DnsKind::Query => "was not seen responding",
         DnsKind::NxDomain => "says that the name does not exist",
         DnsKind::NoAddress => "has no address for it",
         _ => "responds with an error",

@@ -1,4 +1,4 @@
-//! TLS handshakes that fail, and connections that nobody can read.
+//! TLS handshakes that fail, and connections that cannot be decrypted.
 
 use kraft_protocol::util::{Endpoint, NameKind, Timestamp};
 use kraft_state::Connection;
@@ -22,7 +22,7 @@ pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
     }
 }
 
-/// That is no problem, but it explains why there are no messages.
+/// Reports a connection that cannot be decrypted. That is not a problem, but it explains why no messages are shown.
 fn unreadable(context: &EventContext, has_start: bool, out: &mut Recorder) {
     let Some(session) = context.connection.and_then(Connection::undecrypted) else {
         return;
@@ -185,7 +185,7 @@ fn server_certificate(failure: &TlsFailure, context: &EventContext) -> (Sentence
     }
 }
 
-/// The words if a refused certificate is not valid at the time of the frame.
+/// The cause and the remedy if a rejected certificate is not valid at the time of the frame.
 fn out_of_date(failure: &TlsFailure, owner: Endpoint, context: &EventContext) -> Option<(Sentence, Sentence)> {
     let valid = &failure.certificate.as_ref()?.validity;
     let [start, end] = [valid.start, valid.end].map(Timestamp::from_secs);

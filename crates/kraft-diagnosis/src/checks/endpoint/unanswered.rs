@@ -20,7 +20,7 @@ use crate::{
 };
 
 rules! {
-    symptom REQUEST_TIMEOUT = "request_timeout", "Client gives up a request whose response is late", consequence;
+    symptom REQUEST_TIMEOUT = "request_timeout", "Client gives up on a request whose response is late", consequence;
     symptom NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
     symptom ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response", outage;
     symptom CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
@@ -158,7 +158,8 @@ fn final_after(failure: Failure, limit: TimeDelta) -> Failure {
     }
 }
 
-/// Sets how soon a new connection counts that its client gives up. Returns `None` if the client may simply have exited.
+/// Sets how serious it is that a client gives up on a new connection. Returns `None` if the client may simply have
+/// exited.
 pub(super) fn weigh(failure: Failure, step: Step, context: &EventContext) -> Option<Failure> {
     if let Some(sent) = overdue_request(context) {
         return Some(final_after(failure.since(sent), HANG));
@@ -168,7 +169,8 @@ pub(super) fn weigh(failure: Failure, step: Step, context: &EventContext) -> Opt
         Some(_) => return Some(failure),
         None => {}
     }
-    // The client may just be impatient, so this only counts for a cause.
+    // The client may just be impatient, so the episode gets no status. It is only recorded to count the attempts for a
+    // cause.
     let may_get_cause = step == Step::Sasl || (context.is_unanswered() && is_for_controller(context));
     may_get_cause.then(|| failure.separate_for("early").given(Circumstance::ImpatientClient))
 }
@@ -243,7 +245,8 @@ fn hangs_at_hello(context: &EventContext, streak: Occurrences) -> Option<Finding
     Some(BROKER_HANGS.says(cause, "See its log. A thread dump shows where it hangs"))
 }
 
-/// A program that exits closes its connections, too, so one of them says nothing.
+/// The cause for a server that does not respond during SASL authentication. It takes more than one closed connection,
+/// because the client may simply have exited.
 fn during_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     if context.pending_sasl_step()? != SaslTurn::Server || streak.count == 1 {
         return None;
@@ -394,7 +397,8 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
         return None;
     }
 
-    // Each recording of a consumer ends while a Fetch request waits, and it may have been merged with a longer one.
+    // The capture of a consumer always ends during a long poll, and may have been merged with a longer capture. So a
+    // long poll only counts as waiting until the client's last request on any connection.
     let is_retransmitted = state.awaited_on(connection, request.sent_at) == Some(Awaited::Ack);
     let allowed = connection.fetch.max_wait_of(api);
     let mut until = state.now;

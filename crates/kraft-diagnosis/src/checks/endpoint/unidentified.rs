@@ -1,4 +1,5 @@
-//! The traffic that hosts have in place of Kafka messages: DNS lookups and connections that fail, and TLS on unknown ports.
+//! Traffic that may explain why hosts exchange no readable Kafka messages: DNS lookups and connections that fail, and
+//! TLS on unknown ports.
 //!
 //! Nothing proves that this traffic is Kafka's, so it only gets notes. A lasting failure on an assumed port is a warning.
 
@@ -25,7 +26,7 @@ use crate::{Circumstance, Component, Detail, Episode, Failure, Finding, Persiste
 rules! {
     note NAME_UNRESOLVED = "name_unresolved", "Host name that may be Kafka's does not resolve", state;
     note UNKNOWN_TLS = "unknown_tls", "TLS on an unknown port may carry Kafka", state;
-    note PORT_ASSUMED = "port_assumed", "Without readable Kafka: a port is assumed to be Kafka's", state;
+    note PORT_ASSUMED = "port_assumed", "Port is assumed to be Kafka's, but no message is readable", state;
 }
 
 /// Where to look if a name that suggests Kafka does not exist.
@@ -34,7 +35,8 @@ const CHECK_SPELLING: &str = "Check its DNS record, and its spelling in bootstra
 /// The maximum number of notes, and of warnings.
 const MAX_ENTRIES: usize = 5;
 
-/// Something that may get an entry. Only those that do get names and words.
+/// Something that may get an entry. Names are only interned, and texts only built, for the observations that do get
+/// one.
 #[derive(Clone, Copy)]
 enum Observation<'a> {
     /// The DNS lookups of this host fail.
@@ -260,7 +262,7 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
     }
 }
 
-/// The advice to name a port.
+/// The remedy that tells the user how to decode this port as Kafka.
 fn try_port(server: SocketAddr, state: &State) -> Sentence {
     let port = server.port();
     match state.capture.coverage.frontend {
@@ -307,8 +309,8 @@ fn rejection(client: IpAddr, server: &UnidentifiedTls, failed: &FailedHandshakes
     Some(cause)
 }
 
-/// Whether a failure is assumed to be Kafka's only because of its port. That nothing listens on the port of Prometheus is
-/// too common for that.
+/// Whether a failure is assumed to be Kafka's only because of its port. Refused connections to the Prometheus port are
+/// too common to count.
 fn suggests_kafka(ends @ (_, server): ClientAndServer, is_refused: bool, state: &State) -> bool {
     has_assumed_port(ends, state) && !(is_refused && server.port() == PROMETHEUS)
 }

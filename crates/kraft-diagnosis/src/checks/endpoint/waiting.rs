@@ -1,4 +1,4 @@
-//! The request of a client that waits when its connection ends.
+//! Helpers for the request that is still pending when a connection ends.
 
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::Timestamp;
@@ -8,7 +8,7 @@ use kraft_state::{Awaited, PendingRequest, is_fetch_api};
 
 use crate::checks::context::EventContext;
 
-/// The request that waits, if it is that of a broker's client that is not logging in.
+/// The pending request, unless it is a request to a controller or SASL authentication is in progress.
 pub(crate) fn request_of_client<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
     context.pending_request().filter(|call| {
         !call.fact.info.is_controller_request()
@@ -33,7 +33,8 @@ pub(crate) fn given_up(context: &EventContext) -> Option<u32> {
     tcp.unacknowledged[context.side as usize]
 }
 
-/// The time of the pending request or ClientHello, if its client has been waiting for an ACK. Then the server is not silent.
+/// The time of the pending request or ClientHello, if its client has been waiting for an ACK. In that case, the missing
+/// response does not show that the server hangs.
 pub(super) fn awaits_ack_since(context: &EventContext) -> Option<Timestamp> {
     let connection = context.connection?;
     let sent_at = match connection.undecrypted() {
@@ -54,7 +55,7 @@ pub(crate) fn is_response_under_way(context: &EventContext) -> bool {
         .is_some_and(|connection| !connection.transport.flows[server].is_between_messages())
 }
 
-/// Why a server may have received a request and not answered it.
+/// The remedy for a request that the server has received but not responded to.
 pub(crate) fn why_late(call: &Exchange<PendingRequest>) -> &'static str {
     if call.fact.info.produce().is_some_and(|sending| sending.is_acks_all) {
         "With acks=all it waits for its followers, so see their logs as well as its own. A thread dump shows where the request hangs"

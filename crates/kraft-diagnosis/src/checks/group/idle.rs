@@ -1,4 +1,4 @@
-//! A member has nothing to do, or does nothing.
+//! A group member has no partitions, or does not fetch the partitions that it has.
 
 use kraft_protocol::schema::messages::{
     FETCH_REQUEST, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST, SHARE_GROUP_HEARTBEAT_RESPONSE,
@@ -188,7 +188,8 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
     )
 }
 
-/// Whether the capture would have the Fetch requests of a member. That of one broker lacks those that go to others.
+/// Whether the capture would have the Fetch requests of a member. A capture taken on one broker lacks the requests to
+/// other brokers.
 fn would_show_fetches(client: &Client, member: &GroupMember, state: &State) -> bool {
     let is_of_assignment = |response: PduRef| member.assigned.is_none_or(|(_, assigned)| assigned.pdu < response.pdu);
     let last_connection = client

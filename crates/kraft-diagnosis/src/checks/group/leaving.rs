@@ -105,7 +105,7 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
     let was_settled = MemberId::of(request.member_id).is_some_and(|id| context.state.groups.rebalances.is_settled(id));
     let has_left = connection.usage.left_group == Some(group);
     let is_consumer = context.kind.id != JOIN_GROUP_REQUEST.id || request.subscription().is_some();
-    // A member is prompted by the response to its last request.
+    // The coordinator tells a member to rejoin in the response to its last request, so a capture gap may hide that.
     let member = context.state.member(group, MemberId::of(request.member_id));
     let would_show_prompt = member.is_none_or(|member| context.state.would_show_requests_of(member));
     let is_unprompted = was_settled && would_show_prompt && !has_seen_brokers_change(context);
@@ -182,7 +182,7 @@ pub(super) fn on_response(
         );
     }
     // The library has left the group while the application was still busy with its records. An application that leaves
-    // commits before.
+    // on purpose commits first.
     let has_left = membership(client, context.state)?.has_left_without_reason();
     if !has_left || !matches!(context.request_info, RequestInfo::Commit(_)) {
         return None;
@@ -222,7 +222,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     });
 }
 
-/// Whether the consumer of an episode is in its group for good.
+/// Whether the consumer of an episode is now a stable member of its group.
 pub(super) fn is_settled(episode: &Episode, state: &State) -> bool {
     let client = episode.involved.client.or(episode.component.client());
     client
@@ -230,7 +230,8 @@ pub(super) fn is_settled(episode: &Episode, state: &State) -> bool {
         .is_some_and(|membership| membership.is_stable(state.now))
 }
 
-/// Records a member that the list for the leader lacks. The state then forgets it, so each is looked at once.
+/// Records a member that is missing from the member list in the group leader's JoinGroup response. The state then
+/// forgets it, so each is looked at once.
 fn on_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Recorder) {
     let client = member.client;
     let cause = why_dropped(context, group, member, out);

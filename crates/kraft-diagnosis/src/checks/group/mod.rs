@@ -93,7 +93,7 @@ fn shows_work(context: &Context, request: &PendingGroupRequest) -> bool {
     }
 }
 
-/// Adds the groups that do not come to rest, and those that leave records waiting.
+/// Adds the groups that do not become stable, and those that leave records waiting.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     leaving::at_end(state, out);
     rebalances::at_end(state, out);

@@ -94,7 +94,7 @@ pub(super) fn follow_storm(name: Name, group: &ConsumerGroup, state: &State, out
     }
 }
 
-/// Adds the groups that do not come to rest.
+/// Adds the groups whose rebalance does not end, or that keep rebalancing.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (name, group) in state.groups.current() {
         let stuck = stuck_rebalance(name, group, state);
@@ -169,7 +169,8 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
     Some(failure.of_client(client).lasting(persistence).normal_for(PATIENCE))
 }
 
-/// The failure of a group that rebalances until the end. While it advances, its consumers may just be deployed.
+/// The failure of a group that rebalances until the end. If it still makes progress, the reason may just be a rolling
+/// deployment of its consumers.
 fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<Failure> {
     let series = state.groups.rebalances.series(name)?;
     // First joins do not make a storm, but the sentence counts them, as the tables do.

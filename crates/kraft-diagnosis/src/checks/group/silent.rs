@@ -78,7 +78,8 @@ fn check(name: Name, group: &ConsumerGroup, id: MemberId, member: &GroupMember, 
     }
 }
 
-/// Whether it is the turn of a member, and its client has sent nothing to any group since, although it is connected.
+/// Whether a member is connected and is not waiting for its coordinator, but its client has sent nothing to any group
+/// since the member's last request.
 fn is_silent(member: &GroupMember, state: &State) -> bool {
     let connection = state.connection(member.connection);
     let membership = state.clients.get(member.client).and_then(|client| client.membership);

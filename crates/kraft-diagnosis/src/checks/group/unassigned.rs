@@ -50,7 +50,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     }
 }
 
-/// Records what has waited for the rebalance that now begins.
+/// When a rebalance begins, records the stalls that it will end: a group without a consumer, and unassigned partitions.
 pub(super) fn before_rebalance(name: Name, group: &ConsumerGroup, state: &State, out: &mut Recorder) {
     let last = state.groups.rebalances.series(name).map(|series| series.all.last);
     if group.members.all().is_empty() || last.is_some_and(|last| state.now - last.time < PATIENCE) {
@@ -239,8 +239,8 @@ struct Abandoned<'a> {
 }
 
 impl<'a> Abandoned<'a> {
-    /// On the machine of a consumer, nobody sees who takes its place, so the capture must have the Produce requests of another
-    /// machine.
+    /// Detects such a group. A capture taken on the consumer's host would not show a replacement on another host, so
+    /// this requires Produce requests from another host in the capture.
     fn find(name: Name, group: &'a ConsumerGroup, written: &WrittenPartitions, state: &State) -> Option<Self> {
         let member = group.last_active_member()?;
         let has_exited = state.connection(member.connection).closed_by() == Some(Direction::Request);
@@ -270,7 +270,7 @@ impl<'a> Abandoned<'a> {
     /// The failure at the end of the capture.
     fn until_end(&self) -> Failure {
         let text = say!(
-            "Group {group} has no consumer left: {client} exited without leaving {seconds} s ago, and records are still produced to {target}",
+            "Group {group} has no consumer left: {client} exited without leaving (last request {seconds} s ago), and records are still produced to {target}",
             group = self.group,
             client = self.member.client,
             seconds = Extent::Seconds,

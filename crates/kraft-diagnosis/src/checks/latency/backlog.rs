@@ -138,7 +138,7 @@ struct Backlog {
     seen: Occurrences<PduRef>,
 }
 
-/// The largest backlog that grows of each consumer.
+/// For each consumer, the largest of its growing backlogs.
 fn growing(state: &State) -> BTreeMap<ClientKey, Backlog> {
     let mut all: Vec<Backlog> = state
         .partitions
@@ -158,7 +158,7 @@ impl Backlog {
         }
     }
 
-    /// The words for the response with a sample.
+    /// The text with which the response that shows `sample` is cited.
     fn describe(&self, sample: LagSample) -> Sentence {
         say!(
             "{target} has a backlog of {lag} from offset {offset} on",
@@ -168,7 +168,8 @@ impl Backlog {
         )
     }
 
-    /// The growth of the lag: `from 12 to 101`. If the table of offsets has a later number, that one is used.
+    /// The growth of the lag: `from 12 to 101`. If the table of offsets shows a higher `current_lag`, the text only has
+    /// that number.
     fn growth(&self, current_lag: Option<i64>) -> Sentence {
         let last = self.pace.last.lag;
         match current_lag {
@@ -239,7 +240,8 @@ impl Backlog {
     }
 }
 
-/// The accounts in which a consumer takes most of the time itself, the busiest one of each.
+/// The latency breakdowns in which at least half of the time is spent in the consumer itself. For each consumer, only
+/// the breakdown with the most such time is returned.
 fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
     let is_slow = |it: &AssessedBreakdown| {
         let is_steady = it.fetches.pauses >= REPEATED || it.phases[Phase::Client] >= BRIEF;
@@ -254,7 +256,8 @@ fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
     all
 }
 
-/// The partitions that get most records of a topic with several, each with its percentage and the number of all.
+/// The hot partitions, which get most of the new records of their topic. Each comes with its share in percent, and the
+/// number of captured partitions of the topic.
 fn hot(state: &State) -> HashMap<TopicPartition, (i64, usize)> {
     let read = state
         .partitions

@@ -20,11 +20,11 @@ rules! {
 
 /// The thing that a slow client waits for most of the time.
 pub(super) struct Bottleneck {
-    /// The words for its time: `holding records back`.
+    /// What the client spends its time on: `holding records back`.
     pub(super) activity: &'static str,
     /// Where to look.
     pub(super) remedy: &'static str,
-    /// How a client batches, and how much it asks of a link, may be intended.
+    /// Whether the bottleneck may be intended, as a client's batching or its use of bandwidth may be.
     pub(super) may_be_intended: bool,
 }
 
@@ -63,10 +63,10 @@ impl Bottleneck {
     }
 }
 
-/// The account of a client with a broker.
+/// The latency breakdown of one client with one broker.
 #[derive(Clone, Copy)]
 pub(crate) struct AssessedBreakdown<'a> {
-    /// Whose it is.
+    /// The client, the server and the role of the connections.
     pub(crate) key: BreakdownKey,
     account: &'a LatencyBreakdown,
 }
@@ -79,7 +79,7 @@ impl std::ops::Deref for AssessedBreakdown<'_> {
     }
 }
 
-/// The accounts of clients that can be [assessed](AssessedBreakdown::new).
+/// The breakdowns of clients that can be [assessed](AssessedBreakdown::new).
 pub(crate) fn of_clients(state: &State) -> impl Iterator<Item = AssessedBreakdown<'_>> {
     let all = state.latency.breakdowns.iter();
     all.filter_map(|(key, account)| AssessedBreakdown::new(key, account))
@@ -91,8 +91,8 @@ pub(crate) fn unhindered(job: ConnectionRole, state: &State) -> impl Iterator<It
 }
 
 impl AssessedBreakdown<'_> {
-    /// Returns `None` unless the account is that of a client, and long enough. A quota has a rule of its own, and explains all
-    /// the rest.
+    /// Returns `None` if the breakdown is for traffic between nodes, is too short, or has much throttle time.
+    /// Throttling has its own rule, and explains the other delays.
     pub(super) fn new(key: BreakdownKey, account: &LatencyBreakdown) -> Option<AssessedBreakdown<'_>> {
         let counts = key.role != ConnectionRole::Cluster
             && account.phases.captured() >= SHORTEST_BREAKDOWN
@@ -111,7 +111,7 @@ impl AssessedBreakdown<'_> {
         }
     }
 
-    /// Whether the client often leaves its socket full.
+    /// Whether the client advertises a zero window for at least 20 % of the time.
     pub(crate) fn is_unread(&self) -> bool {
         self.phases.percent(&[Phase::ClientZeroWindow]) >= 20
     }
@@ -136,7 +136,7 @@ impl AssessedBreakdown<'_> {
             .filter(|bytes| *bytes <= MAX_SMALL)
     }
 
-    /// Whether the client nearly always has a call that it waits for.
+    /// Whether the client spends at least 70 % of its time in the phases that count as latency (`Phase::BUSY`).
     pub(crate) fn is_saturated(&self) -> bool {
         self.phases.percent(&Phase::BUSY) >= 70
     }
@@ -147,7 +147,7 @@ impl AssessedBreakdown<'_> {
         run.filter(|run| run.is_sustained() && self.exchanges.last.time - run.responses.last.time < BRIEF)
     }
 
-    /// The share of some owners, for a text.
+    /// The percentage of the time that is spent in these phases, as a value for a sentence.
     pub(crate) fn percent(&self, owners: &[Phase]) -> Argument {
         Argument::Measure(self.phases.percent(owners))
     }
@@ -205,7 +205,7 @@ pub(crate) fn where_to_look(phases: &PhaseTimes, server: Endpoint, state: &State
     }
 }
 
-/// How many there are a second.
+/// The rate per second, as a value for a sentence.
 pub(crate) fn rate(count: u64, time: TimeDelta) -> Argument {
     Argument::Measure((count as f64 / time.as_secs_f64().max(1e-9)).round() as i64)
 }

@@ -170,7 +170,8 @@ fn window(it: AssessedBreakdown) -> Option<Finding> {
     Some(WINDOW_TOO_SMALL.says(cause, remedy))
 }
 
-/// The limit that holds a sender to so many bytes per round trip, and the remedy. A full link has no pauses, and no buffer helps there.
+/// The limit that holds a sender to so many bytes per round trip, and the remedy. Returns `None` if the sender does not
+/// pause for ACKs and no window limits it: a larger buffer does not help on a saturated link.
 fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sentence, Sentence)> {
     let (receive, send) = match job {
         ConnectionRole::Consumer => ("`receive.buffer.bytes`", "socket.send.buffer.bytes on the broker"),

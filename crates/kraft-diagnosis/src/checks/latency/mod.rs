@@ -1,10 +1,10 @@
-//! Slow is a way of not working. A client is slow if its lag grows, if its requests take seconds, or if it spends much of
-//! its time waiting for one thing while it has more to do.
+//! Slowness counts as a failure, too. A client is slow if its lag grows, if its requests take seconds, or if it spends
+//! much of its time waiting for one thing while it has more to do.
 //!
 //! These checks read the [latency breakdown](kraft_state::LatencyBreakdown).
 //!
-//! A share alone is no symptom: a healthy producer far away spends most of its time on the network. Unless a client is
-//! held up, the findings are notes.
+//! A large share of time in one phase is not a symptom by itself: a healthy producer far away spends most of its time
+//! on the network. Unless a client is held up, the findings are notes.
 
 mod backlog;
 mod breakdowns;

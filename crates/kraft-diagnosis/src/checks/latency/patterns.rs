@@ -28,7 +28,7 @@ const LINGER: Bottleneck = Bottleneck {
     may_be_intended: true,
 };
 
-/// Adds the clients that have such a habit. It only holds them up if they have more to do.
+/// Adds the clients that show such a pattern. It only holds them up if they have more to do.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (client, patterns) in state.latency.patterns.iter() {
         let component = Component::Client(client, None);
@@ -88,7 +88,8 @@ fn check_sends(client: ClientKey, sends: &ProducePattern, out: &mut Recorder) {
     }
 }
 
-/// The failure of a client that has waited for `waited` in all, if that is at least `min_percent` of a while.
+/// The failure of a client that has waited for `waited` in all, if that is at least `min_percent` of the duration of
+/// `seen`, and this duration is at least `BRIEF`.
 fn waiting(
     client: ClientKey,
     by: &Bottleneck,
@@ -100,7 +101,7 @@ fn waiting(
     (seen.duration() >= BRIEF && percent >= min_percent).then(|| by.failure(client, None, percent, seen))
 }
 
-/// Whether hardly any of so many calls has more than one record.
+/// Whether the producer has sent about one record per request or transaction. `calls` is the number of these.
 fn are_single(calls: u32, sends: &ProducePattern) -> bool {
     sends.records <= u64::from(calls) + u64::from(calls / 10) + 1
 }
@@ -175,7 +176,7 @@ fn each_record(client: ClientKey, it: &ProducePattern) -> Finding {
         cause
     } else {
         say!(
-                "{cause}. Or it is close to the broker and sends on a timer: capture the start of its connection to tell which",
+                "{cause}. It may instead be near the broker and send on a timer: capture the start of its connection to tell which",
                 cause
             )
             .likely()
@@ -204,7 +205,7 @@ fn lingers(client: ClientKey, it: &ProducePattern) -> Option<Finding> {
                 time
             )
             .symptom(),
-            "The time varies, so it is not only `linger.ms`. Check whether the process is paused between send() and the request",
+            "The time varies, so `linger.ms` is not the only cause. Check whether the process is paused between send() and the request",
         ),
         Lingering::SingleRecords => (
             say!(

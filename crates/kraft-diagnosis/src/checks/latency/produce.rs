@@ -25,7 +25,8 @@ const BROKER: Bottleneck = Bottleneck {
 /// Adds the producers whose writes are slow.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for it in slow(state) {
-        // Requests that take seconds are a symptom of the server, with their periods. A mean that they make says nothing.
+        // Requests that take seconds are reported for the server (`slow_responses`), with their periods. A mean that
+        // such outliers skew is meaningless.
         let is_skewed = it.of.load.slow_service * 3 > it.of.load.service;
         let finding = match (it.why, it.of.current_run()) {
             (SlowCause::Follower(id, _), Some(run)) if is_skewed => {
@@ -56,7 +57,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 /// Why writes are slow.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SlowCause {
-    /// This follower takes this time of each.
+    /// The id of a slow follower, and the mean time for which a request waits for it.
     Follower(i32, TimeDelta),
     Queue,
     Broker,
@@ -67,10 +68,10 @@ struct Slow<'a> {
     /// The breakdown of the producer with the broker.
     of: AssessedBreakdown<'a>,
     why: SlowCause,
-    /// The means.
+    /// The mean queue time. `service` is the mean service time.
     queue: TimeDelta,
     service: TimeDelta,
-    /// The service at its fastest broker, if that is far shorter.
+    /// The mean service time at the producer's fastest broker, if that is far shorter.
     elsewhere: Option<TimeDelta>,
 }
 
@@ -86,7 +87,7 @@ impl Slow<'_> {
     }
 }
 
-/// The producers with enough writes to a broker, each with their mean service.
+/// The producers with enough writes to a broker, each with their mean service time.
 fn timed(state: &State) -> impl Iterator<Item = (AssessedBreakdown<'_>, TimeDelta)> {
     unhindered(ConnectionRole::Producer, state)
         .filter(|it| it.load.timed >= 5)

@@ -110,7 +110,7 @@ fn slow_response(context: &Context, request: PduRef, latency: TimeDelta, run: Op
 /// The phase in which a client spends most of its time.
 pub(super) struct MajorShare {
     pub(super) phase: Phase,
-    /// A further sentence for a text: `. 80 % of the time is spent in the client itself`.
+    /// A further sentence for a text: `. 80 % of the time is spent in the client`.
     pub(super) text: Sentence,
     /// Where to look. `None` if the time is spent at the server.
     pub(super) remedy: Option<&'static str>,

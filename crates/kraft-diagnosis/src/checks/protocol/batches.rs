@@ -1,7 +1,7 @@
 //! Checks the record batches in Produce requests and Fetch responses for a report.
 //!
-//! The decoder knows the faults of a batch, but only finds them if somebody looks at the records. So the batches are
-//! decoded once more, here, and the result does not depend on what a host displays.
+//! The decoder knows the faults of a batch, but only finds them if the records are decoded. So the batches are decoded
+//! once more, here, and the result does not depend on what a host displays.
 
 use kraft_protocol::bytes::{BatchDefect, Fault, Tape};
 use kraft_protocol::decode::check_batches;

@@ -113,7 +113,7 @@ fn describe_implausible_size(direction: Direction, size: i32) -> (Sentence, &'st
     }
     let remedy = match direction {
         Direction::Request => {
-            "Kafka closes the connection above socket.request.max.bytes. Is the size prefix big-endian, and was the previous request's size correct?"
+            "Kafka's limit is socket.request.max.bytes. Is the size prefix big-endian, and was the previous one correct?"
         }
         Direction::Response => "Is the size prefix big-endian, and was the previous response's size correct?",
     };

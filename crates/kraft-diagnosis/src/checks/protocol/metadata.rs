@@ -17,7 +17,8 @@ rules! {
         "Metadata response contradicts itself", violation(Stalls), can_end;
 }
 
-/// Kafka reads brokers and topics one after the other, so even it may send one such response at a failover.
+/// Ends the episodes whose client has used the partition since. Kafka does not read its brokers and topics atomically,
+/// so even a real broker may send one inconsistent response during a failover.
 pub(super) fn at_end(out: &mut Recorder) {
     out.resolve(&[&INCONSISTENT], is_used_later);
 }

@@ -60,8 +60,9 @@ pub(super) fn has_had_leader(episode: &Episode, state: &State) -> bool {
         .is_some_and(|(_, quorum)| quorum.leaderless().is_none_or(|now| now.began > episode.last.at.time))
 }
 
-/// The `node.id` of a controller that has likely sent the request of an exchange to itself: the server is on its own host,
-/// and the other nodes fetch from other hosts. The broker of a combined node is no such sender: it shares the node's log.
+/// The `node.id` of a controller that has likely sent the request of an exchange to itself: the server is on its own
+/// host, and the other nodes fetch from other hosts. The broker of a combined node does not fetch from its own
+/// controller: it shares the node's log.
 pub(super) fn self_addressed_node(context: &Context) -> Option<i32> {
     let node = raft_node_id(&context.state.names.bytes(context.client.id?))?;
     let is_controller = QuorumContext::of(context)?.quorum?.is_controller(node);

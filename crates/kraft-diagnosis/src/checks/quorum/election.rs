@@ -300,7 +300,8 @@ fn leader_changed(context: &Context, out: &mut Recorder) {
     out.failure(quorum_of(context), election(context, before));
 }
 
-/// An election as the repeat of a loop. The quorum has made progress if the leader `before` has lasted.
+/// The failure for one election, which counts toward a loop. The quorum has made progress if the previous leader,
+/// `before`, has led for at least `STALE`.
 fn election(context: &Context, before: Leader) -> Failure {
     let text = say!("The quorum keeps electing leaders, {often}", often = Extent::HowOften);
     let remedy = "Check the controllers for long pauses and slow disks, and the network between them for packet loss";
@@ -312,7 +313,8 @@ fn election(context: &Context, before: Leader) -> Failure {
         .fading()
 }
 
-/// The leader of a quorum has all records that were committed before. Otherwise, these voters are not those that have committed them.
+/// Reports a new leader whose log ends before the known high watermark. Raft guarantees that a leader has all committed
+/// records, so the voters that elected it cannot have the logs in which these records were committed.
 fn metadata_lost(context: &Context, out: &mut Recorder) {
     let Some((new, quorum)) = named(context).filter(|(new, quorum)| quorum.compare_leader(*new) == LeaderUpdate::New)
     else {
@@ -376,7 +378,7 @@ fn two_leaders(context: &Context, out: &mut Recorder) {
         let one = known.node.min(new.node);
         let other = known.node.max(new.node);
         let cause = say!("Nodes {one} and {other} are both leaders in the same epoch", one, other);
-        let remedy = "Compare controller.quorum.voters. In a new cluster, keep one --standalone, and empty, format (--no-initial-controllers) and add the other nodes";
+        let remedy = "Compare controller.quorum.voters. In a new cluster, keep one --standalone node; empty the rest, format with --no-initial-controllers, and add them";
         let finding = TWO_LEADERS
             .says(cause, remedy)
             .citing(known.pdu)

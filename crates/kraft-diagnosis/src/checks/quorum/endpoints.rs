@@ -1,4 +1,4 @@
-//! Checks for the addresses at which controllers can be reached, and which responses name.
+//! Checks the controller addresses that responses advertise or come from.
 
 use kraft_protocol::bytes::ByteRange;
 use kraft_protocol::schema::messages::{FETCH_RESPONSE as FETCHED, FETCH_SNAPSHOT_RESPONSE as LOADED};

@@ -154,7 +154,9 @@ pub(super) fn at_end(out: &mut Recorder) {
     });
 }
 
-/// A deposed leader that is cut off from the other voters is in an old epoch, too, but it cannot accept a registration.
+/// Reports a node that is in a later epoch than the leader, which suggests that the controllers have lost their log. A
+/// deposed leader that is cut off from the other voters is in an old epoch, too. But it cannot accept a registration,
+/// so an accepted registration proves the loss.
 fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     let quorum = QuorumContext::of(context)?;
     let Some(QuorumContent::FetchRequest {
@@ -194,8 +196,8 @@ fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     episode.because(finding.once())
 }
 
-/// A leader has written all records of its epoch itself, so no node can have more of them. It is normal that it cuts back
-/// an earlier epoch (KIP-595).
+/// Reports a leader that makes a node truncate records of the leader's own epoch. The leader has written all of these
+/// itself, so no node should have more of them. Truncating an earlier epoch is normal (KIP-595).
 fn cut_in_own_epoch(context: &Context, node: i32, out: &mut Recorder) -> Option<FindingId> {
     let partition = context.partitions.first()?;
     let end = partition.diverging_offset()?;
@@ -209,7 +211,7 @@ fn cut_in_own_epoch(context: &Context, node: i32, out: &mut Recorder) -> Option<
     }
 
     let seen = say!(
-        "The leader of epoch {epoch} cut the metadata log of node {node} in that epoch, from offset {offset} to {end}",
+        "The leader of epoch {epoch} truncated the metadata log of node {node} in that epoch, from offset {offset} to {end}",
         epoch = i64::from(epoch),
         node,
         offset,
@@ -265,7 +267,8 @@ fn node_named_as_leader(context: &Context) -> Option<i32> {
     Some(node)
 }
 
-/// The leader itself looks the same if it has come back without its storage before the others have missed it.
+/// The cause for a node that is told that it is the leader. It is only likely: the node may also be the real leader, if
+/// that has restarted with empty storage before the other voters noticed its absence.
 fn has_leader_id(context: &Context, node: i32, range: ByteRange) -> Finding {
     let host = context.client.host;
     let cause = say!(

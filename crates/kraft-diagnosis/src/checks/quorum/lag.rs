@@ -50,7 +50,8 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Ends the episodes of the nodes that get on in the log, and adds those that have left without it.
+/// Ends the episodes of the nodes that make progress in the metadata log again, and adds the nodes that have
+/// disconnected without ever getting the log.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&REPLICA_STALLED, &FETCH_GAP], |episode, state| {
         node_of(episode, state).is_some_and(|node| {
@@ -143,7 +144,7 @@ fn node_id_twice(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Another process than the controller has its id. It asks that controller for the log.
+/// Reports a node that fetches the metadata log from a controller with the same `node.id`.
 fn controller_id_twice(context: &Context, out: &mut Recorder) {
     let Some(quorum_case) = QuorumContext::of(context) else {
         return;
@@ -253,7 +254,7 @@ fn replica_stalled(context: &Context, out: &mut Recorder) {
     let Some(reading) = node.progress.filter(|reading| reading.offset == offset) else {
         return;
     };
-    // A node that fetches a snapshot does not get on in the log.
+    // A node that fetches a snapshot makes no progress in the log meanwhile.
     if stalled >= LONG_FETCH_PAUSE && node.snapshot.is_none() && quorum.leaderless().is_none() {
         let since = reading.behind.map_or(reading.since, |(since, _)| since);
         let cause = say!("Node {replica} makes no progress in the metadata log", replica);
@@ -371,7 +372,7 @@ fn snapshot_slow(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// The node has the whole snapshot, or reads the log behind it.
+/// Whether the node has the whole snapshot, or fetches the log at or after the snapshot's end offset.
 fn has_snapshot(episode: &Episode, state: &State) -> bool {
     let is_behind = |node: &NodeState, end| node.progress.is_some_and(|reading| reading.offset >= end);
     node_of(episode, state).is_some_and(|node| {
@@ -380,7 +381,7 @@ fn has_snapshot(episode: &Episode, state: &State) -> bool {
     })
 }
 
-/// A leader was elected since, or most voters have fetched again.
+/// Whether a leader was elected since the episode, or a majority of the voters has fetched again.
 fn has_majority(episode: &Episode, state: &State) -> bool {
     let Some((cluster, quorum)) = quorum_state_of(episode, state) else {
         return false;

@@ -86,7 +86,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     blame_unreachable_controllers(state, out);
 }
 
-/// Leads with the controllers that the nodes cannot reach, unless another cause is known. Their entries are then related.
+/// Names the unreachable controllers in the text for a quorum without a leader, unless another cause is known. The
+/// entries about these controllers are then folded under the entry of the quorum.
 fn blame_unreachable_controllers(state: &State, out: &mut Recorder) {
     let unreachable = unreachable_controllers(state, out);
     out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {

@@ -38,7 +38,7 @@ pub(super) fn raft_at_broker(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// The node has got on in the metadata log since, so it has found a controller.
+/// Whether the node has fetched the metadata log since the episode, which means that it has found a controller.
 fn has_read(episode: &Episode, state: &State) -> bool {
     let reading = node_of(episode, state).and_then(|node| node.progress);
     reading.is_some_and(|reading| reading.last_at > episode.last.at.time && reading.offset > 0 && reading.responses > 0)

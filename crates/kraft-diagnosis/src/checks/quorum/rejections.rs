@@ -1,5 +1,5 @@
-//! Checks for refused requests to the quorum: Fetch, FetchSnapshot, votes and epochs. A broker that is refused here cannot
-//! register.
+//! Checks for rejected requests to the quorum: Fetch, FetchSnapshot, Vote, BeginQuorumEpoch and EndQuorumEpoch. A
+//! broker that is rejected here cannot register.
 //!
 //! The reasons come from Kafka's `ControllerApis` and `KafkaRaftClient`. Some of these errors are normal while the leader
 //! changes.

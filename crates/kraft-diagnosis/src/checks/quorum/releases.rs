@@ -13,8 +13,9 @@ rules! {
     symptom OLD_NODE = "old_node", Error, Sequence, "Node is too old for the metadata log";
 }
 
-/// Only reported if the process is a new one: it ends each time that it reads the level. A broker goes on and is refused when it
-/// registers, which other rules explain.
+/// Reports a node whose Kafka release is too old for the finalized `metadata.version`, but only after it has restarted:
+/// such a node exits each time that it reads the level. A broker keeps running, and its registration is rejected, which
+/// other rules explain.
 pub(super) fn old_node(context: &Context, out: &mut Recorder) {
     let Some(quorum_case) = QuorumContext::of(context) else {
         return;
@@ -50,7 +51,7 @@ pub(super) fn old_node(context: &Context, out: &mut Recorder) {
             minor,
             level
         );
-        let remedy = "It stops when it reads that in the metadata log: upgrade it";
+        let remedy = "It exits when it reads this level in the metadata log: upgrade it";
         let finding = OLD_NODE
             .says(cause, remedy)
             .citing(seen)

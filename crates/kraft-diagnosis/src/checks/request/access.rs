@@ -1,4 +1,4 @@
-//! A client lacks a right: who, which right, and on what.
+//! A client is not authorized (ACL). The finding names the client, the operation and the resource.
 
 use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::code;
@@ -21,7 +21,7 @@ const GROUP: i64 = code("GROUP_AUTHORIZATION_FAILED");
 const CLUSTER: i64 = code("CLUSTER_AUTHORIZATION_FAILED");
 const TRANSACTION: i64 = code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
 
-/// The right on a topic that a request needs, if it is not DESCRIBE.
+/// The ACL operation on a topic that a request needs, if it is not DESCRIBE.
 const TOPIC_RIGHTS: &[(i16, &str)] = &[
     (PRODUCE_REQUEST.key, "WRITE"),
     (ADD_PARTITIONS_TO_TXN_REQUEST.key, "WRITE"),
@@ -40,8 +40,8 @@ const TOPIC_RIGHTS: &[(i16, &str)] = &[
     (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
 ];
 
-/// The right on a group that a request needs, if it is not READ (`KafkaApis`). DESCRIBE would do for FindCoordinator and
-/// OffsetFetch, but READ implies it, and a consumer needs READ next.
+/// The ACL operation on a group that a request needs, if it is not READ (`KafkaApis`). DESCRIBE would do for
+/// FindCoordinator and OffsetFetch, but READ implies it, and a consumer needs READ next.
 const GROUP_RIGHTS: &[(i16, &str)] = &[
     (DESCRIBE_GROUPS_REQUEST.key, "DESCRIBE"),
     (CONSUMER_GROUP_DESCRIBE_REQUEST.key, "DESCRIBE"),
@@ -92,13 +92,13 @@ fn implied(context: &Context, rejection: &ResponseError) -> Option<Name> {
     }
 }
 
-/// The right that a table has for an API key.
+/// The ACL operation that a table has for an API key.
 fn right_for(key: i16, rights: &[(i16, &'static str)]) -> Option<&'static str> {
     let (_, right) = rights.iter().find(|(api, _)| *api == key)?;
     Some(right)
 }
 
-/// The right that is missing, and what to do.
+/// Describes the missing permission, and returns the remedy with it.
 fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static str) {
     let key = context.kind.key;
     let implied = implied(context, rejection);
@@ -107,7 +107,8 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
         None => say!("is not authorized for {right} on its {kind}", right, kind),
     };
     match rejection.code {
-        // Kafka denies each partition to a follower that lacks the right on the cluster (`KafkaApis.handleFetchRequest`).
+        // Kafka denies each partition to a follower that lacks ClusterAction on the cluster
+        // (`KafkaApis.handleFetchRequest`).
         TOPIC if context.state.role_of(context.client) == ClientRole::Follower => (
             say!("cannot replicate: it is not authorized for ClusterAction on the cluster"),
             "Grant ClusterAction on the cluster to the brokers' principal, or add it to super.users",

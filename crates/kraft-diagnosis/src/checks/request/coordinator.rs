@@ -33,7 +33,8 @@ const TOPICS: [(&str, &str); 2] = [
     ),
 ];
 
-/// The first client that needs the topic lets it be created, and gets this error until that is done.
+/// The cause for a client that finds no coordinator because there are too few brokers for the internal topic. The error
+/// must have lasted: it is normal while the topic is being created on first use.
 pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurrences) -> Option<Finding> {
     if context.kind.id != FIND_COORDINATOR_RESPONSE.id || error.code != const { code("COORDINATOR_NOT_AVAILABLE") } {
         return None;
@@ -106,7 +107,7 @@ pub(super) fn no_member(context: &Context, error: &ResponseError) -> Option<Find
         return None;
     };
     let request = commit.member.as_ref()?;
-    // A member that has lost its id commits like a stranger, too.
+    // A member that has lost its id also commits without a member id.
     let was_member = context
         .known_client()
         .and_then(|client| client.membership)

@@ -27,9 +27,9 @@ rules! {
     symptom REQUESTS_RETRIED = "requests_retried", "Requests fail with a retriable error";
 }
 
-/// The number of retriable errors in a response that are followed.
+/// The number of retriable errors in a response that get an episode.
 const MAX_RETRIED: usize = 1000;
-/// The number of errors of any kind in a response that are followed. The report says if there are more.
+/// The number of errors of any kind in a response that get an episode. The report says if there are more.
 const MAX_FOLLOWED: usize = 5000;
 /// The errors that healthy clients get all the time, for a moment.
 const PASSING_ERRORS: [i64; 4] = [
@@ -168,7 +168,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         .unwrap_or(context.api());
     if reaction == ClientReaction::Fatal {
         let mut failure = error_failure(&REQUESTS_REJECTED, context, error.code, target);
-        // What other users may do ends nothing.
+        // A success of another SASL user must not end this episode.
         failure.user = context.user;
         if !is_regular_api(context.kind.key) {
             failure = failure.outcome("rejected").separate_for(context.server);
@@ -220,7 +220,7 @@ fn on_forwarded_successes(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// Ends the episodes of all that has no error in a response.
+/// Ends the episodes of the API, group, topics and partitions that have no error in a response.
 fn on_successes(context: &Context, out: &mut Recorder) {
     let is_success = context.errors.errors.is_empty();
     if is_success {
@@ -230,7 +230,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
         return;
     }
     if !context.is_complete {
-        // A response that was cut may be a success, so the errors around it are not known to be consecutive.
+        // A truncated response may be a success, so the errors around it are not known to be consecutive.
         if is_success {
             out.lapse(context.requests(), None, &REQUESTS_RETRIED);
         }
@@ -330,8 +330,8 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
     });
 }
 
-/// Drops the past episodes whose errors have all done damage, which no later success has resolved. Other checks need their
-/// causes first.
+/// Drops the past episodes whose errors are all reported as `irreversible_error`, so that they do not also appear as
+/// resolved. This must run after the checks that use their causes.
 pub(in crate::checks) fn drop_resolved_damage(out: &mut Recorder) {
     out.revise(&[&REQUESTS_REJECTED, &REQUESTS_RETRIED], |episode, engine| {
         let Some(damage) = engine.current(episode.component, &irreversible::IRREVERSIBLE_ERROR) else {
@@ -341,7 +341,8 @@ pub(in crate::checks) fn drop_resolved_damage(out: &mut Recorder) {
     });
 }
 
-/// Whether the group of a member has left the capture after its errors, so that no success could end them.
+/// Whether the group of a member has moved to a coordinator outside the capture after the errors, so that no captured
+/// success could end them.
 fn has_group_moved_since(episode: &Episode, state: &State) -> bool {
     let Component::Client(_, Some(api)) = episode.component else {
         return false;

@@ -20,7 +20,7 @@ rules! {
     note TWO_CLUSTERS = "two_clusters", "Client uses two clusters", severity(Severity::Note);
 }
 
-/// The number of partitions in a response that are followed.
+/// The number of partitions in a response whose redirects are tracked.
 const MAX_PARTITIONS: usize = 100;
 
 /// A client that is told the leader goes there next (KIP-951). If it keeps coming back, it takes this server for that
@@ -67,8 +67,8 @@ pub(super) fn shared_address(context: &Context, error: &ResponseError, streak: O
     Some(WRONG_BROKER.at(error.range, cause, remedy).about(error.target()).once())
 }
 
-/// Notes the clients that have two clusters in their list of brokers. A program that copies records reads in one cluster
-/// and writes in the other. One that writes in both may mean to, too.
+/// Notes the clients that have two clusters in their list of brokers. A program that copies records reads in one
+/// cluster and writes in the other. Even producing to both may be intended, so this is only a note.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let failing = out
         .episodes()

@@ -1,4 +1,4 @@
-//! A client works with an API if its requests succeed, and are not throttled.
+//! A client is healthy if its requests succeed and are not throttled. Each API is judged separately.
 
 pub(crate) mod access;
 mod coordinator;

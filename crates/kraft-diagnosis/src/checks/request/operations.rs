@@ -1,4 +1,4 @@
-//! Puts the purpose of a rejected request into words: `write to partition orders-0`.
+//! Puts the purpose of a rejected request into words: `produce to partition orders-0`.
 
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::NameKind;

@@ -1,4 +1,4 @@
-//! A broker slows a client down because of a quota.
+//! A broker throttles a client because of a quota.
 
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::TimeDelta;
@@ -20,7 +20,7 @@ const MUTATIONS: [i16; 3] = [
     DELETE_TOPICS_REQUEST.key,
 ];
 
-/// Checks whether a response orders a pause.
+/// Checks whether a response has a throttle time.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     let Some((ms @ 1.., place)) = context.errors.throttle else {
         return out.recovery(context.requests(), Detail::Whole, any_of(&[&THROTTLED]));

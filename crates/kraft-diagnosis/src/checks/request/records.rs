@@ -33,7 +33,7 @@ const CODES: [i64; 8] = [
 ];
 const TOO_FEW: [i64; 2] = [code("NOT_ENOUGH_REPLICAS"), code("NOT_ENOUGH_REPLICAS_AFTER_APPEND")];
 
-/// The number of values in a response among which the words about a single record are searched.
+/// The number of values in a response that are searched for the error message about a single record.
 const SEARCHED: usize = 1000;
 
 /// The cause of an error in a Produce response.
@@ -119,7 +119,7 @@ fn cause_and_remedy(context: &Context, rejection: &ResponseError) -> (Sentence, 
             ErrorCode::from_code(code).map_or("", |known| known.remedy),
         ),
     };
-    // The words about an invalid record say more than any guess.
+    // The broker's message about an invalid record says more than any guess.
     let remedy = match error_message(context, rejection) {
         Some(said) if rejection.code == INVALID => said,
         Some(said) => say!("{remedy}. {said}", remedy, said),

@@ -1,4 +1,5 @@
-//! Checks for SASL: unsupported mechanisms and failed logins. Findings never contain passwords, proofs or keys.
+//! Checks for SASL: unsupported mechanisms and failed authentications. Findings never contain passwords, proofs or
+//! keys.
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::ByteRange;
@@ -123,7 +124,7 @@ fn enabled(context: &Context) -> Option<Name> {
 const NO_SCRAM_FOR_VOTERS: &str =
     "Use mutual TLS, or PLAIN (sasl.mechanism.controller.protocol, sasl.enabled.mechanisms, JAAS)";
 
-/// Whether somebody logs in to a controller with a password that only the metadata log has.
+/// Whether a client authenticates to a controller with SCRAM, whose credentials are stored in the metadata log.
 fn needs_log(session: &Session, state: &State) -> bool {
     let is_scram = session
         .mechanism
@@ -222,7 +223,8 @@ fn login_refused(context: &Context) -> Finding {
     SASL_FAILED.at(place, cause, remedy).once_per(key)
 }
 
-/// Kafka refuses such a login from 3.8.1 on, with the same words as for a wrong password. Older releases accept it.
+/// The cause and the remedy for a client that repeats its SCRAM nonce. Kafka rejects that from 3.8.1 on, with the same
+/// message as for a wrong password. Older releases accept it.
 fn repeated_nonce(context: &Context) -> (Sentence, &'static str) {
     let who = context
         .session
@@ -263,7 +265,8 @@ fn token_expired(context: &Context, out: &mut Recorder) {
     }
 }
 
-/// The request and its refusal have the same text, so the report tells them once.
+/// The finding for an expired token. The request and its error response get the same text, so that the report has one
+/// entry for both.
 fn expired_token(rule: &'static Rule, late: TimeDelta, place: ByteRange, context: &Context) -> Finding {
     let (late, unit) = match late.as_secs_f64() as i64 {
         seconds @ ..120 => (seconds, "s"),
@@ -279,7 +282,7 @@ fn expired_token(rule: &'static Rule, late: TimeDelta, place: ByteRange, context
     rule.at(place, cause, remedy).once_per(context.server)
 }
 
-/// A server checks the expiry time when it receives a request. Only a new login keeps the connection alive.
+/// A server checks the expiry time when it receives a request. Only re-authentication keeps the connection alive.
 fn session_expired(context: &Context, out: &mut Recorder) {
     let session = context.session;
     let Some((_, seen)) = session.expires.filter(|(ends_at, _)| context.now > *ends_at) else {

@@ -60,7 +60,7 @@ pub(super) fn is_internal(topic: Name, state: &State) -> bool {
     CoordinatorTopic::from_name(&state.names.bytes(topic)).is_some()
 }
 
-/// Ends the notes about topics that have existed since, with leaders, whoever has learned it.
+/// Ends the notes about topics that a later response to any client has shown to exist and to have leaders.
 pub(super) fn at_end(out: &mut Recorder) {
     out.resolve(&[&TOPIC_MISSING, &NO_PARTITION_LEADER], |episode, state| {
         let failing = |error: &i64| {
@@ -76,7 +76,8 @@ pub(super) fn at_end(out: &mut Recorder) {
     });
 }
 
-/// For each topic that is still missing, the first finding that says so. It explains the errors of any client and API.
+/// For each topic that was reported as missing, even if it exists by now, the first finding that says so. It explains
+/// the errors of any client and API.
 pub(super) fn missing_at_end(engine: &Engine) -> HashMap<Name, FindingId> {
     let mut missing = HashMap::default();
     for episode in engine.episodes().filter(|episode| *episode.symptom == TOPIC_MISSING) {

@@ -28,7 +28,8 @@ rules! {
 
 const COORDINATOR_NOT_AVAILABLE: i64 = code("COORDINATOR_NOT_AVAILABLE");
 
-/// An error with this code as a failed attempt of the client. Errors can be frequent, so [`add_words`] follows at the end.
+/// An error with this code as a failed attempt of the client. Errors can be frequent, so the text is only built at the
+/// end of the capture, by [`add_words`].
 pub(super) fn error_failure(
     symptom: &'static Rule,
     context: &Context,
@@ -73,7 +74,7 @@ pub(super) fn describe(context: &Context, error: &ResponseError, episode: &OpenE
     let rule = match reaction {
         ClientReaction::Fatal => &REQUEST_FAILED,
         ClientReaction::Expected | ClientReaction::Routine => &EXPECTED_ERROR,
-        // Brokers get such errors whenever a partition moves, and nobody complains.
+        // Brokers get such errors whenever a partition moves, which is normal.
         ClientReaction::Retriable if is_node(context.client, context.state) => return None,
         ClientReaction::Retriable => &RETRIABLE_ERROR,
     };
@@ -100,7 +101,8 @@ fn known(code: i64) -> &'static ErrorCode {
     ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN)
 }
 
-/// `Client shop cannot write to partition orders-0: the partition has no leader`. The server's own words know more than the table.
+/// `Client shop cannot produce to partition orders-0: the partition has no leader`. The server's error message is
+/// preferred to the generic meaning of the error code.
 fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
     let words = error_message(context.kind.key, rejection);
     let why = match words {

@@ -12,7 +12,7 @@ use crate::decode::schema_registry;
 
 /// The maximum number of combinations of versions with which one datum is read.
 const MAX_READINGS: usize = 256;
-/// All readings of a datum together may have this many times the values that one may have.
+/// All attempts to read one datum may together read this many times `max_values`.
 const MAX_EFFORT: usize = 16;
 
 /// Decodes keys and values with the schemas of one folder. It reuses its memory.

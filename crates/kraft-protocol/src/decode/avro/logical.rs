@@ -1,5 +1,5 @@
 //! Logical types: dates, times, decimals, UUIDs and durations. As the specification requires, a logical type that is
-//! unknown or invalid is ignored. So is one whose value is out of range.
+//! unknown or invalid is ignored. A value that is out of range for its logical type is shown as its underlying type.
 
 use std::fmt::{self, Display};
 
@@ -256,7 +256,7 @@ fn write_decimal(unscaled: &[u8], scale: i32, f: &mut fmt::Formatter<'_>) -> fmt
 
 /// The ASCII digits of the magnitude of a big-endian integer in two's complement.
 fn decimal_digits(bytes: &[u8], is_negative: bool) -> SmallVec<[u8; 64]> {
-    // The least significant digit is first, until the end.
+    // The digits are collected with the least significant one first, and reversed at the end.
     let mut digits = SmallVec::from_slice(&[0]);
     for &byte in bytes {
         multiply_and_add(&mut digits, 256, if is_negative { !byte } else { byte });

@@ -10,7 +10,8 @@ const SAMPLE_BYTES: u32 = 256 << 10;
 /// This many decompressed bytes count as one on the wire, so that batches which compress better end the sample earlier.
 const DECOMPRESSED_PER_BYTE: usize = 8;
 
-/// The batches of a connection whose records are checked. Of all later ones, only the header and the checksum are.
+/// The batches of a connection whose records are checked. In later batches, only the header and the checksum are
+/// checked.
 #[derive(Clone, Copy, Debug)]
 pub enum RecordSample {
     /// All batches.
@@ -52,7 +53,8 @@ impl BatchDecoder<'_, '_> {
     }
 }
 
-/// The first such fault on a tape. The content of a control record does not count: it may be newer than the schema.
+/// The first fault on a tape for which Kafka or a consumer rejects the batch. The content of a control record does not
+/// count: it may be newer than the schema.
 fn first_rejected_fault(tape: &Tape) -> Option<Fault> {
     tape.faults().find_map(|event| match *event {
         TapeEvent::Fault { field, fault, .. } if header::is_record_structure(field.message) && fault.is_rejected() => {

@@ -52,7 +52,8 @@ pub fn count_records(bytes: &[u8], length: u32, wanted: &WantedOffsets) -> u32 {
 }
 
 impl BatchHeader<'_> {
-    /// The number of records with a wanted offset. Returns `None` if that takes the records, and they cannot be read.
+    /// The number of records with a wanted offset. Returns `None` if the header is truncated, or if the records have to
+    /// be counted one by one and cannot be read.
     pub fn count_wanted(&self, wanted: &WantedOffsets) -> Option<u32> {
         let batch = self.captured;
         let is_legacy = batch[MAGIC_AT] < 2;

@@ -123,7 +123,8 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
         decoder.offsets = self.offsets;
         decoder.coordinator_topic = self.coordinator_topic;
         decode(&mut decoder);
-        // Assigned offsets continue after the buffer. A shift of stored ones ends with it.
+        // Offsets that the broker has assigned keep counting after the buffer. The shift of `Stored` offsets only
+        // applies inside the buffer.
         if matches!(self.offsets, RecordOffsets::Assigned(_)) {
             self.offsets = decoder.offsets;
         }
@@ -184,7 +185,8 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
             .add_fault(id, self.reader.pos() - len, len, Fault::InvalidBatch(defect));
     }
 
-    /// The version of the Produce request that contains the batches. Returns `None` if they come from a log.
+    /// The version of the Produce request that contains the batches. Returns `None` if they come from a log, or are
+    /// inside a compressed message of magic 0 or 1.
     pub(super) const fn produce_version(&self) -> Option<i16> {
         match self.origin {
             BatchOrigin::Producer(version) => Some(version),

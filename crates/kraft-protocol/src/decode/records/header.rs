@@ -12,10 +12,10 @@ use crate::bytes::{ByteReader, WorkBudget};
 use crate::decode::compression::{Codec, DecompressOutcome, MAX_BATCH_SIZE, decompress, max_size_for_analysis};
 use crate::decode::crc;
 
-/// The header of a complete batch.
+/// The header of a batch, or of a message of magic 0 or 1.
 #[derive(Clone, Copy, Debug)]
 pub struct BatchHeader<'a> {
-    /// The offset of the first record.
+    /// The offset of the first record. For a compressed message of magic 0 or 1, the offset of the last record.
     pub base_offset: i64,
     /// The offset after the last record.
     pub next_offset: i64,
@@ -37,7 +37,8 @@ pub fn batch_headers(bytes: &[u8]) -> impl Iterator<Item = BatchHeader<'_>> {
 }
 
 impl<'a> BatchHeader<'a> {
-    /// Reads the header of a complete batch. Returns `None` if it is too short for its format.
+    /// Reads the header of a batch, whose end need not be captured. Returns `None` if the bytes end before the magic,
+    /// or with magic 2 before the end of the last offset delta.
     pub fn parse(batch: &'a [u8]) -> Option<BatchHeader<'a>> {
         let base_offset = i64::from_be_bytes(bytes_at(batch, 0)?);
         if *batch.get(MAGIC_AT)? != 2 {

@@ -2,8 +2,9 @@
 //! records, coordinator records and control records inside them.
 //!
 //! Each batch starts with its length, so a fault in one batch does not affect the next one. The last batch of a
-//! response may be incomplete, because brokers fill a response up to a number of bytes; this is not a fault. Compressed records are
-//! decompressed into a buffer of the tape, whose size is limited.
+//! response may be incomplete, because brokers fill a response up to a number of bytes; this is normal, and its fault
+//! `CutBatch` only has the severity `Chat`. Compressed records are decompressed into a buffer of the tape, whose size
+//! is limited.
 //!
 //! Sources: Kafka's `DefaultRecordBatch`, `DefaultRecord`, `LegacyRecord`, `AbstractLegacyRecordBatch`,
 //! `ControlRecordUtils`, `MetadataRecordSerde` (`AbstractApiMessageSerde`).

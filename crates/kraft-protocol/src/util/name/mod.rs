@@ -187,7 +187,7 @@ impl Interner {
         let name: Rc<[u8]> = bytes.into();
         self.total_bytes += bytes.len();
         self.names.push(Rc::clone(&name));
-        // A namesake does not replace the first number of its text.
+        // If the same text is added again for another cluster, a lookup still returns its first number.
         self.numbers.entry(name).or_insert(number);
         number
     }
@@ -197,8 +197,8 @@ impl NameTable {
     /// Returns the handle of a name, adding the name if it is new. Long names of most kinds are truncated. If the table
     /// is full, the handle is not [known](Name::is_known).
     ///
-    /// A topic, a group or an id is that of the cluster whose message was dissected last: equal bytes in two clusters are
-    /// two names.
+    /// A topic, a group or an id belongs to the cluster whose message was dissected last: equal bytes in two clusters
+    /// are two names.
     pub fn intern(&self, kind: NameKind, bytes: &[u8]) -> Name {
         let keep_whole = matches!(kind, NameKind::Client | NameKind::ServerMessage);
         let bytes = if keep_whole { bytes } else { truncate_name(bytes) };
@@ -375,8 +375,8 @@ impl NameTable {
         overflows + self.topics.evictions()
     }
 
-    /// Writes a name for display: escaped, and shortened if it is very long. A topic id gives way to its name, if that
-    /// is known by now.
+    /// Writes a name for display: escaped, and shortened if it is very long. For the placeholder of a topic id, writes
+    /// the topic's name if it is known by now.
     pub fn write(&self, name: Name, out: &mut impl TextSink) {
         let name = self.resolve_placeholder(name);
         self.with_bytes(name, |bytes| match bytes {

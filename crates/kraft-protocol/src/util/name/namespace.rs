@@ -3,8 +3,8 @@
 //! A [`Name`] belongs to the first cluster that uses it. Any other cluster gets a *namesake*: another handle with the
 //! same text. So all that is keyed by names is separate for each cluster, and a cluster with other names changes nothing.
 //!
-//! Servers whose cluster is unknown share the first handle. If they turn out to be in different clusters, that handle is
-//! *mixed*: its state is of neither cluster, and both go on with a namesake.
+//! Servers whose cluster is unknown share the first handle. If they turn out to be in different clusters, that handle
+//! is *mixed*: its state combines the traffic of both clusters, so each cluster continues with a namesake of its own.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ pub struct NameOrigin {
     pub pdu: PduId,
     /// The cluster id, if it is known or assumed.
     pub cluster: Option<Name>,
-    /// The server, if its cluster is not confirmed, and the exchange may so mix the state of two clusters.
+    /// The server, if its cluster is not confirmed, so that the exchange may mix the state of two clusters.
     pub unconfirmed_server: Option<Endpoint>,
     /// Whether the exchange shows the offsets of logs. Other exchanges only mention their topics.
     pub has_log_offsets: bool,
@@ -38,9 +38,9 @@ pub struct Namespaces {
     owners: HashMap<Name, Name>,
     /// For a name and the id of a cluster that cannot use it, the handle that takes its place.
     namesakes: HashMap<(Name, Name), Name>,
-    /// For each handle whose text has several, the first of them.
+    /// For each handle that shares its text with other handles, the first handle with that text.
     originals: HashMap<Name, Name>,
-    /// The mixed names, each with the response that has shown it.
+    /// The mixed names, each with the response that has revealed that several clusters use it.
     mixed: HashMap<Name, PduId>,
     /// For each cluster id, the last response that has shown one of its names to be mixed.
     separations: HashMap<Name, PduRef>,
