@@ -106,6 +106,7 @@ or run ./install.sh. (kraftshark alone does not need it: cargo build --no-defaul
             .prepend_enum_name(false)
             .generate_comments(false)
             .layout_tests(false)
+            .derive_default(true)
             .merge_extern_blocks(true)
             .rust_edition(bindgen::RustEdition::Edition2024)
             .rust_target(bindgen::RustTarget::stable(85, 0).unwrap_or_default())

@@ -22,6 +22,7 @@ use super::registry::{INTERNAL_ERROR, RegisteredExpert, registry};
 use super::sys;
 
 /// The state of the open capture file, and the result of the last dissection.
+#[derive(Default)]
 pub(super) struct Plugin {
     pub(super) analysis: Analysis,
     /// The input that the analysis has not seen yet. It is empty inside [`with_plugin`].
@@ -211,29 +212,7 @@ impl Plugin {
     #[cold]
     #[inline(never)]
     fn boxed() -> Box<Plugin> {
-        Box::new(Plugin {
-            analysis: Analysis::new(),
-            queue: Queue::default(),
-            worst_queued_expert: None,
-            batch_counts: sys::kraft_batch_counts {
-                batches: 0,
-                messages: 0,
-            },
-            segment_frame: 0,
-            frames: FrameNumbers::default(),
-            fingerprints: Fingerprints::default(),
-            tape: Tape::new(),
-            summary: None,
-            paint: PaintState::default(),
-            item_text: TextBuffer::default(),
-            text: String::new(),
-            taps: Taps::default(),
-            evidence: EvidenceLog::default(),
-            marks: Marks::default(),
-            exports: Exports::default(),
-            objects: ObjectList::default(),
-            window: DiagnosisWindow::default(),
-        })
+        Box::default()
     }
 }
 

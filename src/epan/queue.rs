@@ -61,8 +61,5 @@ extern "C" fn kraft_queue_frame_end(frame: sys::kraft_frame_time, may_be_last: c
 /// Runs the queue, and returns how much has passed through it.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_finish_queue() -> sys::kraft_batch_counts {
-    with_plugin(|plugin| plugin.batch_counts).unwrap_or(sys::kraft_batch_counts {
-        batches: 0,
-        messages: 0,
-    })
+    with_plugin(|plugin| plugin.batch_counts).unwrap_or_default()
 }

@@ -83,7 +83,7 @@ fn an_overlong_zstd_block_is_corrupt_and_is_not_expanded() {
     let frame = bombs::zstd_overlong_block(2000);
     let mut result = None;
     let cost = allocation_counter::measure(|| result = Some(decompressed(Framing::Zstd, &frame)));
-    assert!(matches!(result, Some((DecompressOutcome::Corrupt(_), 0))), "{result:?}");
+    assert!(matches!(result, Some((DecompressOutcome::Corrupt, 0))), "{result:?}");
     assert!(cost.bytes_max < 1 << 20, "{} bytes", cost.bytes_max);
 }
 
@@ -97,7 +97,7 @@ fn a_zstd_frame_that_declares_its_size_can_be_truncated() {
     );
     for end in [9, 100, frame.len() - 1] {
         let (outcome, _) = decompressed(Framing::Zstd, &frame[..end]);
-        assert_eq!(outcome, DecompressOutcome::Truncated, "{end}");
+        assert_eq!(outcome, DecompressOutcome::Corrupt, "{end}");
     }
 }
 

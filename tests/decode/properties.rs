@@ -15,7 +15,7 @@ use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft_analysis::{Analysis, Pass, Pdu};
 use kraft_protocol::bytes::{ByteReader, FieldId, Tape, TapeEvent};
 use kraft_protocol::decode::{Stopped, decode};
-use kraft_protocol::schema::{self, Api, MessageSpec, header};
+use kraft_protocol::schema::{self, Api, FieldSpec, MessageSpec, header};
 use kraft_protocol::util::{ConnectionId, Direction};
 use kraft_state::net::Side;
 use proptest::collection::{btree_map, vec};
@@ -116,7 +116,7 @@ fn max_encodable_version(api: &Api, message: &MessageSpec) -> i16 {
 /// Asserts that decoding consumes the whole message, visits every field of its version, and stops in every prefix.
 fn assert_decodes_completely(message: &'static MessageSpec, version: i16, bytes: &[u8]) {
     let mut tape = Tape::new();
-    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::from_slice(bytes);
     assert_eq!(
         decode(message, version, &mut reader, &mut tape),
         Ok(()),
@@ -124,7 +124,7 @@ fn assert_decodes_completely(message: &'static MessageSpec, version: i16, bytes:
         message.root.name
     );
     assert_eq!(reader.remaining(), 0, "{} v{version}", message.root.name);
-    message.walk(&mut |ord, parents, field| {
+    walk(&message.root, 0, &mut Vec::new(), &mut |ord, parents, field| {
         let is_in_version = parents
             .iter()
             .chain([&field])
@@ -146,6 +146,21 @@ fn assert_decodes_completely(message: &'static MessageSpec, version: i16, bytes:
             message.root.name
         );
     }
+}
+
+/// Visits `field` and all fields in it, depth first. Each call gets the `ord` and the parent fields, outermost first.
+fn walk(
+    field: &'static FieldSpec,
+    ord: u16,
+    ancestors: &mut Vec<&'static FieldSpec>,
+    visit: &mut dyn FnMut(u16, &[&'static FieldSpec], &'static FieldSpec),
+) {
+    visit(ord, ancestors, field);
+    ancestors.push(field);
+    for (child_ord, child) in field.children_with_ords(ord) {
+        walk(child, child_ord, ancestors, visit);
+    }
+    ancestors.pop();
 }
 
 fn is_about(event: &TapeEvent, id: FieldId) -> bool {

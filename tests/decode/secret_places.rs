@@ -10,7 +10,7 @@ use kraft_analysis::{Analysis, Pass, Pdu};
 use kraft_export::Message;
 use kraft_protocol::bytes::{FieldValue, StructView, Tape, TapeEvent, contains_hidden, node_events};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID, RecordsWanted};
-use kraft_protocol::schema::messages::{CONFIG_RECORD, REQUEST_HEADER, RESPONSE_HEADER};
+use kraft_protocol::schema::messages::CONFIG_RECORD;
 use kraft_protocol::schema::{
     self, APIS, Api, FieldContent, FieldSpec, FieldStyle, FieldType, METADATA_RECORDS, header,
 };
@@ -98,10 +98,7 @@ impl Filling<'_> {
 
     /// Encodes the header and body of a message.
     fn message(&self, api: &'static Api, direction: Direction, version: i16) -> Vec<u8> {
-        let (header, header_version) = match direction {
-            Direction::Request => (&REQUEST_HEADER, header::request_version(api.request.key, version)),
-            Direction::Response => (&RESPONSE_HEADER, header::response_version(api.request.key, version)),
-        };
+        let (header, header_version) = header::spec_and_version(direction, api.request.key, version);
         let choose_header = |field: &'static FieldSpec| match field.name {
             "RequestApiKey" => Some(api.request.key.to_be_bytes().to_vec()),
             "RequestApiVersion" => Some(version.to_be_bytes().to_vec()),

@@ -529,12 +529,12 @@ fn registrations() -> Vec<Registration> {
 fn registration(bytes: Vec<u8>) -> Option<Registration> {
     let request = &BROKER_REGISTRATION_REQUEST;
     let mut tape = Tape::new();
-    let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
+    let mut reader = ByteReader::from_slice(&bytes);
     let version = match reader.array::<8>() {
         Ok([_, _, _, _, 0, 62, v0, v1]) => i16::from_be_bytes([v0, v1]),
         _ => return None,
     };
-    let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
+    let mut reader = ByteReader::from_slice(&bytes);
     reader.array::<4>().ok()?;
     decode(
         &REQUEST_HEADER,

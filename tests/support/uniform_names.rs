@@ -1,6 +1,5 @@
 //! A capture in which all strings have the same value.
 
-use kraft_protocol::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
 use kraft_protocol::schema::{APIS, Api, FieldContent, FieldSpec, FieldType, METADATA_RECORDS, header};
 use kraft_protocol::util::Direction;
 
@@ -25,10 +24,7 @@ pub fn capture(name: &str, error: i16) -> Vec<u8> {
 }
 
 fn message(api: &'static Api, direction: Direction, version: i16, name: &str, error: i16) -> Vec<u8> {
-    let (header, header_version) = match direction {
-        Direction::Request => (&REQUEST_HEADER, header::request_version(api.request.key, version)),
-        Direction::Response => (&RESPONSE_HEADER, header::response_version(api.request.key, version)),
-    };
+    let (header, header_version) = header::spec_and_version(direction, api.request.key, version);
     let choose = |field: &'static FieldSpec| match (field.name, field.kind) {
         ("RequestApiKey", _) => Some(api.request.key.to_be_bytes().to_vec()),
         ("RequestApiVersion", _) => Some(version.to_be_bytes().to_vec()),

@@ -39,7 +39,7 @@ const BROKERS: i32 = 1000;
 /// If the bytes are not a complete message.
 pub fn decode_registration(direction: Direction, bytes: &[u8], tape: &mut Tape) {
     tape.clear();
-    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::from_slice(bytes);
     let (header, version) = match direction {
         Direction::Request => (&REQUEST_HEADER, 2),
         Direction::Response => (&RESPONSE_HEADER, 1),
@@ -67,7 +67,7 @@ pub fn decode_registration(direction: Direction, bytes: &[u8], tape: &mut Tape) 
 #[allow(dead_code, reason = "not all benchmarks need it")]
 pub fn decode_fetch_response(bytes: &[u8], records: fn() -> RecordsWanted, tape: &mut Tape) {
     tape.clear();
-    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::from_slice(bytes);
     let size = reader.bytes(SIZE_PREFIX);
     let header = decode(&RESPONSE_HEADER, 1, &mut reader, tape);
     let mut context = DecodeContext {

@@ -15,9 +15,9 @@ use kraft_protocol::views::{AnyMessage, Body, FetchRequest, View};
 use kraft_state::facts::{
     ApiVersions, ClientKey, Facts, FetchConfig, FetchedPartition, ForwardedClient, GroupRequest, GroupResponse,
     HeartbeatRequest, HeartbeatResponse, MessageContent, Registration, RequestInfo, ResponseErrors, SaslStep, fetch,
-    group, log, metadata, quorum, read_partitions,
+    group, log, metadata, produce, quorum, read_partitions,
 };
-use kraft_state::net::{Exchange, ForwardedHeader, PduKind, Side, detect_foreign_protocol, expects_no_response};
+use kraft_state::net::{Exchange, ForwardedHeader, PduKind, Side, detect_foreign_protocol};
 use kraft_state::thresholds::STALE;
 use kraft_state::{
     Connection, MessageTimes, PendingRequest, RoleEvidence, State, ThrottleDoubt, apply_message, count_with_example,
@@ -69,7 +69,7 @@ pub(crate) fn diagnose(
         view,
         forwarded: None,
     });
-    let expects_response = message.is_none_or(|message| !expects_no_response(message.kind, || message.view));
+    let expects_response = message.is_none_or(|message| produce::expects_response(message.view));
     if let Some(message) = &message {
         message.record_for_counterpart(expects_response, state);
     }

@@ -27,8 +27,10 @@ pub trait PduObserver {
     /// Processes a PDU, whose fields are on `tape`.
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis);
 
-    /// The records that have to be decoded for this observer.
-    fn wanted_records(&self) -> fn() -> RecordsWanted;
+    /// The records that have to be decoded for this observer. The default is enough if it reads batches by itself.
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        || RecordsWanted::Metadata
+    }
 
     /// Whether this observer looks up earlier PDUs, so that the analysis must not evict them.
     fn needs_history(&self) -> bool {

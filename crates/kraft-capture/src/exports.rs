@@ -39,11 +39,6 @@ impl<W: Write> PduObserver for MessageExport<W> {
 }
 
 impl PduObserver for BaselineBuilder {
-    fn wanted_records(&self) -> fn() -> RecordsWanted {
-        // The builder reads batches by itself.
-        || RecordsWanted::Metadata
-    }
-
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         BaselineBuilder::on_pdu(self, summary, pdu, tape, analysis);
     }

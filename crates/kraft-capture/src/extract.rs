@@ -14,7 +14,6 @@ use foldhash::{HashMap, HashSet};
 use kraft_analysis::{Analysis, Pdu, Summary};
 use kraft_diagnosis::{Argument, Component, Diagnosed, Diagnosis, EntryGroup, JudgedCapture};
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::decode::RecordsWanted;
 use kraft_report::{Entry, Labels, Narrowing, Report, Scope, TappedPdu, UnfilteredTap};
 use kraft_state::State;
 use pcap_file::pcapng::PcapNgWriter;
@@ -123,10 +122,6 @@ pub(crate) struct ExtractPlanner {
 }
 
 impl PduObserver for ExtractPlanner {
-    fn wanted_records(&self) -> fn() -> RecordsWanted {
-        self.tap.wanted_records()
-    }
-
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if let Some(tapped) = TappedPdu::new(summary, pdu, tape, &analysis.state) {
             self.tap.add_pdu(&tapped, analysis);

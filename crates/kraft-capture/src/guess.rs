@@ -3,7 +3,7 @@
 
 use kraft_protocol::bytes::{ByteReader, FieldId, Tape, TapeEvent, is_sound};
 use kraft_protocol::decode::decode;
-use kraft_protocol::schema::messages::{PRODUCE_REQUEST, REQUEST_HEADER, RESPONSE_HEADER};
+use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::schema::{self, error_codes, header};
 use kraft_protocol::util::Direction;
 use kraft_state::net::{MAX_SIZE, RequestLikelihood, client_id_likelihood, may_start_request};
@@ -36,12 +36,9 @@ fn decode_trial(bytes: &[u8], direction: Direction, (key, version): (i16, i16), 
     if !message.versions.contains(version) {
         return None;
     }
-    let (header, header_version) = match direction {
-        Direction::Request => (&REQUEST_HEADER, header::request_version(key, version)),
-        Direction::Response => (&RESPONSE_HEADER, header::response_version(key, version)),
-    };
+    let (header, header_version) = header::spec_and_version(direction, key, version);
     let bytes = &bytes[..bytes.len().min(MAX_SIZE as usize)];
-    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::from_slice(bytes);
     decode(header, header_version, &mut reader, tape).ok()?;
     decode(message, version, &mut reader, tape).ok()?;
     if is_sound(tape.events()) {

@@ -106,16 +106,12 @@ impl<'a> MergedCaptures<'a> {
     /// Fails if a source cannot be read or is not a capture. The error message names the source.
     pub(crate) fn new(sources: Vec<CaptureSource<'a>>) -> io::Result<MergedCaptures<'a>> {
         let has_several = sources.len() > 1;
+        let sizes: Vec<_> = sources.iter().map(CaptureSource::size).collect();
         let mut merged = MergedCaptures {
-            size: Some(0),
+            size: sizes.iter().copied().sum(),
             ..MergedCaptures::default()
         };
-        for source in sources {
-            let size = source.size();
-            merged.size = match (merged.size, size) {
-                (Some(total), Some(size)) => Some(total + size),
-                _ => None,
-            };
+        for (source, size) in sources.into_iter().zip(sizes) {
             merged.ring.add_file(&source.name());
             match (source, size) {
                 // The newest file of a running ring buffer may still be empty.

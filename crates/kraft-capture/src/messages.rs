@@ -11,7 +11,7 @@ use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, Direction, PduId};
 use kraft_report::NotRead;
 use kraft_report::not_read::describe_oversized_messages;
-use kraft_state::net::expects_no_response;
+use kraft_state::facts::produce::expects_response;
 use kraft_state::{OriginalsOnly, State, count_with_example};
 
 use super::dissect::PduObserver;
@@ -185,8 +185,8 @@ impl PduObserver for MessageQueue {
         if tape.is_limited() {
             count_with_example(&mut self.oversized_messages, pdu.frame.frame);
         }
-        let body = summary.body.zip(summary.evidence(pdu.captured, tape));
-        let is_one_way = body.is_some_and(|(kind, view)| expects_no_response(kind, || view));
+        let body = summary.evidence(pdu.captured, tape);
+        let is_one_way = body.is_some_and(|view| !expects_response(view));
         let to_queued = || QueuedMessage {
             message: Message::from_pdu(summary, pdu, tape, analysis),
             id,

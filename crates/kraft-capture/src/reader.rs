@@ -10,7 +10,6 @@ use kraft_export::{
     Baseline, BaselineBuilder, BaselineOptions, MessageExport, RecordDirection, RecordExport, RecordFilter, find_api,
 };
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{NameTable, TimeDelta};
 use kraft_report::{
     NameMasker, Narrowing, ProblemTracker, ProblemUpdate, Report, Scope, TappedPdu, UnfilteredTap,
@@ -453,10 +452,6 @@ pub enum NameSearchEvent {
 struct NoObserver;
 
 impl PduObserver for NoObserver {
-    fn wanted_records(&self) -> fn() -> RecordsWanted {
-        || RecordsWanted::Metadata
-    }
-
     fn on_pdu(&mut self, _: &Summary, _: &Pdu, _: &Tape, _: &Analysis) {}
 }
 
@@ -522,10 +517,6 @@ impl IncrementalReader<'_> {
 }
 
 impl PduObserver for UnfilteredTap {
-    fn wanted_records(&self) -> fn() -> RecordsWanted {
-        || RecordsWanted::Metadata
-    }
-
     fn evicts_departed(&self) -> bool {
         true
     }

@@ -5,7 +5,6 @@ use std::io;
 use kraft_analysis::{Analysis, Pdu, Summary};
 use kraft_export::{Record, RecordExport, record_direction};
 use kraft_protocol::bytes::Tape;
-use kraft_protocol::decode::RecordsWanted;
 use kraft_report::NotRead;
 
 use super::dissect::PduObserver;
@@ -14,11 +13,6 @@ use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
 impl PduObserver for RecordExport {
     fn shows_topics(&self, summary: &Summary, pdu: &Pdu, analysis: &Analysis) -> bool {
         record_direction(summary, pdu, &analysis.state).is_some()
-    }
-
-    fn wanted_records(&self) -> fn() -> RecordsWanted {
-        // The export reads batches by itself.
-        || RecordsWanted::Metadata
     }
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {

@@ -3,8 +3,8 @@
 //!
 //! Sources: Kafka's `DumpLogSegments` and `JsonConverterGenerator`.
 
-use kraft_protocol::bytes::{FieldValue, FoundValue, StructView, Tape, is_sound};
-use kraft_protocol::decode::{CONSUMER_PROTOCOL_TYPE, CoordinatorDecoder, decode, decode_with_context, reader_of};
+use kraft_protocol::bytes::{ByteReader, FieldValue, FoundValue, StructView, Tape, is_sound};
+use kraft_protocol::decode::{CONSUMER_PROTOCOL_TYPE, CoordinatorDecoder, decode, decode_with_context};
 use kraft_protocol::schema::{
     CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldType, MessageSpec,
 };
@@ -42,7 +42,7 @@ pub fn coordinator_json(topic: Option<&[u8]>, key: &[u8], value: Option<&[u8]>) 
         None => decoder.recognize(key, value?)?,
     };
 
-    let record_type = decoder.decode_key(topic, reader_of(key)).ok()?;
+    let record_type = decoder.decode_key(topic, ByteReader::from_slice(key)).ok()?;
     let data = message_json(record_type.key, decoder.tape, key)?;
     Some(CoordinatorJson {
         key: json!({"type": record_type.key.key.to_string(), "data": data}),
@@ -57,7 +57,7 @@ fn value_json(record_type: &CoordinatorRecordType, bytes: &[u8], decoder: &mut C
     if bytes.len() > MAX_VALUE_SIZE {
         return None;
     }
-    let version = decoder.decode_value(record_type, reader_of(bytes)).ok()?;
+    let version = decoder.decode_value(record_type, ByteReader::from_slice(bytes)).ok()?;
     let data = message_json(record_type.value, decoder.tape, bytes)?;
     Some(json!({"version": version.to_string(), "data": data}))
 }
@@ -142,7 +142,7 @@ impl JsonConverter {
 /// Converts a subscription or assignment. Unlike the protocol tree, Kafka ignores extra bytes and does not try another
 /// version. Returns `None` if the version is unknown or the bytes do not match it.
 fn consumer_protocol_json(message: &'static MessageSpec, bytes: &[u8]) -> Option<Value> {
-    let mut reader = reader_of(bytes);
+    let mut reader = ByteReader::from_slice(bytes);
     let version = i16::from_be_bytes(reader.array().ok()?);
     if !message.versions.contains(version) {
         return None;

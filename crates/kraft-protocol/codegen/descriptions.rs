@@ -88,7 +88,7 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         "node.id of the controller. In KRaft mode, clients get the id of any broker",
     ),
     (
-        &["broker_epoch"],
+        &["broker_epoch", "replica_state.replica_epoch"],
         "Number that the controller gave the broker when it registered; -1 if unknown",
     ),
     (

@@ -24,7 +24,7 @@
 //! ];
 //! let pdu = parts.concat();
 //!
-//! let mut reader = ByteReader::new(&pdu, pdu.len() as u32);
+//! let mut reader = ByteReader::from_slice(&pdu);
 //! let mut tape = Tape::new();
 //! assert!(decode_size_prefix(&mut reader, &mut tape));
 //! let api = Some((62, 0));

@@ -2,7 +2,7 @@
 
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::schema::messages::{ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST};
-use kraft_protocol::schema::values::{ACL_OPERATIONS, CONFIG_RESOURCES, PERMISSION_TYPES, RESOURCE_TYPES, ValueNames};
+use kraft_protocol::schema::values::{ACL_OPERATIONS, CONFIG_RESOURCES, PERMISSION_TYPES, RESOURCE_TYPES, enum_name};
 use kraft_protocol::util::{Name, NameKind};
 use kraft_state::facts::{Acl, BrokerList, ChangeSubject, ClientKey, ConfigKey, ResponseError};
 use kraft_state::{ClientRole, State};
@@ -154,7 +154,7 @@ pub fn change_subject(subject: ChangeSubject) -> Sentence {
 
 /// `Config retention.ms of topic orders`.
 fn config(key: ConfigKey) -> Sentence {
-    let kind = match ValueNames::Enumeration(CONFIG_RESOURCES).name_of(key.resource_type.into()) {
+    let kind = match enum_name(CONFIG_RESOURCES, key.resource_type) {
         Some("TOPIC") => "topic",
         Some("BROKER" | "BROKER_LOGGER") => "broker",
         Some("GROUP") => "group",
@@ -169,11 +169,7 @@ fn config(key: ConfigKey) -> Sentence {
 
 /// `The ACL ALLOW READ for User:alice on TOPIC orders`.
 fn acl(acl: Acl) -> Sentence {
-    let name_of = |values, code: i8| {
-        ValueNames::Enumeration(values)
-            .name_of(code.into())
-            .unwrap_or("UNKNOWN")
-    };
+    let name_of = |values, code: i8| enum_name(values, code).unwrap_or("UNKNOWN");
     say!(
         "The ACL {permission} {operation} for {principal}{host} on {kind}{prefix} {resource}",
         permission = name_of(PERMISSION_TYPES, acl.permission),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::decode::Codec;
-use kraft_protocol::schema::values::{self, SECURITY_PROTOCOLS, ValueNames};
+use kraft_protocol::schema::values::{self, SECURITY_PROTOCOLS, enum_name};
 use kraft_protocol::schema::{self};
 use kraft_protocol::util::{Name, NameKind};
 use kraft_state::State;
@@ -221,7 +221,7 @@ impl ProgramBehaviors {
                 name: listener,
                 protocol,
             } => {
-                let known = ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(protocol);
+                let known = enum_name(SECURITY_PROTOCOLS, protocol);
                 let protocol = known.map_or_else(|| protocol.to_string(), str::to_owned);
                 format!("listener {} with protocol {protocol}", name(listener))
             }

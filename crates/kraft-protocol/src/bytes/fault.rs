@@ -22,8 +22,10 @@ pub enum Fault {
         /// The number of bytes left after the count.
         left: u32,
     },
-    /// The fifth byte of a varint, or the tenth byte of a varlong, still has its continuation bit set.
+    /// The fifth byte of a varint still has its continuation bit set.
     VarintTooLong,
+    /// The tenth byte of a varlong still has its continuation bit set.
+    VarlongTooLong,
     /// A null value in a field that is not nullable.
     NullNotAllowed,
     /// A string longer than Kafka's limit of 32767 bytes.
@@ -416,7 +418,7 @@ impl Fault {
         match self {
             Fault::Truncated { .. } => 0,
             Fault::CountTooLarge { .. } => 1,
-            Fault::VarintTooLong => 2,
+            Fault::VarintTooLong | Fault::VarlongTooLong => 2,
             Fault::NullNotAllowed => 3,
             Fault::StringTooLong { .. } => 4,
             Fault::FrameLength { .. } => 5,
@@ -477,6 +479,7 @@ impl fmt::Display for Fault {
                 write!(f, "declares {count} elements, but only {left} bytes are left in the message")
             }
             Fault::VarintTooLong => f.write_str("has a varint that continues after its fifth byte"),
+            Fault::VarlongTooLong => f.write_str("has a varlong that continues after its tenth byte"),
             Fault::NullNotAllowed => f.write_str("is null, which Kafka does not allow here"),
             Fault::StringTooLong { len } => write!(f, "is {len} bytes long, but Kafka allows at most 32767"),
             Fault::FrameLength { size } => write!(f, "size {size} is not plausible: framing is lost here"),

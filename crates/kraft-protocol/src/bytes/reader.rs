@@ -67,6 +67,12 @@ impl<'a> ByteReader<'a> {
         }
     }
 
+    /// A reader for bytes that were captured completely.
+    #[inline]
+    pub fn from_slice(bytes: &'a [u8]) -> ByteReader<'a> {
+        ByteReader::new(bytes, bytes.len() as u32)
+    }
+
     /// Offset of the next byte.
     #[inline]
     pub fn pos(&self) -> u32 {
@@ -260,7 +266,7 @@ impl<'a> ByteReader<'a> {
         if self.rest.len() < 10 {
             return Err(self.shortage(self.rest.len() as u64 + 1));
         }
-        Err(StopReason::Fault(Fault::VarintTooLong))
+        Err(StopReason::Fault(Fault::VarlongTooLong))
     }
 
     /// The reason why `needs` bytes cannot be read from here: the frame ends, or only the capture does.
@@ -288,7 +294,7 @@ mod tests {
     use super::*;
 
     fn varint(bytes: &[u8]) -> Result<Varint, StopReason> {
-        ByteReader::new(bytes, bytes.len() as u32).varint()
+        ByteReader::from_slice(bytes).varint()
     }
 
     #[test]
@@ -317,6 +323,8 @@ mod tests {
         let excess = varint(&[0xff, 0xff, 0xff, 0xff, 0x7f]).expect("Kafka reads it");
         assert_eq!((excess.value, excess.fault), (u32::MAX, Some(Fault::VarintOverflow)));
         assert_eq!(varint(&[0xff; 6]), Err(StopReason::Fault(Fault::VarintTooLong)));
+        let varlong = ByteReader::from_slice(&[0xff; 11]).varlong();
+        assert_eq!(varlong, Err(StopReason::Fault(Fault::VarlongTooLong)));
     }
 
     #[test]

@@ -6,13 +6,12 @@
 //! The input is not trusted. Declared sizes do not determine how much memory is allocated, and the output never exceeds
 //! the [`WorkBudget`]. The number of compressed parts is also limited, because even empty ones take time.
 
-use std::hash::Hasher;
 use std::io::{ErrorKind, Read};
 
 use lz4_flex::block::DecompressError as Lz4Error;
 use twox_hash::XxHash32;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
-use zstd::zstd_safe::{self, DCtx, DParameter, InBuffer, OutBuffer};
+use zstd::zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer};
 
 use crate::bytes::WorkBudget;
 
@@ -68,10 +67,8 @@ pub enum DecompressOutcome {
     Complete,
     /// A limit was reached.
     LimitReached,
-    /// The input is invalid at about this offset (for codecs with blocks, the start of the block).
-    Corrupt(usize),
-    /// The input ends too early.
-    Truncated,
+    /// The input is invalid or ends too early.
+    Corrupt,
 }
 
 /// Decompresses `input` into at most `max_len` bytes of `out`, and subtracts the work from `budget`.
@@ -150,15 +147,15 @@ impl BoundedOutput<'_> {
         Ok(())
     }
 
-    /// Appends all output of `decoder`. The outer error is a limit; the inner one is an error of the decoder.
-    fn copy_from(&mut self, decoder: &mut impl Read) -> Result<std::io::Result<()>, DecompressOutcome> {
+    /// Appends all output of `decoder`.
+    fn copy_from(&mut self, decoder: &mut impl Read) -> Result<(), DecompressOutcome> {
         let mut chunk = [0; 8192];
         loop {
             match decoder.read(&mut chunk) {
-                Ok(0) => return Ok(Ok(())),
+                Ok(0) => return Ok(()),
                 Ok(len) => self.push(&chunk[..len])?,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(error) => return Ok(Err(error)),
+                Err(_) => return Err(DecompressOutcome::Corrupt),
             }
         }
     }
@@ -170,13 +167,10 @@ fn decompress_gzip(input: &[u8], output: &mut BoundedOutput) -> Result<(), Decom
     let mut rest = input;
     loop {
         output.spend_parts(1)?;
-        let member = output.copy_from(&mut flate2::bufread::GzDecoder::new(&mut rest))?;
-        match member {
-            Ok(()) if rest.starts_with(&GZIP_MAGIC) => {}
-            // Java's `GZIPInputStream` ignores other bytes after a member.
-            Ok(()) => return Ok(()),
-            Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Err(DecompressOutcome::Truncated),
-            Err(_) => return Err(DecompressOutcome::Corrupt(input.len() - rest.len())),
+        output.copy_from(&mut flate2::bufread::GzDecoder::new(&mut rest))?;
+        // Java's `GZIPInputStream` ignores other bytes after a member.
+        if !rest.starts_with(&GZIP_MAGIC) {
+            return Ok(());
         }
     }
 }
@@ -187,7 +181,7 @@ fn four_bytes(input: &[u8], at: usize) -> Result<[u8; 4], DecompressOutcome> {
         .get(at..)
         .and_then(|rest| rest.first_chunk())
         .copied()
-        .ok_or(DecompressOutcome::Truncated)
+        .ok_or(DecompressOutcome::Corrupt)
 }
 
 /// The little-endian number at offset `at`.
@@ -201,36 +195,36 @@ const XERIAL_HEADER_LEN: usize = 16;
 
 fn decompress_snappy(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
     if XERIAL_MAGIC.starts_with(input) {
-        return Err(DecompressOutcome::Truncated);
+        return Err(DecompressOutcome::Corrupt);
     }
     if !input.starts_with(XERIAL_MAGIC) {
-        return decompress_snappy_block(input, 0, output);
+        return decompress_snappy_block(input, output);
     }
     if input.len() < XERIAL_HEADER_LEN {
-        return Err(DecompressOutcome::Truncated);
+        return Err(DecompressOutcome::Corrupt);
     }
 
     let mut at = XERIAL_HEADER_LEN;
     while at < input.len() {
         let length = u32::from_be_bytes(four_bytes(input, at)?) as usize;
-        let block = input[at + 4..].get(..length).ok_or(DecompressOutcome::Truncated)?;
-        decompress_snappy_block(block, at, output)?;
+        let block = input[at + 4..].get(..length).ok_or(DecompressOutcome::Corrupt)?;
+        decompress_snappy_block(block, output)?;
         at += 4 + length;
     }
     Ok(())
 }
 
-/// Decompresses a raw snappy block. `at` is its offset in the input.
-fn decompress_snappy_block(block: &[u8], at: usize, output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+/// Decompresses a raw snappy block.
+fn decompress_snappy_block(block: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
     /// Three input bytes give at most 64 output bytes, so a larger declared length is wrong.
     const MAX_RATIO: usize = 22;
 
     if block.is_empty() {
-        return Err(DecompressOutcome::Truncated);
+        return Err(DecompressOutcome::Corrupt);
     }
-    let length = snap::raw::decompress_len(block).map_err(|_| DecompressOutcome::Corrupt(at))?;
+    let length = snap::raw::decompress_len(block).map_err(|_| DecompressOutcome::Corrupt)?;
     if length > block.len().saturating_mul(MAX_RATIO) {
-        return Err(DecompressOutcome::Corrupt(at));
+        return Err(DecompressOutcome::Corrupt);
     }
     if length > output.remaining() {
         return Err(DecompressOutcome::LimitReached);
@@ -241,15 +235,13 @@ fn decompress_snappy_block(block: &[u8], at: usize, output: &mut BoundedOutput) 
     let result = snap::raw::Decoder::new().decompress(block, &mut output.bytes[start..]);
     if result.is_err() {
         output.bytes.truncate(start);
-        return Err(DecompressOutcome::Corrupt(at));
+        return Err(DecompressOutcome::Corrupt);
     }
     Ok(())
 }
 
 fn xxh32(bytes: &[u8]) -> u32 {
-    let mut hasher = XxHash32::with_seed(0);
-    hasher.write(bytes);
-    hasher.finish() as u32
+    XxHash32::oneshot(0, bytes)
 }
 
 /// The parts of an lz4 frame header that are needed to decompress the blocks.
@@ -273,21 +265,21 @@ fn parse_lz4_header(input: &[u8], is_legacy: bool) -> Result<Lz4Header, Decompre
     const INDEPENDENT_BLOCKS: u8 = 1 << 5;
 
     if u32_le(input, 0)? != MAGIC {
-        return Err(DecompressOutcome::Corrupt(0));
+        return Err(DecompressOutcome::Corrupt);
     }
     let Some(&[flags, block_descriptor]) = input.get(4..6) else {
-        return Err(DecompressOutcome::Truncated);
+        return Err(DecompressOutcome::Corrupt);
     };
     let version = flags >> 6;
     let size_code = block_descriptor >> 4;
     if version != 1 || flags & DICTIONARY_ID != 0 || size_code < 4 {
-        return Err(DecompressOutcome::Corrupt(4));
+        return Err(DecompressOutcome::Corrupt);
     }
 
     let checksum_at = if flags & CONTENT_SIZE != 0 { 14 } else { 6 };
-    let &checksum = input.get(checksum_at).ok_or(DecompressOutcome::Truncated)?;
+    let &checksum = input.get(checksum_at).ok_or(DecompressOutcome::Corrupt)?;
     if !is_legacy && checksum != (xxh32(&input[4..checksum_at]) >> 8) as u8 {
-        return Err(DecompressOutcome::Corrupt(checksum_at));
+        return Err(DecompressOutcome::Corrupt);
     }
 
     Ok(Lz4Header {
@@ -317,14 +309,14 @@ fn decompress_lz4(input: &[u8], is_legacy: bool, output: &mut BoundedOutput) -> 
         }
         let length = (block_header & !UNCOMPRESSED_BIT) as usize;
         if length > header.max_block_size {
-            return Err(DecompressOutcome::Corrupt(at));
+            return Err(DecompressOutcome::Corrupt);
         }
-        let block = input[at + 4..].get(..length).ok_or(DecompressOutcome::Truncated)?;
+        let block = input[at + 4..].get(..length).ok_or(DecompressOutcome::Corrupt)?;
 
         let mut end = at + 4 + length;
         if header.has_block_checksums {
             if u32_le(input, end)? != xxh32(block) {
-                return Err(DecompressOutcome::Corrupt(end));
+                return Err(DecompressOutcome::Corrupt);
             }
             end += 4;
         }
@@ -332,7 +324,7 @@ fn decompress_lz4(input: &[u8], is_legacy: bool, output: &mut BoundedOutput) -> 
         if block_header & UNCOMPRESSED_BIT != 0 {
             output.push(block)?;
         } else {
-            decompress_lz4_block(block, at, &header, output)?;
+            decompress_lz4_block(block, &header, output)?;
         }
         at = end;
     }
@@ -344,13 +336,8 @@ fn decompress_lz4(input: &[u8], is_legacy: bool, output: &mut BoundedOutput) -> 
     Ok(())
 }
 
-/// Decompresses an lz4 block. `at` is its offset in the input.
-fn decompress_lz4_block(
-    block: &[u8],
-    at: usize,
-    header: &Lz4Header,
-    output: &mut BoundedOutput,
-) -> Result<(), DecompressOutcome> {
+/// Decompresses an lz4 block.
+fn decompress_lz4_block(block: &[u8], header: &Lz4Header, output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
     /// One input byte gives at most this many output bytes.
     const MAX_RATIO: usize = 255;
     /// Most blocks fit into this many times their size. Some producers declare blocks of 4 MiB, however small they are.
@@ -369,7 +356,7 @@ fn decompress_lz4_block(
             Ok(()) => return Ok(()),
             Err(Lz4Error::OutputTooSmall { .. }) if capacity < max_capacity => {}
             Err(Lz4Error::OutputTooSmall { .. }) if is_capped_by_limit => return Err(DecompressOutcome::LimitReached),
-            Err(_) => return Err(DecompressOutcome::Corrupt(at)),
+            Err(_) => return Err(DecompressOutcome::Corrupt),
         }
     }
 }
@@ -443,19 +430,19 @@ fn decompress_zstd(input: &[u8], output: &mut BoundedOutput) -> Result<(), Decom
     const SKIPPABLE_MAGIC: u32 = 0x184D_2A50;
 
     if input.is_empty() {
-        return Err(DecompressOutcome::Truncated);
+        return Err(DecompressOutcome::Corrupt);
     }
     let mut at = 0;
     while at < input.len() {
         let magic = u32_le(input, at)?;
         if magic & !0xF == SKIPPABLE_MAGIC {
             let length = u32_le(input, at + 4)? as usize;
-            let content = input[at + 8..].get(..length).ok_or(DecompressOutcome::Truncated)?;
+            let content = input[at + 8..].get(..length).ok_or(DecompressOutcome::Corrupt)?;
             at += 8 + content.len();
         } else if magic == MAGIC {
             at = decompress_zstd_frame(input, at, output)?;
         } else {
-            return Err(DecompressOutcome::Corrupt(at));
+            return Err(DecompressOutcome::Corrupt);
         }
     }
     Ok(())
@@ -483,29 +470,15 @@ fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) ->
 
     match result {
         Ok(frame_len) => Ok(at + frame_len),
-        Err(ZstdFailure::Truncated) => Err(DecompressOutcome::Truncated),
-        Err(ZstdFailure::Invalid(block_at)) => Err(DecompressOutcome::Corrupt(at + block_at)),
-        Err(ZstdFailure::TargetFull) if capacity < max_frame_size => Err(DecompressOutcome::LimitReached),
-        // The header declares the size of blocks that are missing.
-        Err(ZstdFailure::TargetFull) if zstd_safe::find_frame_compressed_size(frame).is_err() => {
-            Err(DecompressOutcome::Truncated)
-        }
-        Err(ZstdFailure::TargetFull) => Err(DecompressOutcome::Corrupt(at)),
+        // The frame declares or contains more than its blocks can hold.
+        Err(DecompressOutcome::LimitReached) if capacity == max_frame_size => Err(DecompressOutcome::Corrupt),
+        Err(outcome) => Err(outcome),
     }
 }
 
-/// The reason why the library has not reached the end of a zstd frame.
-enum ZstdFailure {
-    /// The input ends too early.
-    Truncated,
-    /// The header or block at about this offset in the frame is invalid.
-    Invalid(usize),
-    /// A block, or the content size in the header, does not fit into the target.
-    TargetFull,
-}
-
 /// Decompresses the frame at the start of `bytes` into `target`, and returns the compressed size of the frame.
-fn read_zstd_frame(bytes: &[u8], target: &mut OutBuffer<[u8]>) -> Result<usize, ZstdFailure> {
+/// Fails with `LimitReached` if a block, or the content size in the header, does not fit into `target`.
+fn read_zstd_frame(bytes: &[u8], target: &mut OutBuffer<[u8]>) -> Result<usize, DecompressOutcome> {
     /// The library's functions return the negative of an error code.
     const TARGET_FULL: usize = (ZSTD_ErrorCode::ZSTD_error_dstSize_tooSmall as usize).wrapping_neg();
 
@@ -519,12 +492,12 @@ fn read_zstd_frame(bytes: &[u8], target: &mut OutBuffer<[u8]>) -> Result<usize, 
     let mut at = 0;
     let mut wanted = 1;
     while wanted > 0 {
-        let part = bytes[at..].get(..wanted).ok_or(ZstdFailure::Truncated)?;
+        let part = bytes[at..].get(..wanted).ok_or(DecompressOutcome::Corrupt)?;
         let mut source = InBuffer::around(part);
         wanted = match decoder.decompress_stream(target, &mut source) {
             Ok(wanted) => wanted,
-            Err(TARGET_FULL) => return Err(ZstdFailure::TargetFull),
-            Err(_) => return Err(ZstdFailure::Invalid(at)),
+            Err(TARGET_FULL) => return Err(DecompressOutcome::LimitReached),
+            Err(_) => return Err(DecompressOutcome::Corrupt),
         };
         at += source.pos();
     }
@@ -634,7 +607,7 @@ mod tests {
         assert_eq!(out, text());
         assert_eq!(
             decompress_a_mib(Codec::Lz4, &old, false, &mut out),
-            DecompressOutcome::Corrupt(6)
+            DecompressOutcome::Corrupt
         );
     }
 
@@ -649,7 +622,7 @@ mod tests {
                 assert!(plain.starts_with(&out), "{codec:?} {end}");
                 let between_blocks = codec == Codec::Snappy && end == XERIAL_HEADER_LEN;
                 assert_eq!(
-                    outcome == DecompressOutcome::Truncated,
+                    outcome == DecompressOutcome::Corrupt,
                     !between_blocks,
                     "{codec:?} {end} {outcome:?}"
                 );

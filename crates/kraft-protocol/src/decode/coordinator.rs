@@ -63,8 +63,8 @@ impl CoordinatorDecoder<'_> {
         let stop = self.tape.stop();
         CoordinatorTopic::ALL.into_iter().find(|&topic| {
             let matches = self
-                .decode_key(topic, reader_of(key))
-                .and_then(|record_type| self.decode_value(record_type, reader_of(value)))
+                .decode_key(topic, ByteReader::from_slice(key))
+                .and_then(|record_type| self.decode_value(record_type, ByteReader::from_slice(value)))
                 .is_ok();
             self.tape.rewind(first_event);
             self.tape.set_stop(stop);
@@ -112,9 +112,4 @@ pub(super) fn starts_like_key(key: &[u8]) -> bool {
     };
     let id_length = usize::from(u16::from_be_bytes([*high, *low]));
     (1..=rest.len()).contains(&id_length)
-}
-
-/// A reader for all bytes of a key or value.
-pub fn reader_of(bytes: &[u8]) -> ByteReader<'_> {
-    ByteReader::new(bytes, bytes.len() as u32)
 }

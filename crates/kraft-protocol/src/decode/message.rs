@@ -15,6 +15,7 @@ use crate::bytes::{
 };
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use crate::schema::{CoordinatorTopic, FieldContent, MessageSpec, header};
+use crate::util::Direction;
 
 /// The name of the topic with the metadata log (Kafka's `Topic.CLUSTER_METADATA_TOPIC_NAME`).
 pub const METADATA_TOPIC: &[u8] = b"__cluster_metadata";
@@ -87,7 +88,7 @@ pub fn decode_with_context(
 /// Checks the content of a `records` field, and returns its first fault for which Kafka or a consumer rejects it.
 /// `tape` is scratch space, and has the budget of the message.
 pub fn check_batches(batches: &[u8], origin: BatchOrigin, sample: &mut RecordSample, tape: &mut Tape) -> Option<Fault> {
-    let reader = ByteReader::new(batches, batches.len() as u32);
+    let reader = ByteReader::from_slice(batches);
     let mut decoder = BatchDecoder::new(reader, tape, RecordsWanted::Faults, false, decode_with_context);
     decoder.origin = origin;
     decoder.find_rejected_fault(sample)
@@ -422,7 +423,7 @@ impl MessageDecoder<'_, '_, '_> {
             }
             FieldContent::Response => {
                 self.context.forwarded = match self.context.forwarded_api {
-                    Some((key, version)) => nested.decode_response(key, version),
+                    Some((key, version)) => nested.decode_with_header(Direction::Response, key, version),
                     None => None,
                 };
                 self.context.forwarded.is_some()

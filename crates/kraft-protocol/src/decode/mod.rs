@@ -20,7 +20,7 @@ mod secrets;
 
 pub use compression::{Codec, DecompressOutcome, decompress};
 pub use context::{AssignedOffset, ChunkStart, DecodeContext, ForwardedMessage, RecordsWanted, Stopped};
-pub use coordinator::{CoordinatorDecoder, reader_of};
+pub use coordinator::CoordinatorDecoder;
 pub use echoed_secrets::EchoedSecrets;
 pub use find_coordinator::requested_keys;
 pub use json::JsonShape;

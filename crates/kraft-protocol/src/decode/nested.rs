@@ -5,8 +5,9 @@
 
 use super::context::{DecodeContext, DecodeMessageFn, ForwardedMessage};
 use crate::bytes::{ByteReader, Tape};
-use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER, VERSIONED};
+use crate::schema::messages::VERSIONED;
 use crate::schema::{self, MessageSpec, header};
+use crate::util::Direction;
 
 /// Decodes one nested message. After a failure, the caller must rewind the tape.
 pub(super) struct NestedMessage<'d, 'a> {
@@ -59,31 +60,27 @@ impl NestedMessage<'_, '_> {
     }
 
     /// Decodes a request with its header. Returns `None` if its API or version is unknown, or decoding stops early.
-    pub(super) fn decode_request(mut self) -> Option<ForwardedMessage> {
+    pub(super) fn decode_request(self) -> Option<ForwardedMessage> {
         let mut peek = *self.reader;
         let key = i16::from_be_bytes(peek.array().ok()?);
         let version = i16::from_be_bytes(peek.array().ok()?);
-        let message = schema::api(key)?.request;
-        if !message.versions.contains(version) {
-            return None;
-        }
-
-        self.decode(&REQUEST_HEADER, header::request_version(key, version))?;
-        self.decode(message, version)?;
-        Some(ForwardedMessage {
-            api: (key, version),
-            message,
-        })
+        self.decode_with_header(Direction::Request, key, version)
     }
 
-    /// Decodes a response with its header. Returns `None` if its API or version is unknown, or decoding stops early.
-    pub(super) fn decode_response(mut self, key: i16, version: i16) -> Option<ForwardedMessage> {
-        let message = schema::api(key)?.response;
+    /// Decodes a header and a body. Returns `None` if its API or version is unknown, or decoding stops early.
+    pub(super) fn decode_with_header(
+        mut self,
+        direction: Direction,
+        key: i16,
+        version: i16,
+    ) -> Option<ForwardedMessage> {
+        let message = schema::api(key)?.message(direction);
         if !message.versions.contains(version) {
             return None;
         }
 
-        self.decode(&RESPONSE_HEADER, header::response_version(key, version))?;
+        let (header, header_version) = header::spec_and_version(direction, key, version);
+        self.decode(header, header_version)?;
         self.decode(message, version)?;
         Some(ForwardedMessage {
             api: (key, version),

@@ -3,7 +3,7 @@
 use super::context::DecodeContext;
 use super::message::{decode, decode_with_context};
 use crate::bytes::{ByteReader, Fault, FieldValue, StopReason, StructView, Tape, is_sound};
-use crate::schema::messages::{FRAME, REQUEST_HEADER, RESPONSE_HEADER};
+use crate::schema::messages::FRAME;
 use crate::schema::{self, Api, MessageSpec, error_codes, header};
 use crate::util::Direction;
 use crate::views::AnyMessage;
@@ -55,10 +55,7 @@ pub fn decode_header_and_body(
     tape: &mut Tape,
 ) -> Option<DecodedBody> {
     let (key, version) = api.unwrap_or((-1, -1));
-    let (header, header_version) = match direction {
-        Direction::Request => (&REQUEST_HEADER, header::request_version(key, version)),
-        Direction::Response => (&RESPONSE_HEADER, header::response_version(key, version)),
-    };
+    let (header, header_version) = header::spec_and_version(direction, key, version);
     let mut header_context = DecodeContext {
         may_contain_secrets: context.may_contain_secrets,
         ..DecodeContext::default()

@@ -95,7 +95,7 @@ fn plan_all_versions(message: &'static MessageSpec) -> Vec<Box<[DecodeStep]>> {
     // The framing structures are the same in all versions.
     let last = if message.versions == Versions::ALL { first } else { last };
     (first..=last)
-        .map(|version| Planner::new(message, version).plan_struct(message.root.children(), 0))
+        .map(|version| Planner::new(message, version).plan_struct(&message.root, 0))
         .collect()
 }
 
@@ -116,11 +116,10 @@ impl Planner {
     }
 
     /// Plans the fields of the struct with the ordinal `ord`. The tagged field section comes last.
-    fn plan_struct(&self, fields: &'static [FieldSpec], ord: u16) -> Box<[DecodeStep]> {
+    fn plan_struct(&self, parent: &FieldSpec, ord: u16) -> Box<[DecodeStep]> {
         let mut steps = Vec::new();
         let mut tagged = Vec::new();
-        let mut field_ord = ord + 1;
-        for field in fields {
+        for (field_ord, field) in parent.children_with_ords(ord) {
             if field.versions.contains(self.version) {
                 let section = if field.tag.is_some() { &mut tagged } else { &mut steps };
                 section.push(self.plan_field(field, field_ord));
@@ -130,7 +129,6 @@ impl Planner {
                     ..self.plan_field(field, field_ord)
                 });
             }
-            field_ord += field.span;
         }
 
         if self.flexible {
@@ -152,7 +150,7 @@ impl Planner {
     fn plan_field(&self, field: &'static FieldSpec, ord: u16) -> DecodeStep {
         let nullable = field.nullable.contains(self.version);
         let children = match field.kind {
-            FieldType::Struct(fields) => self.plan_struct(fields, ord),
+            FieldType::Struct(_) => self.plan_struct(field, ord),
             FieldType::Array(element) => [self.plan_field(element, ord + 1)].into(),
             _ => Box::default(),
         };

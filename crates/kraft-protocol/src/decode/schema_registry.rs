@@ -88,7 +88,7 @@ pub fn protobuf_payload(bytes: &[u8]) -> &[u8] {
 
 /// Skips the path to a message type in its schema: a count, and that many indexes.
 fn skip_message_indexes(data: &[u8]) -> Option<&[u8]> {
-    let mut reader = ByteReader::new(data, data.len() as u32);
+    let mut reader = ByteReader::from_slice(data);
     let count = read_index(&mut reader)?;
     for _ in 0..count {
         read_index(&mut reader)?;

@@ -5,8 +5,9 @@
 //! fields.
 
 use super::messages::{BATCHES, CONTROL_RECORDS, FRAME, REQUEST_HEADER, RESPONSE_HEADER, TAGS};
-use super::{Api, Versions};
+use super::{Api, MessageSpec, Versions};
 use crate::bytes::FieldId;
+use crate::util::Direction;
 
 /// The size prefix.
 pub const SIZE: FieldId = FRAME.id_of("Size");
@@ -43,6 +44,15 @@ pub const fn is_header(message: u16) -> bool {
 /// record.
 pub const fn is_record_structure(message: u16) -> bool {
     BATCHES.id <= message && message <= CONTROL_RECORDS.id
+}
+
+/// The definition and version of the header of a request or response with this API key and version.
+#[inline]
+pub fn spec_and_version(direction: Direction, key: i16, version: i16) -> (&'static MessageSpec, i16) {
+    match direction {
+        Direction::Request => (&REQUEST_HEADER, request_version(key, version)),
+        Direction::Response => (&RESPONSE_HEADER, response_version(key, version)),
+    }
 }
 
 /// The header version of a request. For an unknown API key it is 1, because all later headers start with the same

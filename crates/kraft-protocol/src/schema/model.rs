@@ -318,26 +318,6 @@ impl MessageSpec {
         let first = usize::from(self.first);
         &super::FIELDS[first..first + usize::from(self.root.span)]
     }
-
-    /// Visits all fields depth first, starting with the message itself. Each call gets the `ord` and the parent fields,
-    /// outermost first.
-    pub fn walk(&'static self, visit: &mut dyn FnMut(u16, &[&'static FieldSpec], &'static FieldSpec)) {
-        walk(&self.root, 0, &mut Vec::new(), visit);
-    }
-}
-
-fn walk(
-    field: &'static FieldSpec,
-    ord: u16,
-    ancestors: &mut Vec<&'static FieldSpec>,
-    visit: &mut dyn FnMut(u16, &[&'static FieldSpec], &'static FieldSpec),
-) {
-    visit(ord, ancestors, field);
-    ancestors.push(field);
-    for (child_ord, child) in field.children_with_ords(ord) {
-        walk(child, child_ord, ancestors, visit);
-    }
-    ancestors.pop();
 }
 
 /// The `ord` of the field at a dotted path below `parent`. Panics if there is none.

@@ -251,6 +251,12 @@ pub(crate) static CHECKSUMS: &Enumeration = &[(0, "Bad"), (1, "Good"), (2, "Unve
 /// Kafka's `TimestampType`.
 pub(crate) static TIMESTAMP_TYPES: &Enumeration = &[(0, "CREATE_TIME"), (1, "LOG_APPEND_TIME")];
 
+/// The name of a value in an enumeration, or `None` if it has none.
+pub fn enum_name(names: &Enumeration, value: impl Into<i64>) -> Option<&'static str> {
+    let value = value.into();
+    names.iter().find(|(number, _)| *number == value).map(|(_, name)| *name)
+}
+
 impl ValueNames {
     /// The name of a value, or `None` if it has none.
     pub fn name_of(self, value: i64) -> Option<&'static str> {
@@ -258,9 +264,7 @@ impl ValueNames {
             ValueNames::ApiKeys => super::api(value.try_into().ok()?).map(|api| api.name),
             ValueNames::ErrorCodes => error_name(value.try_into().ok()?),
             ValueNames::MetadataRecords => super::metadata_record(value.try_into().ok()?).map(|record| record.name()),
-            ValueNames::Enumeration(names) | ValueNames::Special(names) => {
-                names.iter().find(|(number, _)| *number == value).map(|(_, name)| *name)
-            }
+            ValueNames::Enumeration(names) | ValueNames::Special(names) => enum_name(names, value),
             ValueNames::None | ValueNames::DirectoryIds | ValueNames::TopicIds => None,
         }
     }

@@ -2,14 +2,11 @@
 
 use super::phrases::write_count;
 use crate::bytes::{Fault, FieldId, FieldValue, StructView, TapeEvent, node_events};
-use crate::decode::records::{CHECKSUM_UNVERIFIED, OffsetRange, RecordTally};
-use crate::schema::messages::MESSAGE_SETS;
+use crate::decode::records::{CHECKSUM_UNVERIFIED, OffsetRange, RecordTally, SET_RECORD_OFFSET};
 use crate::util::text::write_number;
 use crate::views::View;
 use crate::views::batches::RecordBatch;
 use crate::views::message_sets::RecordSet;
-
-const LEGACY_OFFSET: FieldId = MESSAGE_SETS.id_of("RecordSet.RecordOffset");
 
 /// Writes `offset 5` or `offsets 5 to 7`.
 pub(crate) fn write_offsets(range: OffsetRange, out: &mut String) {
@@ -141,7 +138,7 @@ impl EntryContent {
                     field: RecordSet::ID, ..
                 } => inner_messages += 1,
                 TapeEvent::Leaf {
-                    field: LEGACY_OFFSET,
+                    field: SET_RECORD_OFFSET,
                     value: FieldValue::Int(offset),
                     ..
                 } => {

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::context::SummaryContext;
 use super::errors::write_errors;
 use super::{endpoint, feature, partitions, phrases};
-use crate::schema::values::{UPGRADE_TYPES, ValueNames};
+use crate::schema::values::{UPGRADE_TYPES, enum_name};
 use crate::util::text::write_text;
 use crate::views::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, AlterPartitionRequest, AlterPartitionResponse,
@@ -76,7 +76,7 @@ pub(crate) fn update_features_request(request: UpdateFeaturesRequest, out: &mut 
     feature::write_range(first.feature(), level, level, out);
     if let Some(upgrade_type) = first
         .upgrade_type()
-        .and_then(|upgrade_type| ValueNames::Enumeration(UPGRADE_TYPES).name_of(upgrade_type.into()))
+        .and_then(|upgrade_type| enum_name(UPGRADE_TYPES, upgrade_type))
     {
         out.extend([", ", upgrade_type]);
     } else if first.allow_downgrade() == Some(true) {

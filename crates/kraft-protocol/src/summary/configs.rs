@@ -2,7 +2,7 @@
 
 use super::errors::write_errors;
 use super::phrases;
-use crate::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, ValueNames};
+use crate::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, enum_name};
 use crate::views::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, View};
 
 /// Summarizes an IncrementalAlterConfigs request: `, BROKER 3: SET log.retention.ms and 2 more configs, validate only`.
@@ -15,10 +15,7 @@ pub(crate) fn alter_request(request: IncrementalAlterConfigsRequest, out: &mut S
     write_resource(first.resource_type(), first.resource_name(), out);
     if let Some(config) = first.configs().next() {
         out.push_str(": ");
-        if let Some(operation) = config
-            .config_operation()
-            .and_then(|n| ValueNames::Enumeration(CONFIG_OPERATIONS).name_of(n.into()))
-        {
+        if let Some(operation) = config.config_operation().and_then(|n| enum_name(CONFIG_OPERATIONS, n)) {
             out.extend([operation, " "]);
         }
         phrases::write_short(config.name().unwrap_or_default(), out);
@@ -42,7 +39,7 @@ pub(crate) fn alter_response(response: IncrementalAlterConfigsResponse, out: &mu
 
 /// Writes a config resource: `BROKER 3`, `BROKER default`.
 fn write_resource(kind: Option<i8>, name: Option<&[u8]>, out: &mut String) {
-    if let Some(kind) = kind.and_then(|kind| ValueNames::Enumeration(CONFIG_RESOURCES).name_of(kind.into())) {
+    if let Some(kind) = kind.and_then(|kind| enum_name(CONFIG_RESOURCES, kind)) {
         out.extend([kind, " "]);
     }
     phrases::write_short(name.filter(|name| !name.is_empty()).unwrap_or(b"default"), out);

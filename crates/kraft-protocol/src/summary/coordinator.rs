@@ -4,13 +4,13 @@
 
 use std::fmt::Write;
 
+use super::generic::write_partition;
 use super::partition_sets::write_partitions_of;
 use super::phrases::{self, write_short};
 use crate::bytes::{FieldValue, StructView, TapeEvent};
 use crate::decode::records::RECORD_VALUE;
 use crate::schema::{CoordinatorRecordType, CoordinatorTopic, FieldSpec, FieldType, MessageSpec};
 use crate::util::NameTable;
-use crate::util::text::write_number;
 
 /// How a field appears in a summary.
 #[derive(Clone, Copy)]
@@ -182,9 +182,7 @@ impl CoordinatorSummary<'_, '_> {
             return;
         };
         self.out.push_str(", ");
-        phrases::write_topic(&topic, self.names, self.out);
-        self.out.push('-');
-        write_number(partition, self.out);
+        write_partition(Some(topic), partition, self.names, self.out);
     }
 
     /// Writes `orders [0-1], returns [0]` or `orders, returns, refunds and 2 more`.

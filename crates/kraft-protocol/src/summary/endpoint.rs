@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::phrases::write_short;
-use crate::schema::values::{SECURITY_PROTOCOLS, ValueNames};
+use crate::schema::values::{SECURITY_PROTOCOLS, enum_name};
 use crate::util::text::write_number;
 use crate::views::ControllerListener;
 
@@ -15,7 +15,7 @@ pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, 
     }
     write_address(host, port, out);
     if let Some(protocol) = protocol {
-        let _ = match ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(protocol) {
+        let _ = match enum_name(SECURITY_PROTOCOLS, protocol) {
             Some(name) => write!(out, " ({name})"),
             None => write!(out, " (security protocol {protocol})"),
         };

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::phrases::write_short;
+use super::phrases::write_reason;
 use crate::bytes::{FieldValue, StructView, TapeEvent};
 use crate::schema::errors::{ErrorCodeField, error_codes};
 use crate::schema::values::ValueNames;
@@ -94,10 +94,7 @@ pub(crate) fn write_errors(view: StructView, out: &mut String) -> bool {
         out.push_str(if has_other_errors { " failed, first with " } else { ": " });
     }
     write_error_name(code, out);
-    if let Some(text) = error_message(message, &view) {
-        out.push_str(": ");
-        write_short(text, out);
-    }
+    write_reason(error_message(message, &view), out);
     true
 }
 

@@ -4,13 +4,13 @@ use std::fmt::Write;
 
 use super::errors::{write_error_name, write_errors};
 use super::partition_sets::write_partitions_of;
-use super::phrases::{self, write_id, write_short};
+use super::phrases::{self, write_short};
 use super::{endpoint, feature};
 use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
-use crate::schema::values::{self, ValueNames};
+use crate::schema::values::{self, ValueNames, enum_name};
 use crate::schema::{self, FieldSpec, FieldStyle, FieldType, MessageSpec};
 use crate::util::NameTable;
-use crate::util::text::{bytes_equal, write_number, write_text};
+use crate::util::text::{bytes_equal, kafka_uuid, write_number, write_text};
 
 /// The top-level fields that identify a message, each with the label before its value.
 const IDENTIFYING_FIELDS: &[(&str, &str)] = &[
@@ -144,7 +144,7 @@ fn write_first_element(
 }
 
 /// Whether a value can identify anything. A negative id, an empty string and a UUID of zeros cannot.
-fn is_set(value: &FoundValue) -> bool {
+pub(super) fn is_set(value: &FoundValue) -> bool {
     match value.value {
         FieldValue::Int(number) => number >= 0,
         FieldValue::Text { .. } => value.text().is_some_and(|text| !text.is_empty()),
@@ -171,7 +171,7 @@ fn write_value(field: &FieldSpec, value: &FoundValue, names: &NameTable, out: &m
         }
         FieldValue::Text { .. } => write_short(value.text().unwrap_or_default(), out),
         FieldValue::Uuid if field.names == ValueNames::TopicIds => phrases::write_topic(value, names, out),
-        FieldValue::Uuid => write_id(value.uuid().unwrap_or_default(), out),
+        FieldValue::Uuid => out.push_str(&kafka_uuid(value.uuid().unwrap_or_default())),
         _ => {}
     }
 }
@@ -309,10 +309,7 @@ pub(crate) fn write_struct(
         out.push_str(", ");
     }
     write_error_name(fields.error_code, out);
-    if let Some(text) = fields.error_message.filter(|text| !text.is_empty()) {
-        out.push_str(": ");
-        write_short(text, out);
-    }
+    phrases::write_reason(fields.error_message, out);
 }
 
 /// Whether a struct is about one topic, or one subtopology of Kafka Streams, so that its partitions belong to that.
@@ -451,16 +448,20 @@ impl<'a> LabelFields<'a> {
     /// Writes `metadata.version 25 (4.0-IV3), UPGRADE`.
     fn write_feature_level(&self, name: &[u8], level: i64, out: &mut String) {
         feature::write_range(Some(name), Some(level), Some(level), out);
-        let names = ValueNames::Enumeration(values::UPGRADE_TYPES);
-        if let Some(upgrade_type) = self.upgrade_type.and_then(|number| names.name_of(number)) {
+        if let Some(upgrade_type) = self
+            .upgrade_type
+            .and_then(|number| enum_name(values::UPGRADE_TYPES, number))
+        {
             out.extend([", ", upgrade_type]);
         }
     }
 
     /// Writes a config or a quota: `SET segment.bytes = 1073741824`, `producer_byte_rate = 1024`. Passwords are hidden.
     fn write_setting(&self, field: &FieldSpec, value: FoundValue, out: &mut String) {
-        let names = ValueNames::Enumeration(values::CONFIG_OPERATIONS);
-        if let Some(operation) = self.config_operation.and_then(|number| names.name_of(number)) {
+        if let Some(operation) = self
+            .config_operation
+            .and_then(|number| enum_name(values::CONFIG_OPERATIONS, number))
+        {
             out.extend([operation, " "]);
         }
         write_text(self.name.or(self.key).unwrap_or_default(), out);
@@ -487,8 +488,7 @@ impl<'a> LabelFields<'a> {
 /// `user SPECIFIED`.
 pub(crate) fn write_entity(entity_type: &[u8], match_type: Option<i64>, name: Option<&[u8]>, out: &mut String) {
     write_short(entity_type, out);
-    let names = ValueNames::Enumeration(values::MATCH_TYPES);
-    if let Some(match_name) = match_type.and_then(|number| names.name_of(number)) {
+    if let Some(match_name) = match_type.and_then(|number| enum_name(values::MATCH_TYPES, number)) {
         out.extend([" ", match_name]);
     }
     if let Some(name) = name {

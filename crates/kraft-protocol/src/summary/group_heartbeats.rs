@@ -9,7 +9,7 @@ use super::context::SummaryContext;
 use super::errors::write_errors;
 use super::partition_sets::PartitionSet;
 use super::phrases::{self, write_member, write_named};
-use crate::schema::values::{STREAMS_STATUS, ValueNames, streams_status};
+use crate::schema::values::{STREAMS_STATUS, enum_name, streams_status};
 use crate::views::{
     AnyMessage, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ShareGroupHeartbeatRequest,
     ShareGroupHeartbeatResponse, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, View,
@@ -150,7 +150,7 @@ pub(crate) fn streams_response(response: StreamsGroupHeartbeatResponse, out: &mu
     let Some(code) = status.status_code() else {
         return;
     };
-    let _ = match ValueNames::Enumeration(STREAMS_STATUS).name_of(code.into()) {
+    let _ = match enum_name(STREAMS_STATUS, code) {
         Some(name) => write!(out, ", {name}"),
         None => write!(out, ", status {code}"),
     };

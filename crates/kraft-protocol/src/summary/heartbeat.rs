@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use super::errors::write_error;
+use super::phrases;
 use crate::views::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 
 /// Summarizes a BrokerHeartbeat request: `, broker 3, epoch 6001, wants to shut down`.
@@ -22,10 +23,6 @@ pub(crate) fn response(response: BrokerHeartbeatResponse, out: &mut String) {
     if write_error(response.error_code(), out) {
         return;
     }
-    if response.is_fenced() == Some(true) {
-        out.push_str(", fenced");
-    }
-    if response.should_shut_down() == Some(true) {
-        out.push_str(", should shut down");
-    }
+    phrases::write_flag(response.is_fenced(), "fenced", out);
+    phrases::write_flag(response.should_shut_down(), "should shut down", out);
 }

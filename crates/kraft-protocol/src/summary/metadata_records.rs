@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::phrases::{self, write_short};
 use super::{feature, generic};
 use crate::bytes::{FieldValue, FoundValue, StructView};
-use crate::schema::values::{self, ValueNames};
+use crate::schema::values::{self, enum_name};
 use crate::util::NameTable;
 use crate::util::text::{kafka_uuid, write_number};
 use crate::views::{
@@ -194,7 +194,7 @@ fn write_uuid(prefix: &str, id: Option<[u8; 16]>, out: &mut String) {
 fn write_enum(prefix: &str, names: &'static [(i64, &'static str)], number: Option<i8>, out: &mut String) {
     let Some(number) = number.map(i64::from) else { return };
     out.push_str(prefix);
-    match ValueNames::Enumeration(names).name_of(number) {
+    match enum_name(names, number) {
         Some(name) => out.push_str(name),
         None => write_number(number, out),
     }

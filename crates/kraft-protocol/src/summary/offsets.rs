@@ -6,7 +6,7 @@ use super::generic;
 use super::partition_sets::write_partitions_of;
 use super::partitions::{self, topic_name};
 use super::phrases::{self, write_member, write_named};
-use crate::schema::values::{OFFSET_TIMES, ValueNames};
+use crate::schema::values::{OFFSET_TIMES, enum_name};
 use crate::util::text::write_number;
 use crate::views::{
     AnyOffsetCommit, ListOffsetsRequest, ListOffsetsResponse, OffsetFetchRequest, OffsetFetchResponse,
@@ -90,7 +90,7 @@ pub(crate) fn list_request(request: ListOffsetsRequest, context: &SummaryContext
         return;
     };
     if let Some(timestamp) = first.timestamp() {
-        if let Some(name) = ValueNames::Special(OFFSET_TIMES).name_of(timestamp) {
+        if let Some(name) = enum_name(OFFSET_TIMES, timestamp) {
             out.extend([" ", name]);
         } else {
             out.push_str(" at time ");

@@ -1,6 +1,6 @@
 //! Summaries of messages about partitions: the first partition and the number of others.
 
-use super::generic::write_partition;
+use super::generic::{is_set, write_partition};
 use super::phrases;
 use crate::bytes::{BytesField, FoundValue};
 use crate::decode::records::RecordTally;
@@ -113,10 +113,6 @@ pub(crate) fn write_more<'a>(topics: Array<'a, impl TopicView<'a>>, out: &mut St
 
 /// The first of a topic's name and id that is neither null nor empty.
 pub(crate) fn topic_name(name_and_id: [Option<FoundValue<'_>>; 2]) -> Option<FoundValue<'_>> {
-    let is_set = |value: &FoundValue| match value.uuid() {
-        Some(id) => id != [0; 16],
-        None => value.text().is_some_and(|text| !text.is_empty()),
-    };
     name_and_id.into_iter().flatten().find(is_set)
 }
 

@@ -1,14 +1,13 @@
 //! Phrases that many summaries share.
 
 use crate::bytes::FoundValue;
+use crate::decode::METADATA_TOPIC_ID;
 use crate::util::NameTable;
 use crate::util::text::{self, kafka_uuid, write_text};
 use crate::views::Array;
 
 /// The name of the metadata log's topic.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
-/// The reserved id of the metadata log's topic (Kafka's `Uuid.METADATA_TOPIC_ID`).
-pub(crate) const METADATA_TOPIC_ID: [u8; 16] = 1u128.to_be_bytes();
 
 /// The maximum length of a string in a summary, in bytes.
 const MAX_TEXT_LENGTH: usize = 80;
@@ -83,12 +82,12 @@ pub(crate) fn write_topic(topic: &FoundValue, names: &NameTable, out: &mut Strin
     };
     match names.topic_name(id) {
         Some((name, _)) => write_short(&names.bytes(name), out),
-        None => write_id(id, out),
+        None => write_topic_id(id, out),
     }
 }
 
-/// Writes a UUID in Kafka's text form. For the reserved id of the metadata topic, writes the name of that topic.
-pub(crate) fn write_id(id: [u8; 16], out: &mut String) {
+/// Writes a topic id in Kafka's text form. For the reserved id of the metadata topic, writes the name of that topic.
+fn write_topic_id(id: [u8; 16], out: &mut String) {
     if id == METADATA_TOPIC_ID {
         out.push_str(METADATA_TOPIC);
     } else {
@@ -209,10 +208,10 @@ mod tests {
         let mut id = [0; 16];
         id[15] = 1;
         let mut out = String::new();
-        write_id(id, &mut out);
+        write_topic_id(id, &mut out);
         assert_eq!(out, "__cluster_metadata");
         id[15] = 2;
-        write_id(id, &mut out);
+        write_topic_id(id, &mut out);
         assert_eq!(out, "__cluster_metadataAAAAAAAAAAAAAAAAAAAAAg");
     }
 

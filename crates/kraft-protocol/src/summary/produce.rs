@@ -6,7 +6,7 @@ use super::errors::write_errors;
 use super::partitions::{self, PartitionList, topic_name};
 use super::phrases;
 use crate::decode::records::OffsetRange;
-use crate::schema::values::{ACKS, ValueNames};
+use crate::schema::values::{ACKS, enum_name};
 use crate::util::text::write_number;
 use crate::views::{PartitionOf, ProduceRequest, ProduceResponse, TopicView, View, produce_response};
 
@@ -25,7 +25,7 @@ pub(crate) fn request(request: ProduceRequest, context: &SummaryContext, out: &m
     }
     if let Some(acks) = request.acks() {
         out.push_str(", acks ");
-        match ValueNames::Enumeration(ACKS).name_of(acks.into()) {
+        match enum_name(ACKS, acks) {
             Some(name) => out.push_str(name),
             None => write_number(acks, out),
         }

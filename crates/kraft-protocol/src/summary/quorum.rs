@@ -4,13 +4,12 @@ use std::fmt::Write;
 
 use super::context::SummaryContext;
 use super::errors::write_errors;
-use super::phrases::write_id;
 use super::{endpoint, feature, partitions, phrases};
-use crate::util::text::write_number;
+use crate::util::text::{kafka_uuid, write_number};
 use crate::views::{
-    AddRaftVoterRequest, BeginQuorumEpochRequest, BeginQuorumEpochResponse, DescribeQuorumRequest,
-    DescribeQuorumResponse, EndQuorumEpochRequest, EndQuorumEpochResponse, QuorumNode, RemoveRaftVoterRequest,
-    ReplicaProgress, UpdateRaftVoterRequest, UpdateRaftVoterResponse, View, VoteRequest, VoteResponse,
+    AddRaftVoterRequest, BeginQuorumEpochRequest, DescribeQuorumRequest, DescribeQuorumResponse, EndQuorumEpochRequest,
+    LogResponse, QuorumNode, RemoveRaftVoterRequest, ReplicaProgress, UpdateRaftVoterRequest, UpdateRaftVoterResponse,
+    View, VoteRequest, VoteResponse,
 };
 
 /// Summarizes a Vote request: `, candidate 3, epoch 7, log end 120 (epoch 6), pre-vote`.
@@ -23,9 +22,7 @@ pub(crate) fn vote_request(request: VoteRequest, out: &mut String) {
     if let (Some(offset), Some(epoch)) = (partition.last_offset(), partition.last_offset_epoch()) {
         let _ = write!(out, ", log end {offset} (epoch {epoch})");
     }
-    if partition.pre_vote() == Some(true) {
-        out.push_str(", pre-vote");
-    }
+    phrases::write_flag(partition.pre_vote(), "pre-vote", out);
     partitions::write_more(request.topics(), out);
 }
 
@@ -53,8 +50,8 @@ pub(crate) fn begin_epoch_request(request: BeginQuorumEpochRequest, out: &mut St
     phrases::write_number("to voter", request.voter_id(), out);
 }
 
-/// Summarizes a BeginQuorumEpoch response: `, leader 1 in epoch 7`, after the error if there is one.
-pub(crate) fn begin_epoch_response(response: BeginQuorumEpochResponse, out: &mut String) {
+/// Summarizes a BeginQuorumEpoch or EndQuorumEpoch response: `, leader 1 in epoch 7`, after any error.
+pub(crate) fn epoch_response(response: LogResponse, out: &mut String) {
     write_errors(response.untyped(), out);
     if let Some(partition) = response.topics().partitions().next() {
         phrases::write_leader(partition.leader_id(), partition.leader_epoch(), out);
@@ -75,14 +72,6 @@ pub(crate) fn end_epoch_request(request: EndQuorumEpochRequest, out: &mut String
     if successors.peek().is_some() {
         out.push_str(", successors ");
         phrases::write_list(successors, out);
-    }
-}
-
-/// Summarizes an EndQuorumEpoch response: `, leader 1 in epoch 7`, after the error if there is one.
-pub(crate) fn end_epoch_response(response: EndQuorumEpochResponse, out: &mut String) {
-    write_errors(response.untyped(), out);
-    if let Some(partition) = response.topics().partitions().next() {
-        phrases::write_leader(partition.leader_id(), partition.leader_epoch(), out);
     }
 }
 
@@ -118,7 +107,7 @@ fn write_voter(id: Option<i32>, directory: Option<[u8; 16]>, out: &mut String) {
     phrases::write_number("voter", id, out);
     if let Some(directory) = directory.filter(|id| *id != [0; 16]) {
         out.push_str(" (directory ");
-        write_id(directory, out);
+        out.push_str(&kafka_uuid(directory));
         out.push(')');
     }
 }
@@ -177,5 +166,17 @@ pub(crate) fn node(node: QuorumNode, out: &mut String) {
 pub(crate) fn replica(replica: ReplicaProgress, out: &mut String) {
     if let (Some(id), Some(end)) = (replica.replica_id(), replica.log_end_offset()) {
         let _ = write!(out, "{id}, log end {end}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reserved_directory_id_is_not_the_metadata_topic() {
+        let mut out = String::new();
+        write_voter(Some(4), Some(1u128.to_be_bytes()), &mut out);
+        assert_eq!(out, ", voter 4 (directory AAAAAAAAAAAAAAAAAAAAAQ)");
     }
 }

@@ -6,9 +6,9 @@ use super::batches::{EntryContent, batch_offsets, write_offsets};
 use super::phrases::{self, write_short};
 use super::{coordinator, metadata_records};
 use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
+use crate::decode::records::{BASE_OFFSET, CONTROL_TYPE, METADATA_TYPE};
 use crate::decode::schema_registry::json_payload;
-use crate::schema::messages::{BATCHES, CONTROL_RECORDS, METADATA_RECORDS};
-use crate::schema::values::{self, ValueNames};
+use crate::schema::values::{self, enum_name};
 use crate::schema::{self, CoordinatorTopic, MessageSpec};
 use crate::util::NameTable;
 use crate::util::text::{truncate_utf8, write_number, write_text};
@@ -17,9 +17,6 @@ use crate::views::control_records::ControlRecord;
 use crate::views::message_sets::RecordSet;
 use crate::views::metadata_records::MetadataRecord;
 use crate::views::{EndTxnMarker, KRaftVersionRecord, LeaderChangeMessage, SnapshotHeaderRecord, View, VotersRecord};
-
-const RECORD_TYPE: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Type");
-const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
 
 /// The maximum number of bytes of a value that are shown as text.
 const MAX_TEXT_LENGTH: usize = 100;
@@ -71,7 +68,7 @@ fn write_batch(batch: RecordBatch, is_produced: bool, out: &mut String) {
 
 /// Writes `, gzip, 1234 bytes uncompressed`.
 fn write_compression(codec: i8, uncompressed_size: Option<i32>, out: &mut String) {
-    let _ = match ValueNames::Enumeration(values::COMPRESSION_TYPES).name_of(codec.into()) {
+    let _ = match enum_name(values::COMPRESSION_TYPES, codec) {
         Some(name) => write!(out, ", {name}"),
         None => write!(out, ", codec {codec}"),
     };
@@ -96,7 +93,7 @@ impl RecordKind {
     fn from_event(event: &TapeEvent) -> Option<RecordKind> {
         match *event {
             TapeEvent::Leaf {
-                field: RECORD_TYPE,
+                field: METADATA_TYPE,
                 value: FieldValue::Int(kind),
                 ..
             } => Some(RecordKind::Metadata(kind)),
@@ -116,9 +113,7 @@ impl RecordKind {
                 .and_then(schema::metadata_record)
                 .map(short_name)
                 .ok_or(kind),
-            RecordKind::Control(kind) => ValueNames::Enumeration(values::CONTROL_RECORDS)
-                .name_of(kind)
-                .ok_or(kind),
+            RecordKind::Control(kind) => enum_name(values::CONTROL_RECORDS, kind).ok_or(kind),
             RecordKind::Coordinator(name) => Ok(name),
         };
         let _ = match name {
@@ -192,8 +187,6 @@ pub(crate) fn write_count_and_types(view: &StructView, out: &mut String) -> bool
 /// Like [`write_count_and_types`], with the first offset before: ` from 4000: 12 records (RegisterBroker, 11
 /// Partition)`.
 pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> bool {
-    const BASE_OFFSET: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
-
     let first_offset = view.events().iter().find_map(|event| match *event {
         TapeEvent::Leaf {
             field: BASE_OFFSET,

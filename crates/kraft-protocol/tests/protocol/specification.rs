@@ -22,7 +22,7 @@ fn the_response_has_the_object_tree_of_the_specification_page() {
 }
 
 fn object_tree(direction: Direction, pdu: &[u8]) -> String {
-    let mut reader = ByteReader::new(pdu, pdu.len() as u32);
+    let mut reader = ByteReader::from_slice(pdu);
     let mut tape = Tape::new();
     assert!(decode_size_prefix(&mut reader, &mut tape));
     let body = decode_header_and_body(direction, API, &mut DecodeContext::default(), &mut reader, &mut tape)

@@ -22,7 +22,7 @@ fn decode_body(message: &'static MessageSpec, version: i16, body: &impl Encodabl
     let mut tape = Tape::new();
     body.encode(&mut bytes, version)
         .expect("kafka-protocol should encode the message");
-    let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
+    let mut reader = ByteReader::from_slice(&bytes);
     assert!(
         decode(message, version, &mut reader, &mut tape).is_ok(),
         "{}",
@@ -776,7 +776,7 @@ mod groups {
             .concat();
             let message = &schema::STREAMS_GROUP_HEARTBEAT_RESPONSE;
             let mut tape = Tape::new();
-            let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
+            let mut reader = ByteReader::from_slice(&bytes);
             assert!(decode(message, 0, &mut reader, &mut tape).is_ok());
             info_of_tape(message, &tape, &bytes)
         };

@@ -192,7 +192,7 @@ pub struct RejectedForward {
 const MIN_REJOINS_OF_LOOP: u8 = 2;
 
 /// The state of a client as a group member. Several processes on one host may count as one client.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Membership {
     /// The group; `None` if the client has used several.
     group: Option<Name>,
@@ -228,14 +228,7 @@ impl Membership {
             return Membership {
                 group: Some(group),
                 last_request: request,
-                leave_connection: None,
-                left_as: None,
-                has_left: false,
-                changed_at: None,
-                join_count: 0,
-                rejoin_count: 0,
-                is_waiting: false,
-                stable_from: None,
+                ..Membership::default()
             };
         };
         let original = |name| names.namespaces().original(name);

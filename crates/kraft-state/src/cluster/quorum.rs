@@ -21,7 +21,7 @@ const REQUIRED_DUPLICATE_PROOFS: u8 = 2;
 /// The maximum number of clusters.
 const MAX_QUORUMS: usize = 1000;
 /// The maximum number of nodes in all clusters: controllers, and brokers as observers.
-const MAX_NODES: usize = 100_000;
+pub(super) const MAX_NODES: usize = 100_000;
 /// The number of leaders that are stored per cluster. Older ones are evicted.
 const MAX_LEADERS: usize = 64;
 /// The maximum number of voters per cluster.

@@ -9,10 +9,7 @@
 
 use kraft_protocol::util::{BoundedMap, Cache, Name};
 
-use super::quorum::{LogFetch, QuorumRole};
-
-/// The maximum number of nodes in all clusters: controllers, and brokers as observers.
-const MAX_NODES: usize = 100_000;
+use super::quorum::{LogFetch, MAX_NODES, QuorumRole};
 
 /// Identifies a [`QuorumNode`]. Ids are assigned in order of appearance, and stay the same when the cluster id becomes
 /// known. This is not Kafka's `node.id`.

@@ -1,7 +1,7 @@
 //! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
 use kraft_protocol::schema::error_codes::code;
-use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef, TimeDelta};
+use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef};
 use kraft_protocol::views::{AnyMessage, BrokerRegistrationResponse, View};
 
 use super::broker::{
@@ -367,13 +367,10 @@ fn evenly_late_heartbeats(
     }
 
     let gap = facts.now - previous.history.last.time;
-    let has_same_gap = |series: &&Occurrences<PduRef>| {
-        let usual_gap = TimeDelta(series.duration().0 / i64::from(series.count - 1));
-        (gap - usual_gap).abs() < HEARTBEAT_JITTER
-    };
+    let has_same_gap = |series: &&Occurrences<PduRef>| (gap - series.mean_interval()).abs() < HEARTBEAT_JITTER;
     let mut series = match broker.evenly_late_heartbeats.as_deref().filter(has_same_gap) {
         Some(series) => *series,
-        None => Occurrences::once(PduRef::new(previous.request, pdus.frame_ref(previous.request)?)),
+        None => Occurrences::once(pdus.pdu_ref(previous.request)?),
     };
     series.record(facts.pdu_ref());
     Some(series)

@@ -3,7 +3,7 @@
 use kraft_protocol::bytes::{ByteReader, FieldId, FieldValue, StructView, Tape, TapeEvent, node_events};
 use kraft_protocol::decode::{decode, records};
 use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_RESPONSE, LEADER_CHANGE_MESSAGE, VOTERS_RECORD};
-use kraft_protocol::schema::values::{self, ValueNames};
+use kraft_protocol::schema::values::{self, enum_name};
 use kraft_protocol::schema::{self, MessageSpec};
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable, Timestamp};
 use kraft_protocol::views::{Body, BrokerRegistrationChangeRecord};
@@ -219,7 +219,7 @@ pub(crate) fn decode_record<'a>(
         return None;
     }
     tape.clear();
-    let mut reader = ByteReader::new(body, body.len() as u32);
+    let mut reader = ByteReader::from_slice(body);
     decode(message, version.into(), &mut reader, tape).ok()?;
     Some(StructView::new(tape.events(), body, message.id))
 }
@@ -274,7 +274,7 @@ fn read_body(view: StructView, names: &NameTable) -> Option<LogRecord> {
         },
         Body::ZkMigrationStateRecord(record) => {
             let state = record.zk_migration_state()?;
-            let state_name = ValueNames::Enumeration(values::MIGRATION_STATES).name_of(state.into());
+            let state_name = enum_name(values::MIGRATION_STATES, state);
             LogRecord::Migration {
                 waits: state_name == Some("PRE_MIGRATION"),
             }

@@ -135,6 +135,7 @@ pub fn has_transactional_id(request: ProduceRequest) -> bool {
 }
 
 /// Whether a request gets a response, which it does unless it is a Produce request with `acks=0`.
+#[inline]
 pub fn expects_response(request: StructView) -> bool {
     request
         .cast::<ProduceRequest>()

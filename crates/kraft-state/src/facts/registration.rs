@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use kraft_protocol::bytes::{ByteRange, FoundValue};
-use kraft_protocol::schema::values::{SECURITY_PROTOCOLS, ValueNames};
+use kraft_protocol::schema::values::{SECURITY_PROTOCOLS, enum_name};
 use kraft_protocol::util::{Endpoint, Name, NameKind, NameTable};
 use kraft_protocol::views::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerListeners, BrokerRegistrationRequest, View,
@@ -70,7 +70,7 @@ pub fn unknown_security_protocols(request: BrokerRegistrationRequest<'_>) -> imp
         .listeners()
         .filter_map(|listener| listener.security_protocol_field());
     let protocols = found.filter_map(|found| Some((found.int()?, found.range())));
-    protocols.filter(|(id, _)| ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(*id).is_none())
+    protocols.filter(|(id, _)| enum_name(SECURITY_PROTOCOLS, *id).is_none())
 }
 
 /// The name and the security protocol of each listener in a registration.

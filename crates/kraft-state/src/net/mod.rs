@@ -39,8 +39,8 @@ pub use framing::{
 pub use gaps::StreamGaps;
 pub use pdus::{ForwardedHeader, NamedBroker, PduHeader, PduKind};
 pub use recognize::{
-    HEADER_TO_CLIENT_ID, RequestLikelihood, SenderRole, Side, client_id_likelihood, direction, expects_no_response,
-    find_produce, is_anonymous_request, is_kafka_connection, is_kerberos_token, request_likelihood,
+    HEADER_TO_CLIENT_ID, RequestLikelihood, SenderRole, Side, client_id_likelihood, direction, find_produce,
+    is_anonymous_request, is_kafka_connection, is_kerberos_token, request_likelihood,
 };
 pub use relay::{MessageHash, ProxyHost, RelayOutcome, WatchedRequest};
 pub use route::Route;

@@ -7,7 +7,7 @@
 use kraft_protocol::bytes::{ByteReader, Severity, StopReason, StructView, Tape, TapeEvent};
 use kraft_protocol::decode::decode;
 use kraft_protocol::schema::messages::*;
-use kraft_protocol::schema::{MessageSpec, api, header, removed_in_kafka_4};
+use kraft_protocol::schema::{api, header, removed_in_kafka_4};
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::{ProduceRequest, View};
 
@@ -102,11 +102,6 @@ pub enum RequestLikelihood {
     Weak,
     /// The PDU has a known API key, a plausible version and a client id. Responses almost never do.
     Strong,
-}
-
-/// Whether a request gets no response, which is the case for Produce with acks=0.
-pub fn expects_no_response<'a>(message: &MessageSpec, view: impl FnOnce() -> StructView<'a>) -> bool {
-    message.id == PRODUCE_REQUEST.id && view().cast::<ProduceRequest>().and_then(|request| request.acks()) == Some(0)
 }
 
 /// The API key and version of a request that starts with its size prefix. Returns `None` if they were not captured.
@@ -409,10 +404,7 @@ fn decode_prefix(
 ) -> bool {
     tape.clear();
     let mut reader = ByteReader::new(prefix, length);
-    let (header, header_version) = match direction {
-        Direction::Request => (&REQUEST_HEADER, header::request_version(key, version)),
-        Direction::Response => (&RESPONSE_HEADER, header::response_version(key, version)),
-    };
+    let (header, header_version) = header::spec_and_version(direction, key, version);
     let has_header = reader.array::<4>().is_ok() && decode(header, header_version, &mut reader, tape).is_ok();
 
     tape.begin_body();

@@ -148,7 +148,7 @@ fn describe(fault: Fault, origin: BatchOrigin, partition: &PartitionEntry) -> Se
             }
             _ => say!("its checksum (CRC) is wrong"),
         },
-        Fault::Truncated { .. } | Fault::CountTooLarge { .. } | Fault::VarintTooLong => {
+        Fault::Truncated { .. } | Fault::CountTooLarge { .. } | Fault::VarintTooLong | Fault::VarlongTooLong => {
             say!("its records are malformed, a field {fault}", fault)
         }
         _ => say!("{fault}", fault),

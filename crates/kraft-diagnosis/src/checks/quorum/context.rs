@@ -1,5 +1,7 @@
 //! The input that the checks of this folder share.
 
+use std::ops::Deref;
+
 use kraft_protocol::util::Name;
 use kraft_state::facts::{QuorumContent, QuorumMessage, raft_node_id};
 use kraft_state::{NodeState, Quorum, State};
@@ -7,33 +9,44 @@ use kraft_state::{NodeState, Quorum, State};
 use crate::checks::context::Context;
 use crate::{Component, Episode};
 
-/// A message about a quorum, its cluster, and what was known about the quorum before.
-pub(crate) struct QuorumContext<'a> {
-    pub(crate) quorum_message: &'a QuorumMessage<'a>,
-    pub(crate) cluster: Name,
+/// The [`Context`] of a message about a quorum, with what was known about that quorum before.
+pub(super) struct QuorumContext<'a> {
+    context: &'a Context<'a>,
+    pub(super) raft: &'a QuorumMessage<'a>,
+    /// The cluster id under which the state of the quorum is stored.
+    pub(super) cluster_id: Name,
     /// The state of the quorum; `None` if nothing is known about it.
-    pub(crate) quorum: Option<&'a Quorum>,
+    pub(super) quorum: Option<&'a Quorum>,
 }
 
 impl<'a> QuorumContext<'a> {
     /// Returns `None` if the message is not about a quorum.
-    pub(crate) fn of(context: &Context<'a>) -> Option<QuorumContext<'a>> {
-        let (quorum_message, cluster) = context.quorum_message?;
+    pub(super) fn of(context: &'a Context<'a>) -> Option<QuorumContext<'a>> {
+        let (raft, cluster_id) = context.quorum_message?;
         Some(QuorumContext {
-            quorum_message,
-            cluster,
-            quorum: context.state.cluster.quorums.get(cluster),
+            context,
+            raft,
+            cluster_id,
+            quorum: context.state.cluster.quorums.get(cluster_id),
         })
     }
 
     /// The state of a node before the message.
-    pub(crate) fn node(&self, context: &Context<'a>, node: i32) -> Option<&'a NodeState> {
-        context.state.cluster.quorums.node(self.cluster, node)
+    pub(super) fn node(&self, node: i32) -> Option<&'a NodeState> {
+        self.state.cluster.quorums.node(self.cluster_id, node)
     }
 
     /// The request of a response.
-    pub(crate) fn asked(&self, context: &Context<'a>) -> Option<QuorumContent> {
-        context.request_info.quorum_request()?.content
+    pub(super) fn asked(&self) -> Option<QuorumContent> {
+        self.request_info.quorum_request()?.content
+    }
+}
+
+impl<'a> Deref for QuorumContext<'a> {
+    type Target = Context<'a>;
+
+    fn deref(&self) -> &Context<'a> {
+        self.context
     }
 }
 

@@ -9,7 +9,6 @@ use kraft_state::thresholds::STALE;
 use kraft_state::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
 
 use super::context::{QuorumContext, quorum_of};
-use crate::checks::context::Context;
 use crate::{
     Argument, Component, Extent, Failure, JoinStep, LIKELY, Persistence, Recorder, Repeat, Sentence, rules, say,
 };
@@ -28,7 +27,7 @@ rules! {
 }
 
 /// Checks votes, resignations, and the leader that a message names.
-pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
     match context.kind.id {
         id if id == VOTE_RESPONSE.id => {
             vote_granted(context, out);
@@ -48,28 +47,23 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 }
 
 /// The vote that a response is about, and whether it was granted.
-fn answered_vote(quorum_case: &QuorumContext, context: &Context) -> Option<(Vote, bool)> {
-    match (quorum_case.quorum_message.content, quorum_case.asked(context)?) {
-        (QuorumContent::VoteResponse { granted }, QuorumContent::VoteRequest(vote))
-            if quorum_case.quorum_message.error == 0 =>
-        {
+fn answered_vote(context: &QuorumContext) -> Option<(Vote, bool)> {
+    match (context.raft.content, context.asked()?) {
+        (QuorumContent::VoteResponse { granted }, QuorumContent::VoteRequest(vote)) if context.raft.error == 0 => {
             Some((vote, granted))
         }
         _ => None,
     }
 }
 
-fn vote_granted(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
+fn vote_granted(context: &QuorumContext, out: &mut Recorder) {
+    let Some((vote, true)) = answered_vote(context) else {
         return;
     };
-    let Some((vote, true)) = answered_vote(&quorum_case, context) else {
-        return;
-    };
-    let before = quorum_case
-        .node(context, vote.candidate)
+    let before = context
+        .node(vote.candidate)
         .map_or(0, |node| node.votes(vote.epoch, vote.pre_vote));
-    let voters = quorum_case.quorum.map_or(0, |quorum| quorum.voters().0.len());
+    let voters = context.quorum.map_or(0, |quorum| quorum.voters().0.len());
     // Add this vote and the candidate's own one.
     let votes = before + 2;
     let of_all = (voters > 0).then(|| say!(" of {voters}", voters));
@@ -86,31 +80,28 @@ fn vote_granted(context: &Context, out: &mut Recorder) {
 }
 
 /// Reported once if a candidate repeatedly asks the same voter.
-fn vote_refused(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
+fn vote_refused(context: &QuorumContext, out: &mut Recorder) {
+    let Some((vote, false)) = answered_vote(context) else {
         return;
     };
-    let Some((vote, false)) = answered_vote(&quorum_case, context) else {
-        return;
-    };
-    if quorum_case
-        .node(context, vote.candidate)
+    if context
+        .node(vote.candidate)
         .is_some_and(|candidate| candidate.was_rejected(&vote))
     {
         return;
     }
-    let voter = vote.voter.and_then(|voter| quorum_case.node(context, voter));
+    let voter = vote.voter.and_then(|voter| context.node(voter));
     let candidate = vote.candidate;
     let mut find = |evidence, why: Sentence| {
         let cause = say!("Candidate {candidate} was rejected: {why}", candidate, why);
         out.report(VOTE_REJECTED.says(cause, "").citing(evidence));
     };
-    if let Some(claim) = quorum_case.quorum_message.leader {
+    if let Some(claim) = context.raft.leader {
         if claim.epoch > vote.epoch {
             return find(None, say!("this voter is already in a later epoch"));
         }
         if let Some(node) = claim.node {
-            let known = quorum_case.quorum.and_then(|quorum| quorum.leader_of(claim.epoch));
+            let known = context.quorum.and_then(|quorum| quorum.leader_of(claim.epoch));
             let seen = known
                 .filter(|known| known.node == node)
                 .map_or(context.id, |known| known.pdu);
@@ -126,7 +117,7 @@ fn vote_refused(context: &Context, out: &mut Recorder) {
     if let Some(voter) = voter.filter(|voter| voter.log_end_offset > Some(vote.last_offset)) {
         return find(Some(voter.last_pdu), say!("its log is shorter than this voter's"));
     }
-    if let Some((voters, seen)) = quorum_case
+    if let Some((voters, seen)) = context
         .quorum
         .map(Quorum::voters)
         .and_then(|(voters, seen)| Some((voters, seen?)))
@@ -157,11 +148,10 @@ struct RejectedCandidate {
 }
 
 /// Detects a Vote response that shows such a candidate.
-fn rejected_candidate(context: &Context) -> Option<RejectedCandidate> {
-    let quorum_case = QuorumContext::of(context)?;
-    let (vote, is_granted) = answered_vote(&quorum_case, context)?;
-    let rejected = quorum_case.node(context, vote.candidate)?.rejected_votes?;
-    if is_granted || !rejected.is_long(context.now) || !follows_another_leader(quorum_case.quorum_message, vote) {
+fn rejected_candidate(context: &QuorumContext) -> Option<RejectedCandidate> {
+    let (vote, is_granted) = answered_vote(context)?;
+    let rejected = context.node(vote.candidate)?.rejected_votes?;
+    if is_granted || !rejected.is_long(context.now) || !follows_another_leader(context.raft, vote) {
         return None;
     }
     Some(RejectedCandidate {
@@ -171,7 +161,7 @@ fn rejected_candidate(context: &Context) -> Option<RejectedCandidate> {
 }
 
 /// Records a candidate that the voters keep rejecting. The episode lasts until the node fetches the log again.
-fn candidate_rejected(context: &Context, out: &mut Recorder) {
+fn candidate_rejected(context: &QuorumContext, out: &mut Recorder) {
     let Some(RejectedCandidate { candidate, since }) = rejected_candidate(context) else {
         return;
     };
@@ -191,8 +181,8 @@ fn candidate_rejected(context: &Context, out: &mut Recorder) {
 }
 
 /// The node that resigns, and its epoch.
-fn ended(quorum_case: &QuorumContext) -> Option<(i32, i32)> {
-    match (quorum_case.quorum_message.content, quorum_case.quorum_message.leader) {
+fn ended(context: &QuorumContext) -> Option<(i32, i32)> {
+    match (context.raft.content, context.raft.leader) {
         (
             QuorumContent::EndEpoch,
             Some(LeaderAndEpoch {
@@ -205,22 +195,15 @@ fn ended(quorum_case: &QuorumContext) -> Option<(i32, i32)> {
 }
 
 /// Reported once, although the leader informs each voter.
-fn leader_resigned(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
+fn leader_resigned(context: &QuorumContext, out: &mut Recorder) {
+    let Some((node, epoch)) = ended(context) else {
         return;
     };
-    let Some((node, epoch)) = ended(&quorum_case) else {
-        return;
-    };
-    let is_over = quorum_case
+    let is_over = context
         .quorum
         .and_then(Quorum::leader)
         .is_some_and(|leader| leader.epoch > epoch);
-    if is_over
-        || quorum_case
-            .node(context, node)
-            .is_some_and(|known| known.has_ended_epoch(epoch))
-    {
+    if is_over || context.node(node).is_some_and(|known| known.has_ended_epoch(epoch)) {
         return;
     }
     let Some(request) = context.message.cast() else { return };
@@ -241,20 +224,15 @@ fn leader_resigned(context: &Context, out: &mut Recorder) {
     out.report(LEADER_RESIGNED.says(cause, remedy));
 }
 
-fn late_resignation(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
+fn late_resignation(context: &QuorumContext, out: &mut Recorder) {
+    let Some((node, epoch)) = ended(context) else {
         return;
     };
-    let Some((node, epoch)) = ended(&quorum_case) else {
-        return;
-    };
-    let later = quorum_case
+    let later = context
         .quorum
         .and_then(Quorum::leader)
         .filter(|leader| leader.epoch > epoch);
-    let is_repeated = quorum_case
-        .node(context, node)
-        .is_some_and(|known| known.has_ended_epoch(epoch));
+    let is_repeated = context.node(node).is_some_and(|known| known.has_ended_epoch(epoch));
     if let (Some(leader), false) = (later, is_repeated) {
         let cause = say!(
             "Node {node} resigns, but node {leader} already leads a later epoch",
@@ -267,16 +245,12 @@ fn late_resignation(context: &Context, out: &mut Recorder) {
 }
 
 /// The leader that a message names, and what was known about its quorum.
-fn named<'a>(context: &Context<'a>) -> Option<(Leader, &'a Quorum)> {
-    let quorum_case = QuorumContext::of(context)?;
-    Some((
-        named_leader(quorum_case.quorum_message.leader?, context)?,
-        quorum_case.quorum?,
-    ))
+fn named<'a>(context: &QuorumContext<'a>) -> Option<(Leader, &'a Quorum)> {
+    Some((named_leader(context.raft.leader?, context)?, context.quorum?))
 }
 
 /// A change of leader: the new one, the previous one, and their quorum.
-fn change<'a>(context: &Context<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
+fn change<'a>(context: &QuorumContext<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
     let (new, quorum) = named(context)?;
     if quorum.compare_leader(new) != LeaderUpdate::New {
         return None;
@@ -284,25 +258,24 @@ fn change<'a>(context: &Context<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
     Some((new, quorum.leader()?, quorum))
 }
 
-fn leader_changed(context: &Context, out: &mut Recorder) {
+fn leader_changed(context: &QuorumContext, out: &mut Recorder) {
     let Some((new, before, _)) = change(context) else {
         return;
     };
     let node = new.node;
     let last = before.node;
-    if node == last {
-        let cause = say!("Node {node} is leader again, in a new epoch", node);
-        out.report(LEADER_CHANGED.says(cause, "").citing(before.pdu));
+    let cause = if node == last {
+        say!("Node {node} is leader again, in a new epoch", node)
     } else {
-        let cause = say!("Node {node} is the new leader, after node {last}", node, last);
-        out.report(LEADER_CHANGED.says(cause, "").citing(before.pdu));
-    }
+        say!("Node {node} is the new leader, after node {last}", node, last)
+    };
+    out.report(LEADER_CHANGED.says(cause, "").citing(before.pdu));
     out.failure(quorum_of(context), election(context, before));
 }
 
 /// The failure for one election, which counts toward a loop. The quorum has made progress if the previous leader,
 /// `before`, has led for at least `STALE`.
-fn election(context: &Context, before: Leader) -> Failure {
+fn election(context: &QuorumContext, before: Leader) -> Failure {
     let text = say!("The quorum keeps electing leaders, {often}", often = Extent::HowOften);
     let remedy = "Check the controllers for long pauses and slow disks, and the network between them for packet loss";
     let has_lasted = context.now - before.began >= STALE;
@@ -315,12 +288,12 @@ fn election(context: &Context, before: Leader) -> Failure {
 
 /// Reports a new leader whose log ends before the known high watermark. Raft guarantees that a leader has all committed
 /// records, so the voters that elected it cannot have the logs in which these records were committed.
-fn metadata_lost(context: &Context, out: &mut Recorder) {
+fn metadata_lost(context: &QuorumContext, out: &mut Recorder) {
     let Some((new, quorum)) = named(context).filter(|(new, quorum)| quorum.compare_leader(*new) == LeaderUpdate::New)
     else {
         return;
     };
-    let leader = QuorumContext::of(context).and_then(|quorum_case| quorum_case.node(context, new.node));
+    let leader = context.node(new.node);
     let has_asked = |node: &&NodeState| node.candidacy.is_some_and(|(epoch, _)| epoch == new.epoch);
     let Some((node, (last, committed))) = leader
         .filter(has_asked)
@@ -346,21 +319,15 @@ fn metadata_lost(context: &Context, out: &mut Recorder) {
 }
 
 /// Reported once per epoch.
-fn leader_gave_up(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
+fn leader_gave_up(context: &QuorumContext, out: &mut Recorder) {
+    let Some(Resignation { node, epoch, .. }) = resigned_leader(context, context.raft, context.state) else {
         return;
     };
-    let Some(Resignation { node, epoch, .. }) = resigned_leader(context, quorum_case.quorum_message, context.state)
-    else {
-        return;
-    };
-    let led = quorum_case
+    let led = context
         .quorum
         .and_then(Quorum::leader)
         .filter(|leader| (leader.node, leader.epoch) == (node, epoch));
-    let is_repeated = quorum_case
-        .node(context, node)
-        .is_some_and(|known| known.has_resigned(epoch));
+    let is_repeated = context.node(node).is_some_and(|known| known.has_resigned(epoch));
     if let (Some(led), false) = (led, is_repeated) {
         let cause = say!("Node {node} has resigned as leader", node);
         let why = "It is shutting down, or most voters have stopped fetching from it";
@@ -369,10 +336,9 @@ fn leader_gave_up(context: &Context, out: &mut Recorder) {
 }
 
 /// Reported once per epoch, and only if the cluster id is known. Otherwise, the leaders may belong to different clusters.
-fn two_leaders(context: &Context, out: &mut Recorder) {
+fn two_leaders(context: &QuorumContext, out: &mut Recorder) {
     let Some((new, quorum)) = named(context) else { return };
-    let is_named = QuorumContext::of(context)
-        .is_some_and(|quorum_case| !context.state.names.bytes(quorum_case.cluster).is_empty());
+    let is_named = !context.state.names.bytes(context.cluster_id).is_empty();
 
     if let (LeaderUpdate::Conflict(known), true) = (quorum.compare_leader(new), is_named) {
         let one = known.node.min(new.node);

@@ -6,7 +6,6 @@ use kraft_protocol::util::{Endpoint, NameKind, is_loopback};
 use kraft_protocol::views::{LogResponse, View};
 
 use super::context::{QuorumContext, quorum_of};
-use crate::checks::context::Context;
 use crate::{Recorder, rules, say};
 
 rules! {
@@ -16,7 +15,7 @@ rules! {
 }
 
 /// Checks the address of the leader in a response.
-pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) {
     local_controller(context, out);
     if [FETCHED.id, LOADED.id].contains(&context.kind.id) {
         shared_address(context, out);
@@ -24,7 +23,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
 }
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
-fn unreachable_controller(context: &Context) -> Option<(i32, Endpoint, ByteRange)> {
+fn unreachable_controller(context: &QuorumContext) -> Option<(i32, Endpoint, ByteRange)> {
     let response: LogResponse = context.message.cast()?;
     // If all nodes run on the same machine, loopback addresses work.
     if context.is_local {
@@ -42,7 +41,7 @@ fn unreachable_controller(context: &Context) -> Option<(i32, Endpoint, ByteRange
     })
 }
 
-fn local_controller(context: &Context, out: &mut Recorder) {
+fn local_controller(context: &QuorumContext, out: &mut Recorder) {
     let Some((node, address, place)) = unreachable_controller(context) else {
         return;
     };
@@ -61,11 +60,10 @@ fn local_controller(context: &Context, out: &mut Recorder) {
 
 /// Only the leader answers without an error. If the same address has answered as another node before, something in front of the
 /// controllers distributes the connections.
-fn shared_address(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context).filter(|quorum_case| quorum_case.quorum_message.error == 0)
-    else {
+fn shared_address(context: &QuorumContext, out: &mut Recorder) {
+    if context.raft.error != 0 {
         return;
-    };
+    }
     let known = context
         .state
         .endpoints
@@ -73,7 +71,7 @@ fn shared_address(context: &Context, out: &mut Recorder) {
         .get(context.server)
         .node
         .and_then(|number| context.state.cluster.quorum_nodes.get(number));
-    let now = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
+    let now = context.raft.leader.and_then(|claim| claim.node);
     let Some((known, now)) = known
         .map(|known| known.node)
         .zip(now)

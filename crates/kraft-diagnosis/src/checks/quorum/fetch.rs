@@ -12,7 +12,7 @@ use kraft_state::thresholds::{EPISODE_GAP, PATIENCE, REGISTRATION, SAME_EVENT};
 use super::context::{QuorumContext, quorum_of};
 use super::election::{CANDIDATE_REJECTED, METADATA_LOST};
 use super::leaderless::QUORUM_WITHOUT_LEADER;
-use crate::checks::context::{Context, has_lasted};
+use crate::checks::context::has_lasted;
 use crate::checks::controller;
 use crate::{
     Argument, Component, Detail, Extent, Failure, Finding, JoinStep, LIKELY, Persistence, Recorder, any_of, rules, say,
@@ -35,7 +35,7 @@ rules! {
 const KEEP_COPIES: &str = "Back up the brokers' metadata logs, and check when the controllers were formatted";
 
 /// Checks the response to a node that fetches the metadata log. Returns whether its error has got an expert item.
-pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
+pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) -> bool {
     let node = context.request_info.quorum_request().and_then(|request| request.node);
     let (Some(node), Some((error, range))) = (node, context.main_error()) else {
         return false;
@@ -54,8 +54,10 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
     not_registered(context, node, error, out);
     if error == 0 {
         out.success(reader);
-        let quorum = QuorumContext::of(context).and_then(|of_message| of_message.quorum);
-        if quorum.is_none_or(|quorum| quorum.has_lasting_leader(context.now)) {
+        if context
+            .quorum
+            .is_none_or(|quorum| quorum.has_lasting_leader(context.now))
+        {
             out.success(quorum_of(context));
         }
         out.recovery(reader, Detail::Whole, any_of(&[&LOG_FETCH_FAILS]));
@@ -96,7 +98,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
     cause.is_some()
 }
 
-fn named_as_leader(context: &Context, node: i32) -> Failure {
+fn named_as_leader(context: &QuorumContext, node: i32) -> Failure {
     let text = say!(
         "Node {node} at {host} has tried to fetch the metadata log, and was told that node {node} is the leader",
         node,
@@ -108,7 +110,7 @@ fn named_as_leader(context: &Context, node: i32) -> Failure {
 }
 
 /// Until a node registers, nothing says whether it is a broker or a controller.
-fn not_registered(context: &Context, node: i32, error: i64, out: &mut Recorder) {
+fn not_registered(context: &QuorumContext, node: i32, error: i64, out: &mut Recorder) {
     let fetcher = context.cluster().node(node);
     let Some(reader) = context.state.unidentified_log_reader(fetcher) else {
         return out.recovery(Component::Node(fetcher), Detail::Whole, any_of(&[&NODE_NOT_REGISTERED]));
@@ -157,22 +159,21 @@ pub(super) fn at_end(out: &mut Recorder) {
 /// Reports a node that is in a later epoch than the leader, which suggests that the controllers have lost their log. A
 /// deposed leader that is cut off from the other voters is in an old epoch, too. But it cannot accept a registration,
 /// so an accepted registration proves the loss.
-fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
-    let quorum = QuorumContext::of(context)?;
+fn lost_log(context: &QuorumContext, out: &mut Recorder) -> Option<FindingId> {
     let Some(QuorumContent::FetchRequest {
         replica: Some(node),
         offset,
         epoch,
-    }) = quorum.asked(context)
+    }) = context.asked()
     else {
         return None;
     };
-    let leader = quorum.quorum_message.leader?;
+    let leader = context.raft.leader?;
     if leader.node.is_none() || leader.epoch >= epoch || offset <= 0 {
         return None;
     }
 
-    let is_proven = has_registered_within_own_log(context, &quorum, node, offset);
+    let is_proven = has_registered_within_own_log(context, node, offset);
     let failure = Failure::new(&CONTROLLERS_LOST_LOG, context.pdu_ref())
         .of(context.api())
         .separate_for((is_proven, leader.epoch));
@@ -192,17 +193,16 @@ fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
         older = i64::from(leader.epoch)
     );
     let cause = if is_proven { cause } else { cause.likely() };
-    let finding = CONTROLLERS_LOST_LOG.at(quorum.quorum_message.range, cause, KEEP_COPIES);
+    let finding = CONTROLLERS_LOST_LOG.at(context.raft.range, cause, KEEP_COPIES);
     episode.because(finding.once())
 }
 
 /// Reports a leader that makes a node truncate records of the leader's own epoch. The leader has written all of these
 /// itself, so no node should have more of them. Truncating an earlier epoch is normal (KIP-595).
-fn cut_in_own_epoch(context: &Context, node: i32, out: &mut Recorder) -> Option<FindingId> {
+fn cut_in_own_epoch(context: &QuorumContext, node: i32, out: &mut Recorder) -> Option<FindingId> {
     let partition = context.partitions.first()?;
     let end = partition.diverging_offset()?;
-    let quorum = QuorumContext::of(context)?;
-    let QuorumContent::FetchRequest { offset, epoch, .. } = quorum.asked(context)? else {
+    let QuorumContent::FetchRequest { offset, epoch, .. } = context.asked()? else {
         return None;
     };
     // The leader only serves requests with its own epoch.
@@ -231,9 +231,9 @@ fn cut_in_own_epoch(context: &Context, node: i32, out: &mut Recorder) -> Option<
 
 /// Whether the controllers have written the registration of a broker at an offset that the broker's own log already
 /// had. A broker epoch is the offset of the registration record.
-fn has_registered_within_own_log(context: &Context, quorum: &QuorumContext, node: i32, log_end: i64) -> bool {
-    let broker = context.state.broker(quorum.cluster, node);
-    let progress = quorum.node(context, node).and_then(|known| known.progress);
+fn has_registered_within_own_log(context: &QuorumContext, node: i32, log_end: i64) -> bool {
+    let broker = context.state.broker(context.cluster_id, node);
+    let progress = context.node(node).and_then(|known| known.progress);
     let (Some(accepted), Some(progress)) = (broker.and_then(|broker| broker.accepted), progress) else {
         return false;
     };
@@ -242,25 +242,24 @@ fn has_registered_within_own_log(context: &Context, quorum: &QuorumContext, node
 
 /// The `node.id` of a node whose Fetch response names that very id as the leader of a later epoch. A leader does not
 /// fetch, and knows its own epoch.
-fn node_named_as_leader(context: &Context) -> Option<i32> {
-    let quorum = QuorumContext::of(context)?;
-    let QuorumContent::FetchRequest { replica, epoch, .. } = quorum.asked(context)? else {
+fn node_named_as_leader(context: &QuorumContext) -> Option<i32> {
+    let QuorumContent::FetchRequest { replica, epoch, .. } = context.asked()? else {
         return None;
     };
     let node = replica?;
-    let leader = quorum.quorum_message.leader?;
-    if quorum.quorum_message.error == 0 || leader.node != Some(node) || leader.epoch <= epoch {
+    let leader = context.raft.leader?;
+    if context.raft.error == 0 || leader.node != Some(node) || leader.epoch <= epoch {
         return None;
     }
     // The rule `duplicate_controller_id` has proven this at the request.
-    if fetches_from_itself(context, quorum.cluster, node, context.state) {
+    if fetches_from_itself(context, context.cluster_id, node, context.state) {
         return None;
     }
 
     // A voter may have won an election while its request was under way.
     let request = context.request?;
     let is_late = context.now - context.state.capture.pdus.frame_ref(request)?.time >= SAME_EVENT;
-    let candidacy = quorum.node(context, node).and_then(|known| known.candidacy);
+    let candidacy = context.node(node).and_then(|known| known.candidacy);
     if is_late || candidacy.is_some_and(|(_, vote)| vote > request) {
         return None;
     }
@@ -269,7 +268,7 @@ fn node_named_as_leader(context: &Context) -> Option<i32> {
 
 /// The cause for a node that is told that it is the leader. It is only likely: the node may also be the real leader, if
 /// that has restarted with empty storage before the other voters noticed its absence.
-fn has_leader_id(context: &Context, node: i32, range: ByteRange) -> Finding {
+fn has_leader_id(context: &QuorumContext, node: i32, range: ByteRange) -> Finding {
     let host = context.client.host;
     let cause = say!(
         "The node at {host} {LIKELY}has the same node.id as the active controller, {node}",

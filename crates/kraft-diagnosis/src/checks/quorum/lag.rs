@@ -10,7 +10,6 @@ use kraft_state::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT, STALE};
 use kraft_state::{NodeState, Quorum, Senders, SnapshotFetch, State};
 
 use super::context::{QuorumContext, node_of, quorum_of, quorum_state_of};
-use crate::checks::context::Context;
 use crate::checks::twins;
 use crate::{Argument, Circumstance, Component, Episode, Failure, JoinStep, Persistence, Recorder, rules, say};
 
@@ -31,7 +30,7 @@ rules! {
 }
 
 /// Checks the messages with which nodes fetch the log and its snapshots.
-pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
     match context.kind.id {
         id if id == FETCH_REQUEST.id => {
             controller_id_twice(context, out);
@@ -95,26 +94,20 @@ fn left_at_leader(id: i32, node: &NodeState, state: &State) -> Option<Failure> {
 }
 
 /// The node that sends a Fetch request: its id and offset, and what was known about it and its quorum.
-fn asking<'a>(context: &Context<'a>) -> Option<(i32, i64, &'a NodeState, &'a Quorum)> {
-    let quorum_case = QuorumContext::of(context)?;
+fn asking<'a>(context: &QuorumContext<'a>) -> Option<(i32, i64, &'a NodeState, &'a Quorum)> {
     let QuorumContent::FetchRequest {
         replica: Some(replica),
         offset,
         ..
-    } = quorum_case.quorum_message.content
+    } = context.raft.content
     else {
         return None;
     };
-    Some((
-        replica,
-        offset,
-        quorum_case.node(context, replica)?,
-        quorum_case.quorum?,
-    ))
+    Some((replica, offset, context.node(replica)?, context.quorum?))
 }
 
 /// Reported once per node.
-fn node_id_twice(context: &Context, out: &mut Recorder) {
+fn node_id_twice(context: &QuorumContext, out: &mut Recorder) {
     let Some((replica, _, node, _)) = asking(context) else {
         return;
     };
@@ -127,37 +120,29 @@ fn node_id_twice(context: &Context, out: &mut Recorder) {
     });
     let clients = [other, Endpoint::host_only(context.client.host)];
     let remedy = "Both fetch the metadata log. Give one of them another node.id";
-    match twins::pair(clients).or_else(|| registered(context, replica)) {
-        Some([one, other]) => {
-            let cause = say!(
-                "Two processes have node.id {replica}: {one} and {other}",
-                replica,
-                one,
-                other
-            );
-            out.report(DUPLICATE_NODE_ID.says(cause, remedy).citing(rival.request));
-        }
-        None => {
-            let cause = say!("Two processes have node.id {replica}", replica);
-            out.report(DUPLICATE_NODE_ID.says(cause, remedy).citing(rival.request));
-        }
-    }
+    let cause = match twins::pair(clients).or_else(|| registered(context, replica)) {
+        Some([one, other]) => say!(
+            "Two processes have node.id {replica}: {one} and {other}",
+            replica,
+            one,
+            other
+        ),
+        None => say!("Two processes have node.id {replica}", replica),
+    };
+    out.report(DUPLICATE_NODE_ID.says(cause, remedy).citing(rival.request));
 }
 
 /// Reports a node that fetches the metadata log from a controller with the same `node.id`.
-fn controller_id_twice(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
-        return;
-    };
+fn controller_id_twice(context: &QuorumContext, out: &mut Recorder) {
     let QuorumContent::FetchRequest {
         replica: Some(node), ..
-    } = quorum_case.quorum_message.content
+    } = context.raft.content
     else {
         return;
     };
-    let cluster = quorum_case.cluster;
+    let cluster = context.cluster_id;
     if fetches_from_itself(context.facts, cluster, node, context.state)
-        && is_duplicate_node(context.facts, quorum_case.quorum_message, cluster, node, context.state)
+        && is_duplicate_node(context.facts, context.raft, cluster, node, context.state)
     {
         let server = context.server;
         let client = context.client.host;
@@ -170,27 +155,22 @@ fn controller_id_twice(context: &Context, out: &mut Recorder) {
         let remedy = "Change one of them: the ids of controllers and brokers must differ";
         let finding = DUPLICATE_CONTROLLER_ID
             .says(cause, remedy)
-            .once_per((quorum_case.cluster, node));
+            .once_per((context.cluster_id, node));
         out.report(finding);
     }
 }
 
 /// Reported when the node learns the same leader again, after its process has ended right after the first time.
-fn stops_at_leader(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context).filter(|quorum_case| quorum_case.quorum_message.error != 0)
-    else {
+fn stops_at_leader(context: &QuorumContext, out: &mut Recorder) {
+    if context.raft.error == 0 {
         return;
-    };
+    }
     let replica = context.session.replica;
-    let leader = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
+    let leader = context.raft.leader.and_then(|claim| claim.node);
     let Some((node, leader)) = replica.zip(leader) else {
         return;
     };
-    if quorum_case
-        .node(context, node)
-        .and_then(|known| known.stopped_after_redirect_to)
-        == Some(leader)
-    {
+    if context.node(node).and_then(|known| known.stopped_after_redirect_to) == Some(leader) {
         let cause = say!(
             "Node {node} stops each time it learns that node {leader} is the leader",
             node,
@@ -199,27 +179,22 @@ fn stops_at_leader(context: &Context, out: &mut Recorder) {
         let finding =
             EXITS_ON_LEADER_DISCOVERY
                 .says(cause, CHECK_VOTER_IDS)
-                .once_per((quorum_case.cluster, node, leader));
+                .once_per((context.cluster_id, node, leader));
         out.report(finding);
     }
 }
 
 /// Reported once per snapshot.
-fn snapshot_again(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
-        return;
-    };
+fn snapshot_again(context: &QuorumContext, out: &mut Recorder) {
     let QuorumContent::SnapshotRequest {
         replica: Some(node),
         end,
         position: 0,
-    } = quorum_case.quorum_message.content
+    } = context.raft.content
     else {
         return;
     };
-    let known = quorum_case
-        .node(context, node)
-        .filter(|known| known.snapshot_starts + 1 == REPEATED);
+    let known = context.node(node).filter(|known| known.snapshot_starts + 1 == REPEATED);
     let Some(known) = known else { return };
     let Some(SnapshotFetch {
         first_request: first, ..
@@ -236,15 +211,15 @@ fn snapshot_again(context: &Context, out: &mut Recorder) {
 }
 
 /// The addresses of two processes that have registered, or tried to, as the same broker.
-fn registered(context: &Context, id: i32) -> Option<[Endpoint; 2]> {
-    let broker = context.state.broker(QuorumContext::of(context)?.cluster, id)?;
+fn registered(context: &QuorumContext, id: i32) -> Option<[Endpoint; 2]> {
+    let broker = context.state.broker(context.cluster_id, id)?;
     let accepted = broker.accepted?;
     let last = broker.last_attempt?;
     (accepted.incarnation != last.incarnation).then(|| twins::locate(accepted.origin, last.origin))?
 }
 
 /// Reported once per offset. Without a leader, no node makes progress, and another rule reports that.
-fn replica_stalled(context: &Context, out: &mut Recorder) {
+fn replica_stalled(context: &QuorumContext, out: &mut Recorder) {
     let Some((replica, offset, node, quorum)) = asking(context) else {
         return;
     };
@@ -268,7 +243,7 @@ fn replica_stalled(context: &Context, out: &mut Recorder) {
 }
 
 /// Reported only if the node has fetched on this connection before. Otherwise, the node was restarted or disconnected.
-fn fetch_gap(context: &Context, out: &mut Recorder) {
+fn fetch_gap(context: &QuorumContext, out: &mut Recorder) {
     let Some((replica, _, node, quorum)) = asking(context) else {
         return;
     };
@@ -288,7 +263,7 @@ fn fetch_gap(context: &Context, out: &mut Recorder) {
 }
 
 /// Reported once, and not if the node is stopped soon after its removal.
-fn removed_voter_goes_on(context: &Context, out: &mut Recorder) {
+fn removed_voter_goes_on(context: &QuorumContext, out: &mut Recorder) {
     let Some((replica, _, node, _)) = asking(context) else {
         return;
     };
@@ -306,21 +281,12 @@ fn removed_voter_goes_on(context: &Context, out: &mut Recorder) {
 }
 
 /// Reported once, until one of the voters fetches again.
-fn majority_silent(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
-        return;
-    };
-
-    let silent = silent_voters(
-        quorum_case.quorum_message,
-        quorum_case.cluster,
-        context.now,
-        context.state,
-    );
+fn majority_silent(context: &QuorumContext, out: &mut Recorder) {
+    let silent = silent_voters(context.raft, context.cluster_id, context.now, context.state);
     let Some((silent, last)) = silent else { return };
     let nodes = Senders::Nodes(context.cluster());
     // The voters may have changed in a gap of the capture.
-    let listed_in = quorum_case.quorum.and_then(|quorum| quorum.voters().1);
+    let listed_in = context.quorum.and_then(|quorum| quorum.voters().1);
     let listed_at = listed_in.and_then(|pdu| context.state.capture.pdus.frame_ref(pdu));
     if listed_at.is_some_and(|since| context.state.gap_after(nodes, since).is_some()) {
         return;
@@ -345,15 +311,12 @@ fn would_show_next_fetch(senders: Senders, last: PduId, state: &State) -> bool {
 }
 
 /// Reported once per snapshot.
-fn snapshot_slow(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
-        return;
-    };
-    let QuorumContent::SnapshotResponse { read, size } = quorum_case.quorum_message.content else {
+fn snapshot_slow(context: &QuorumContext, out: &mut Recorder) {
+    let QuorumContent::SnapshotResponse { read, size } = context.raft.content else {
         return;
     };
     let Some(replica) = context.session.replica else { return };
-    let Some(node) = quorum_case.node(context, replica) else {
+    let Some(node) = context.node(replica) else {
         return;
     };
     let Some(SnapshotFetch {
@@ -365,7 +328,7 @@ fn snapshot_slow(context: &Context, out: &mut Recorder) {
         return;
     };
     let lasted = context.now - began;
-    if lasted >= SLOW_SNAPSHOT && quorum_case.quorum_message.error == 0 && read < size {
+    if lasted >= SLOW_SNAPSHOT && context.raft.error == 0 && read < size {
         let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
         let remedy = "Its metadata is stale until the transfer completes";
         out.report(SNAPSHOT_SLOW.says(cause, remedy).citing(since).once_per(since));

@@ -11,7 +11,7 @@ use kraft_state::{ClusterKey, LeaderlessPeriod, LostLeader, Quorum, State, may_b
 
 use super::context::self_addressed_node;
 use super::context::{QuorumContext, quorum_of, quorum_state_of};
-use crate::checks::context::{Context, is_like_node};
+use crate::checks::context::is_like_node;
 use crate::checks::endpoint::step::CANNOT_CONNECT;
 use crate::checks::endpoint::unidentified::NAME_UNRESOLVED;
 use crate::checks::words::{NO_RESPONSE_OUTCOME, listed};
@@ -26,15 +26,12 @@ rules! {
 }
 
 /// Checks whether a message shows that its quorum has no leader.
-pub(super) fn on_message(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
+pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
+    let Some(period) = context.quorum.and_then(Quorum::leaderless) else {
         return;
     };
-    let Some(period) = quorum_case.quorum.and_then(Quorum::leaderless) else {
-        return;
-    };
-    let lost = lost_leader(context, quorum_case.quorum_message, quorum_case.cluster, context.state);
-    if lost.is_none() && !matches!(quorum_case.quorum_message.content, QuorumContent::VoteRequest(_)) {
+    let lost = lost_leader(context, context.raft, context.cluster_id, context.state);
+    if lost.is_none() && !matches!(context.raft.content, QuorumContent::VoteRequest(_)) {
         return;
     }
 
@@ -48,11 +45,11 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     failure.involved.cluster = Some(context.cluster());
     if let Some(lost) = lost {
         out.failure(quorum_of(context), failure.lasting(Persistence::Final))
-            .because(why_no_leader(context, &quorum_case, &lost));
+            .because(why_no_leader(context, &lost));
         return;
     }
     // The first controller of a new cluster has to wait for the others.
-    let is_new = quorum_case.quorum.and_then(Quorum::leader).is_none();
+    let is_new = context.quorum.and_then(Quorum::leader).is_none();
     out.failure(
         quorum_of(context),
         failure.normal_for(if is_new { PATIENCE } else { BRIEF }),
@@ -155,7 +152,7 @@ fn path_to_controller(episode: &Episode, state: &State) -> Option<(Name, Endpoin
 }
 
 /// The cause, once for each period without a leader.
-fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLeader) -> Finding {
+fn why_no_leader(context: &QuorumContext, lost: &LostLeader) -> Finding {
     let LeaderlessPeriod {
         since,
         first_epoch,
@@ -179,11 +176,11 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
             "Check that these controllers are running, and that the others can reach them",
         );
     }
-    if let Some(failed) = quorum_case.quorum.and_then(|quorum| quorum.first_server_error) {
+    if let Some(failed) = context.quorum.and_then(|quorum| quorum.first_server_error) {
         let cause = say!("No leader, because the controllers respond to each other with errors");
         return say(failed, cause, "See their logs. With an authorizer, check super.users");
     }
-    let is_one_epoch = first_epoch == last_epoch.max(epoch_of(quorum_case));
+    let is_one_epoch = first_epoch == last_epoch.max(epoch_of(context));
     if let (true, Some(node)) = (is_one_epoch, self_addressed_node(context)) {
         let cause = say!(
             "No leader, because controller {node} {LIKELY}knows no voters: it fetches from itself, and holds no election",
@@ -198,7 +195,7 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
             .of(quorum_of(context))
             .once_per((since, node));
     }
-    let lacks_votes = quorum_case.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
+    let lacks_votes = context.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
     if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(context)).flatten() {
         return say(since, Sentence::from(cause).likely(), remedy);
     }
@@ -216,7 +213,7 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
 
 /// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
 /// seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
-fn why_nobody_asks_for_votes(context: &Context) -> Option<(&'static str, &'static str)> {
+fn why_nobody_asks_for_votes(context: &QuorumContext) -> Option<(&'static str, &'static str)> {
     // Controllers on different machines are clients of each other.
     let is_up = |server: Endpoint| context.state.endpoints.servers.get(server).is_up;
     let own_hosts = context.state.host_set(context.server.host);
@@ -251,9 +248,9 @@ fn why_nobody_asks_for_votes(context: &Context) -> Option<(&'static str, &'stati
     )
 }
 
-fn epoch_of(quorum_case: &QuorumContext) -> i32 {
-    match quorum_case.quorum_message.content {
+fn epoch_of(context: &QuorumContext) -> i32 {
+    match context.raft.content {
         QuorumContent::VoteRequest(vote) => vote.epoch,
-        _ => quorum_case.quorum_message.leader.map_or(-1, |claim| claim.epoch),
+        _ => context.raft.leader.map_or(-1, |claim| claim.epoch),
     }
 }

@@ -15,6 +15,7 @@ mod voters;
 use kraft_protocol::schema::messages::FETCH_RESPONSE;
 use kraft_state::State;
 
+use self::context::QuorumContext;
 use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::{Recorder, Rule};
@@ -36,9 +37,9 @@ pub(super) static RULES: &[&[&Rule]] = &[
 /// Checks a message of the quorum.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     listener::raft_at_broker(context, out);
-    if context.quorum_message.is_none() {
+    let Some(context) = &QuorumContext::of(context) else {
         return;
-    }
+    };
     let is_explained = context.kind.id == FETCH_RESPONSE.id && fetch::on_response(context, out);
     if controller::is_response(context) && !is_explained {
         controller::on_response(

@@ -217,16 +217,11 @@ fn voter_set(context: &Context, answer: FetchOutcome) -> Finding {
     let range = answer.range;
     let server = context.server;
     let remedy = "controller.quorum.voters must be the same on all nodes";
-    match answer.question.node {
-        Some(node) => {
-            let cause = say!("Controller {server} does not know voter {node}", server, node);
-            QUORUM_VOTER_SET.at(range, cause, remedy).once_per(key)
-        }
-        None => {
-            let cause = say!("Controller {server} does not know the sender as a voter", server);
-            QUORUM_VOTER_SET.at(range, cause, remedy).once_per(key)
-        }
-    }
+    let cause = match answer.question.node {
+        Some(node) => say!("Controller {server} does not know voter {node}", server, node),
+        None => say!("Controller {server} does not know the sender as a voter", server),
+    };
+    QUORUM_VOTER_SET.at(range, cause, remedy).once_per(key)
 }
 
 const NO_DIRECTORY: [u8; 16] = [0; 16];

@@ -6,7 +6,6 @@ use kraft_state::facts::{QuorumContent, Release};
 use kraft_state::raft::log_fetch;
 
 use super::context::QuorumContext;
-use crate::checks::context::Context;
 use crate::{Argument, Recorder, rules, say};
 
 rules! {
@@ -16,17 +15,14 @@ rules! {
 /// Reports a node whose Kafka release is too old for the finalized `metadata.version`, but only after it has restarted:
 /// such a node exits each time that it reads the level. A broker keeps running, and its registration is rejected, which
 /// other rules explain.
-pub(super) fn old_node(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
-        return;
-    };
+pub(super) fn old_node(context: &QuorumContext, out: &mut Recorder) {
     let QuorumContent::FetchRequest {
         replica: Some(node), ..
-    } = quorum_case.quorum_message.content
+    } = context.raft.content
     else {
         return;
     };
-    let known_node = quorum_case.node(context, node).zip(log_fetch(context));
+    let known_node = context.node(node).zip(log_fetch(context));
     if !known_node.is_some_and(|(known, fetch)| known.fetches.is_restart(fetch)) {
         return;
     }
@@ -34,7 +30,7 @@ pub(super) fn old_node(context: &Context, out: &mut Recorder) {
     let feature = context.name(NameKind::Keyword, METADATA_VERSION);
     let known = context
         .state
-        .log(quorum_case.cluster)
+        .log(context.cluster_id)
         .and_then(|log| log.feature_levels.get(&feature));
     let Some(&(level, seen)) = known else {
         return;
@@ -55,7 +51,7 @@ pub(super) fn old_node(context: &Context, out: &mut Recorder) {
         let finding = OLD_NODE
             .says(cause, remedy)
             .citing(seen)
-            .once_per((quorum_case.cluster, node));
+            .once_per((context.cluster_id, node));
         out.report(finding);
     }
 }

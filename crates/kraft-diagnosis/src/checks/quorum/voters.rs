@@ -1,14 +1,10 @@
 //! Checks for changes of the voters, and for controllers that cannot register.
 
-use kraft_protocol::schema::messages::{
-    ADD_RAFT_VOTER_RESPONSE, CONTROLLER_REGISTRATION_REQUEST, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
-};
 use kraft_state::ControllerRegistrations;
 use kraft_state::facts::{QuorumContent, VoterChange};
 use kraft_state::raft::MANY_REGISTRATION_ATTEMPTS;
 
 use super::context::QuorumContext;
-use crate::checks::context::Context;
 use crate::{Argument, Recorder, rules, say};
 
 rules! {
@@ -19,61 +15,42 @@ rules! {
         "Controller cannot register", observation, can_end;
 }
 
-/// Checks a change of the voters, or the registration of a controller.
-pub(super) fn on_message(context: &Context, out: &mut Recorder) {
-    match context.kind.id {
-        id if id == ADD_RAFT_VOTER_RESPONSE.id => added(context, out),
-        id if id == REMOVE_RAFT_VOTER_RESPONSE.id => removed(context, out),
-        id if id == UPDATE_RAFT_VOTER_RESPONSE.id => updated(context, out),
-        id if id == CONTROLLER_REGISTRATION_REQUEST.id => controller_unregistered(context, out),
-        _ => {}
+/// Checks a request to register a controller, or the response to a change of the voters.
+pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
+    controller_unregistered(context, out);
+    if context.raft.error == 0 {
+        voter_changed(context, out);
     }
 }
 
-/// The voter of a change that has succeeded.
-fn changed(context: &Context, change: VoterChange) -> Option<i32> {
-    let quorum_case = QuorumContext::of(context).filter(|quorum_case| quorum_case.quorum_message.error == 0)?;
-    match quorum_case.asked(context) {
-        Some(QuorumContent::VoterChangeRequest(asked, voter)) if asked == change => Some(voter),
-        _ => None,
-    }
-}
-
-fn added(context: &Context, out: &mut Recorder) {
-    if let Some(voter) = changed(context, VoterChange::Add) {
-        let cause = say!("Controller {voter} was added to the voters", voter);
-        out.report(VOTER_ADDED.says(cause, "").citing(context.request));
-    }
-}
-
-fn removed(context: &Context, out: &mut Recorder) {
-    if let Some(voter) = changed(context, VoterChange::Remove) {
-        let cause = say!("Controller {voter} was removed from the voters", voter);
-        let remedy = "Stop it, unless it should stay as an observer";
-        out.report(VOTER_REMOVED.says(cause, remedy).citing(context.request));
-    }
-}
-
-fn updated(context: &Context, out: &mut Recorder) {
-    if let Some(voter) = changed(context, VoterChange::Update) {
-        let cause = say!("The leader updated the listeners and versions of voter {voter}", voter);
-        out.report(VOTER_UPDATED.says(cause, "").citing(context.request));
-    }
+fn voter_changed(context: &QuorumContext, out: &mut Recorder) {
+    let Some(QuorumContent::VoterChangeRequest(change, voter)) = context.asked() else {
+        return;
+    };
+    let finding = match change {
+        VoterChange::Add => VOTER_ADDED.says(say!("Controller {voter} was added to the voters", voter), ""),
+        VoterChange::Remove => {
+            let cause = say!("Controller {voter} was removed from the voters", voter);
+            VOTER_REMOVED.says(cause, "Stop it, unless it should stay as an observer")
+        }
+        VoterChange::Update => {
+            let cause = say!("The leader updated the listeners and versions of voter {voter}", voter);
+            VOTER_UPDATED.says(cause, "")
+        }
+    };
+    out.report(finding.citing(context.request));
 }
 
 /// Reported once, after enough failed attempts.
-fn controller_unregistered(context: &Context, out: &mut Recorder) {
-    let Some(quorum_case) = QuorumContext::of(context) else {
-        return;
-    };
-    let QuorumContent::RegistrationRequest { controller } = quorum_case.quorum_message.content else {
+fn controller_unregistered(context: &QuorumContext, out: &mut Recorder) {
+    let QuorumContent::RegistrationRequest { controller } = context.raft.content else {
         return;
     };
     let Some(ControllerRegistrations {
         first,
         attempts: tries,
         last_error: error,
-    }) = quorum_case.node(context, controller).and_then(|node| node.registering)
+    }) = context.node(controller).and_then(|node| node.registering)
     else {
         return;
     };

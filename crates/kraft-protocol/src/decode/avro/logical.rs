@@ -171,7 +171,7 @@ fn decimal(unscaled: &[u8], scale: i32) -> Option<LogicalValue<'_>> {
 
 /// Reads the content of a `big-decimal`: the unscaled number as `bytes`, and then the scale as an `int`.
 fn big_decimal(bytes: &[u8]) -> Option<LogicalValue<'_>> {
-    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::from_slice(bytes);
     let len = u64::try_from(reader.varlong().ok()?).ok()?;
     let unscaled = reader.bytes(len).ok()?;
     let scale = i32::try_from(reader.varlong().ok()?).ok()?;

@@ -69,7 +69,7 @@ pub(super) fn read_datum(
     tape.clear();
     let mut reader = DatumReader {
         table,
-        input: ByteReader::new(bytes, bytes.len() as u32),
+        input: ByteReader::from_slice(bytes),
         max_values: max_values(bytes.len()),
         choices,
         tape,
@@ -235,7 +235,7 @@ impl DatumReader<'_> {
 
     fn read_long(&mut self) -> Result<i64, DatumDefect> {
         self.input.varlong().map_err(|reason| match reason {
-            StopReason::Fault(Fault::VarintTooLong) => DatumDefect::NumberTooLarge,
+            StopReason::Fault(Fault::VarlongTooLong) => DatumDefect::NumberTooLarge,
             _ => DatumDefect::Truncated,
         })
     }

@@ -51,8 +51,8 @@ impl BatchDecoder<'_, '_> {
                         bytes: decompressed_len,
                     });
                 }
-                DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_cut => {}
-                DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated => {
+                DecompressOutcome::Corrupt if is_cut => {}
+                DecompressOutcome::Corrupt => {
                     decoder.tape.add_fault(
                         fields::REST,
                         decoder.reader.pos(),
@@ -108,7 +108,7 @@ impl BatchDecoder<'_, '_> {
 
         match outcome {
             DecompressOutcome::LimitReached if is_empty => Err(Fault::CompressionBound { bytes: 0 }),
-            DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_empty => Err(undecodable),
+            DecompressOutcome::Corrupt if is_empty => Err(undecodable),
             _ => Ok((buffer, outcome)),
         }
     }

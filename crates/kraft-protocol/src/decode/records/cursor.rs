@@ -145,7 +145,7 @@ impl RecordCursor {
         match decompress(codec, records, is_legacy, MAX_BATCH_SIZE, budget, &mut self.buffer) {
             DecompressOutcome::Complete => Ok(()),
             DecompressOutcome::LimitReached => Err(BatchError::TooLarge),
-            DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated => Err(BatchError::Malformed),
+            DecompressOutcome::Corrupt => Err(BatchError::Malformed),
         }
     }
 

@@ -5,7 +5,8 @@ use crate::schema::messages::{BATCHES, CONTROL_RECORDS, MESSAGE_SETS, METADATA_R
 
 /// A record batch (magic 2).
 pub const RECORD_BATCH: FieldId = BATCHES.id_of("RecordBatch");
-pub(super) const BASE_OFFSET: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
+/// The offset of the first record of a batch.
+pub(crate) const BASE_OFFSET: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
 pub(super) const BATCH_LENGTH: FieldId = BATCHES.id_of("RecordBatch.BatchLength");
 /// The epoch of the leader that wrote the batch.
 pub const LEADER_EPOCH: FieldId = BATCHES.id_of("RecordBatch.PartitionLeaderEpoch");
@@ -64,7 +65,8 @@ pub(super) const SET_CRC_STATUS: FieldId = MESSAGE_SETS.id_of("RecordSet.CrcStat
 pub(super) const SET_MAGIC: FieldId = MESSAGE_SETS.id_of("RecordSet.Magic");
 pub(super) const SET_ATTRIBUTES: FieldId = MESSAGE_SETS.id_of("RecordSet.Attributes");
 pub(super) const SET_COMPRESSION: FieldId = MESSAGE_SETS.id_of("RecordSet.Compression");
-pub(super) const SET_RECORD_OFFSET: FieldId = MESSAGE_SETS.id_of("RecordSet.RecordOffset");
+/// The absolute offset of a message in a message set.
+pub(crate) const SET_RECORD_OFFSET: FieldId = MESSAGE_SETS.id_of("RecordSet.RecordOffset");
 pub(super) const SET_UNCOMPRESSED_SIZE: FieldId = MESSAGE_SETS.id_of("RecordSet.UncompressedSize");
 pub(super) const SET_TIMESTAMP: FieldId = MESSAGE_SETS.id_of("RecordSet.Timestamp");
 /// The key of a message of magic 0 or 1.
@@ -76,12 +78,14 @@ pub(super) const SET_REST: FieldId = MESSAGE_SETS.id_of("RecordSet.Rest");
 /// A metadata record, which is the value of a record in the metadata log.
 pub const METADATA_RECORD: FieldId = METADATA_RECORDS.id_of("MetadataRecord");
 pub(super) const METADATA_FRAME_VERSION: FieldId = METADATA_RECORDS.id_of("MetadataRecord.FrameVersion");
-pub(super) const METADATA_TYPE: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Type");
+/// The type of a metadata record.
+pub(crate) const METADATA_TYPE: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Type");
 pub(super) const METADATA_VERSION: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Version");
 
 /// The key of a control record, which consists of a version and a type.
 pub(super) const CONTROL_RECORD: FieldId = CONTROL_RECORDS.id_of("ControlRecord");
 pub(super) const CONTROL_KEY_VERSION: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Version");
-pub(super) const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
+/// The type of a control record.
+pub(crate) const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
 /// The version at the start of the value of a transaction marker.
 pub(super) const MARKER_VERSION: FieldId = VERSIONED.id_of("Version");

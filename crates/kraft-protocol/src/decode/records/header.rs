@@ -304,7 +304,7 @@ fn complete_batches(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 /// Takes a zigzag varint from the start of `bytes`.
 fn take_varlong(bytes: &mut &[u8]) -> Option<i64> {
-    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::from_slice(bytes);
     let number = reader.varlong().ok()?;
     *bytes = reader.rest();
     Some(number)

@@ -33,7 +33,7 @@ pub use self::count::{ALL_OFFSETS, count_records, wanted_offsets};
 pub use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
 pub use self::decoder::BatchOrigin;
-pub(crate) use self::fields::COMPRESSED_RECORDS;
+pub(crate) use self::fields::{BASE_OFFSET, COMPRESSED_RECORDS, CONTROL_TYPE, METADATA_TYPE, SET_RECORD_OFFSET};
 pub use self::fields::{
     DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_OFFSET,
     RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,

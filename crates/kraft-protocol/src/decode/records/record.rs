@@ -275,7 +275,7 @@ impl FieldNode<'_> {
         let bytes = self.prefix_bytes();
         let length = match self.id {
             fields::SET_KEY | fields::SET_VALUE => i32::from_be_bytes(*bytes.first_chunk()?),
-            _ => read_varint(&mut ByteReader::new(bytes, bytes.len() as u32)).ok()?,
+            _ => read_varint(&mut ByteReader::from_slice(bytes)).ok()?,
         };
         Some((filter, length))
     }

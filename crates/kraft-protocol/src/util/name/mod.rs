@@ -456,12 +456,14 @@ impl TextSink for String {
 }
 
 /// A text that records where its names are, so that they can be masked without searching. Dereferences to `str`.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(transparent)]
 pub struct RedactableText {
     /// The whole text, including the names.
     pub text: String,
     /// The byte range and kind of each name in the text, from left to right. Not serialized.
     #[doc(hidden)]
+    #[serde(skip)]
     pub names: Vec<(Range<usize>, NameKind)>,
 }
 
@@ -534,18 +536,6 @@ impl fmt::Debug for RedactableText {
 impl PartialEq<&str> for RedactableText {
     fn eq(&self, other: &&str) -> bool {
         self.text == *other
-    }
-}
-
-impl<'de> serde::Deserialize<'de> for RedactableText {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<RedactableText, D::Error> {
-        String::deserialize(deserializer).map(RedactableText::from)
-    }
-}
-
-impl serde::Serialize for RedactableText {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&self.text)
     }
 }
 
