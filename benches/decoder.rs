@@ -21,7 +21,7 @@ use criterion::measurement::{Measurement, ValueFormatter, WallTime};
 use criterion::{BatchSize, Throughput};
 use kafka_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::Decodable;
-use kraft_analysis::{Pass, Pdu, Summary};
+use kraft_analysis::{Dissection, Pass, Pdu};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, Timestamp};
@@ -135,11 +135,11 @@ fn text(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("text");
     let state = State::default();
     for (name, direction, bytes) in messages() {
-        let (tape, summary) = dissected(direction);
+        let (tape, dissection) = dissected(direction);
         group.throughput(Throughput::Bytes(bytes.len() as u64));
         let pdu = pdu(&bytes, direction);
         write(&mut group, &format!("info/{name}"), |out| {
-            summary.write_info(pdu.captured, black_box(&tape), &state, out);
+            dissection.write_info(pdu.captured, black_box(&tape), &state, out);
         });
     }
     group.finish();
@@ -247,15 +247,15 @@ fn messages() -> [(&'static str, Direction, Vec<u8>); 2] {
 }
 
 /// Dissects a request, or a response after its request.
-fn dissected(direction: Direction) -> (Tape, Summary) {
+fn dissected(direction: Direction) -> (Tape, Dissection) {
     let mut load = new_load();
     let request = load.request(1);
-    let summary = if direction == Direction::Request {
+    let dissection = if direction == Direction::Request {
         request
     } else {
         load.respond(1)
     };
-    (load.tape, summary)
+    (load.tape, dissection)
 }
 
 fn pdu(bytes: &[u8], direction: Direction) -> Pdu<'_> {

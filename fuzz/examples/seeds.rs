@@ -127,9 +127,9 @@ fn seed(fuzz_dir: &Path, capture: &Path) {
     let mut tape = Tape::new();
     let mut segments = Vec::new();
     for (i, (captured, id)) in pdus.iter().enumerate() {
-        let summary = analysis.dissect(&as_pdu(captured), Pass::Again(*id), &mut tape);
-        let (key, version) = summary.api.unwrap_or((62, 4));
-        let flags = if summary.direction == Direction::Response {
+        let dissection = analysis.dissect(&as_pdu(captured), Pass::Again(*id), &mut tape);
+        let (key, version) = dissection.api.unwrap_or((62, 4));
+        let flags = if dissection.direction == Direction::Response {
             pdu::RESPONSE
         } else {
             0
@@ -151,7 +151,7 @@ fn seed(fuzz_dir: &Path, capture: &Path) {
         write(fuzz_dir, "opening", &name, i, &[&[0, 0], &captured.bytes[..]].concat());
 
         let mut segment_flags = 0;
-        if summary.direction == Direction::Response {
+        if dissection.direction == Direction::Response {
             segment_flags |= connection::FROM_SERVER;
         }
         if captured.connection.0 % 2 == 1 {

@@ -1,6 +1,6 @@
 //! Fuzzes record batches. An input consists of two bytes, which select the surrounding message, and the bytes of the batches.
 
-use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
 use kraft_export::coordinator_json;
 use kraft_protocol::bytes::{FieldId, StructView, Tape, TapeEvent, node_events, payload};
 use kraft_protocol::decode::RecordsWanted;
@@ -47,7 +47,7 @@ pub struct Message {
 /// The result of the first pass for a message.
 struct FirstPass<'a> {
     pdu: Pdu<'a>,
-    summary: Summary,
+    dissection: Dissection,
     events: Vec<TapeEvent>,
 }
 
@@ -93,19 +93,24 @@ pub fn run(input: &[u8], should_render: bool) {
             };
             analysis.dissect(&request, Pass::First, &mut tape);
         }
-        let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
+        let dissection = analysis.dissect(&pdu, Pass::First, &mut tape);
         check_tape(&pdu, &tape);
         if container == COORDINATOR && tape.buffered_bytes() == 0 {
             convert_records(coordinator_topic(size), bytes, tape.events(), &analysis);
         }
         first_passes.push(FirstPass {
             pdu,
-            summary,
+            dissection,
             events: tape.events().to_vec(),
         });
     }
-    for FirstPass { pdu, summary, events } in first_passes.iter().rev() {
-        let second = analysis.dissect(pdu, Pass::Again(summary.id), &mut tape);
+    for FirstPass {
+        pdu,
+        dissection,
+        events,
+    } in first_passes.iter().rev()
+    {
+        let second = analysis.dissect(pdu, Pass::Again(dissection.id), &mut tape);
         assert_eq!(tape.events(), events, "the second pass decodes other events");
         if should_render {
             render(pdu, &tape, &second, &analysis, &mut text);

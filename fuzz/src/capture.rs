@@ -60,14 +60,10 @@ fn check_eviction(reader: Reader, report: Report) {
         run.processor.evict_old_state();
     }
     let other = run.processor.sink.observer.report(&run.processor.sink.analysis);
-    assert_eq!(
-        other,
-        Report {
-            verdict: other.verdict,
-            not_read: other.not_read.clone(),
-            ..report
-        }
-    );
+    let mut expected = report;
+    expected.verdict = other.verdict;
+    expected.not_read = other.not_read.clone();
+    assert_eq!(other, expected);
 }
 
 fn check_messages<'a>(reader: impl Fn() -> Reader<'a>, report: &Report) {

@@ -4,7 +4,7 @@
 //! This module does the same as Wireshark between TCP and a PDU (`tcp_dissect_pdus`, and `kraft_dissect_segment` in
 //! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
 
-use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
 use kraft_protocol::bytes::{FieldValue, Tape, TapeEvent};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
@@ -86,7 +86,7 @@ impl Flow {
 struct FirstPass {
     captured: Vec<u8>,
     template: Pdu<'static>,
-    summary: Summary,
+    dissection: Dissection,
     events: Vec<TapeEvent>,
 }
 
@@ -239,13 +239,13 @@ impl Capture {
 
     fn dissect_pdu(&mut self, captured: &[u8], template: Pdu<'static>) {
         let pdu = Pdu { captured, ..template };
-        let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
+        let dissection = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         check_tape(&pdu, &self.tape);
         let events = self.tape.events().to_vec();
         self.first_passes.push(FirstPass {
             captured: captured.to_vec(),
             template,
-            summary,
+            dissection,
             events,
         });
     }
@@ -273,7 +273,7 @@ impl Capture {
             let FirstPass {
                 captured,
                 template,
-                summary: first,
+                dissection: first,
                 events,
             } = first_pass;
             assert_eq!(first.id, Some(PduId(index as u32)), "PDUs are numbered in order");
@@ -286,13 +286,13 @@ impl Capture {
                     "the second pass decodes other events"
                 );
             }
-            let key_fields = |summary: &Summary| {
+            let key_fields = |dissection: &Dissection| {
                 (
-                    summary.id,
-                    summary.api,
-                    summary.kind,
-                    summary.request,
-                    summary.response_time,
+                    dissection.id,
+                    dissection.api,
+                    dissection.kind,
+                    dissection.request,
+                    dissection.response_time,
                 )
             };
             assert_eq!(

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use kraft::DecodedMessage;
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_protocol::bytes::{BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, StopReason, Tape, TapeEvent, WorkBudget};
 use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS, PRODUCE_REQUEST};
 
@@ -92,11 +92,11 @@ pub fn should_render(input: &[u8]) -> bool {
 ///
 /// # Panics
 /// If the Info column is empty.
-pub fn render(pdu: &Pdu, tape: &Tape, summary: &Summary, analysis: &Analysis, text: &mut String) {
+pub fn render(pdu: &Pdu, tape: &Tape, dissection: &Dissection, analysis: &Analysis, text: &mut String) {
     text.clear();
-    summary.write_info(pdu.captured, tape, &analysis.state, text);
+    dissection.write_info(pdu.captured, tape, &analysis.state, text);
     assert!(!text.is_empty(), "the Info column is empty");
-    text.push_str(&DecodedMessage::from_pdu(summary, pdu, tape).to_string());
+    text.push_str(&DecodedMessage::from_pdu(dissection, pdu, tape).to_string());
 }
 
 /// The events of a PDU without the offsets of produced records, which only a second pass has from the response.

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use kraft::{ReadStep, Reader};
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_capture::PduObserver;
 use kraft_protocol::bytes::{FieldId, FieldValue, Tape, TapeEvent};
 use kraft_protocol::decode::RecordsWanted;
@@ -52,7 +52,7 @@ impl PduObserver for ValueFinder<'_> {
         || RecordsWanted::All
     }
 
-    fn on_pdu(&mut self, _: &Summary, pdu: &Pdu, tape: &Tape, _: &Analysis) {
+    fn on_pdu(&mut self, _: &Dissection, pdu: &Pdu, tape: &Tape, _: &Analysis) {
         /// The size prefix, and the API or the correlation id, which must not change.
         const HEAD: usize = 8;
 

@@ -233,12 +233,12 @@ extern "C" fn kraft_decode(packet: *mut sys::kraft_pdu) {
     with_plugin(|plugin| unsafe { decode(packet, plugin) });
 }
 
-/// Stores the tape and the summary of a PDU in `plugin`. After a panic, there is no summary.
+/// Stores the tape and the dissection of a PDU in `plugin`. After a panic, there is no dissection.
 ///
 /// # Safety
 /// As for [`sys::kraft_pdu::as_pdu`].
 unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
-    plugin.summary = None;
+    plugin.dissection = None;
     // One frame may have both a request and its response.
     if packet.lacks_direction != 0 {
         // SAFETY: as the caller promises.
@@ -251,7 +251,7 @@ unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
         plugin.frames.mark_kafka();
     }
     plugin.dissect(&pdu, packet.pass());
-    if plugin.summary.is_none() {
+    if plugin.dissection.is_none() {
         return;
     }
     warn_of_unnamed_topic(&pdu, plugin);
@@ -274,10 +274,10 @@ extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
         let packet = unsafe { Packet::new(packet, &plugin.item_text) };
         // SAFETY: `captured` is epan's memory for this packet.
         let pdu = unsafe { packet.as_pdu() };
-        let Some(summary) = &plugin.summary else {
+        let Some(dissection) = &plugin.dissection else {
             return paint::paint_failure(&packet);
         };
-        let annotated = plugin.analysis.annotate(summary, &pdu, &plugin.tape);
+        let annotated = plugin.analysis.annotate(dissection, &pdu, &plugin.tape);
         paint::paint(&packet, &annotated, &plugin.frames, &mut plugin.paint);
         panic_for_test(pdu.captured, b"panic in paint");
     });

@@ -8,7 +8,7 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{BaselineBuilder, BaselineOptions, MessageExport, RecordExport, RecordFilter, Transfer};
 use kraft_protocol::bytes::Tape;
 use kraft_report::{NotRead, ResetLoss, not_read};
@@ -92,24 +92,24 @@ impl Exports {
     /// Processes the PDU that was dissected last.
     pub(super) fn on_pdu(
         &mut self,
-        summary: &Summary,
+        dissection: &Dissection,
         pdu: &Pdu,
         is_first_pass: bool,
         tape: &Tape,
         analysis: &Analysis,
     ) {
         if let Some(printer) = &mut self.records {
-            printer.on_pdu(summary, pdu, tape, analysis);
+            printer.on_pdu(dissection, pdu, tape, analysis);
         }
         let is_last_pass = !is_first_pass || !self.has_second_pass;
         if let (Some(export), true) = (&mut self.messages, is_last_pass) {
             // SAFETY: the function only flushes a stream of the C library.
             unsafe { sys::kraft_flush_stdout() };
-            export.on_pdu(summary, pdu, tape, analysis);
+            export.on_pdu(dissection, pdu, tape, analysis);
             export.flush();
         }
         if let (Some(builder), true) = (&mut self.baseline, is_first_pass) {
-            builder.on_pdu(summary, pdu, tape, analysis);
+            builder.on_pdu(dissection, pdu, tape, analysis);
         }
     }
 
@@ -188,7 +188,7 @@ impl RecordPrinter {
     }
 
     /// Processes the PDU that was dissected last.
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if self.failure.is_some() {
             return;
         }
@@ -197,7 +197,7 @@ impl RecordPrinter {
             self.transfers.clear();
         }
         self.transfers
-            .extend(self.export.read_pdu(summary, pdu, tape, &analysis.state));
+            .extend(self.export.read_pdu(dissection, pdu, tape, &analysis.state));
         self.print();
     }
 

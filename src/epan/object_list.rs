@@ -3,7 +3,7 @@
 use std::mem;
 
 use foldhash::HashMap;
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{RecordExport, RecordFile, Transfer};
 use kraft_protocol::bytes::Tape;
 use kraft_report::{ResetLoss, not_read};
@@ -36,9 +36,9 @@ impl ObjectList {
     }
 
     /// Processes the PDU that was dissected last.
-    pub(super) fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+    pub(super) fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         self.transfers
-            .extend(self.export.read_pdu(summary, pdu, tape, &analysis.state));
+            .extend(self.export.read_pdu(dissection, pdu, tape, &analysis.state));
     }
 
     /// Adds the batches of the current packet. If the frame number has not increased, a new pass has begun, and the

@@ -11,10 +11,10 @@ extern "C" fn kraft_objects_pdu(packet: *const sys::kraft_pdu) {
     // SAFETY: the shim passes its own struct.
     let packet = unsafe { &*packet };
     with_plugin(|plugin| {
-        let Some(summary) = &plugin.summary else { return };
+        let Some(dissection) = &plugin.dissection else { return };
         // SAFETY: the bytes are epan's for this packet.
         let pdu = unsafe { packet.as_pdu() };
-        plugin.objects.on_pdu(summary, &pdu, &plugin.tape, &plugin.analysis);
+        plugin.objects.on_pdu(dissection, &pdu, &plugin.tape, &plugin.analysis);
     });
 }
 

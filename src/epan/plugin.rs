@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::ffi::c_int;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use kraft_analysis::{Analysis, Pass, Pdu, Queue, QueuedInput, QueuedPayload, Summary};
+use kraft_analysis::{Analysis, Dissection, Pass, Pdu, Queue, QueuedInput, QueuedPayload};
 use kraft_protocol::bytes::{ExpertInfo, Tape, TapeEvent};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::decode::avro::AvroDecoder;
@@ -39,8 +39,8 @@ pub(super) struct Plugin {
     pub(super) fingerprints: Fingerprints,
     /// The events of the last PDU.
     pub(super) tape: Tape,
-    /// The summary of the last PDU; `None` after a panic in the decoder.
-    pub(super) summary: Option<Summary>,
+    /// The dissection of the last PDU; `None` after a panic in the decoder.
+    pub(super) dissection: Option<Dissection>,
     pub(super) paint: PaintState,
     /// The buffer for the texts of tree items.
     pub(super) item_text: TextBuffer,
@@ -102,7 +102,7 @@ impl Plugin {
         Some(stray)
     }
 
-    /// Stores the tape and the summary of a PDU. After a panic, there is no summary, but later PDUs keep their ids.
+    /// Stores the tape and the dissection of a PDU. After a panic, there is no dissection, but later PDUs keep their ids.
     pub(super) fn dissect(&mut self, pdu: &Pdu, pass: Pass) {
         let next_id = self.analysis.state.capture.pdus.next_id();
         let pass = match pass {
@@ -112,13 +112,13 @@ impl Plugin {
             }
             Pass::Again(expected) => Pass::Again(expected.filter(|id| self.fingerprints.matches(*id, pdu))),
         };
-        self.summary = catch_panic(|| {
+        self.dissection = catch_panic(|| {
             panic_for_test(pdu.captured, b"panic at once");
-            let summary = self.analysis.dissect(pdu, pass, &mut self.tape);
+            let dissection = self.analysis.dissect(pdu, pass, &mut self.tape);
             panic_for_test(pdu.captured, b"panic in dissect");
-            summary
+            dissection
         });
-        if self.summary.is_none() && pass == Pass::First {
+        if self.dissection.is_none() && pass == Pass::First {
             self.analysis.state.capture.pdus.record_undissected(next_id, pdu.frame);
         }
     }
@@ -126,13 +126,13 @@ impl Plugin {
     /// Stores the PDU that was dissected last, until epan says which filters the packet matches. In the first pass, also
     /// keeps it as evidence.
     pub(super) fn tap(&mut self, pdu: &Pdu, is_first_pass: bool) {
-        let Some(summary) = &self.summary else { return };
+        let Some(dissection) = &self.dissection else { return };
         self.exports
-            .on_pdu(summary, pdu, is_first_pass, &self.tape, &self.analysis);
+            .on_pdu(dissection, pdu, is_first_pass, &self.tape, &self.analysis);
         if !self.analysis.engine.depth.diagnoses() {
             return;
         }
-        if let Some(tapped) = TappedPdu::new(summary, pdu, &self.tape, &self.analysis.state) {
+        if let Some(tapped) = TappedPdu::new(dissection, pdu, &self.tape, &self.analysis.state) {
             if is_first_pass && self.analysis.engine.depth.prepares_report() {
                 self.evidence.add_pdu(&tapped, &self.analysis);
             }
@@ -195,10 +195,10 @@ impl Plugin {
     /// Updates `worst_queued_expert` with the expert items that painting the last PDU would add.
     fn keep_worst_expert(&mut self, pdu: &Pdu) {
         let worst = &mut self.worst_queued_expert;
-        let Some(summary) = &self.summary else {
+        let Some(dissection) = &self.dissection else {
             return keep_worse(&INTERNAL_ERROR, worst);
         };
-        for finding in self.analysis.annotate(summary, pdu, &self.tape).findings() {
+        for finding in self.analysis.annotate(dissection, pdu, &self.tape).findings() {
             keep_worse(finding.rule, worst);
         }
         for event in self.tape.faults() {

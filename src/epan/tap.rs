@@ -36,23 +36,23 @@ const LONG_POLL_ROW: i16 = SRT_ROWS - 1;
 #[unsafe(no_mangle)]
 extern "C" fn kraft_count_message(packet: *const sys::kraft_pdu, out: *mut sys::kraft_counted_message) -> c_int {
     let message = with_plugin(|plugin| {
-        let summary = plugin.summary.as_ref()?;
+        let dissection = plugin.dissection.as_ref()?;
         // epan's counters cannot be taken back, and nothing tells them that the capture ends. So a PDU that is only
         // suspected to be a copy counts, as it does for the filter `not kraft.copy`.
-        if plugin.analysis.state.connections.copies.status(summary.id?) == CopyStatus::Copy {
+        if plugin.analysis.state.connections.copies.status(dissection.id?) == CopyStatus::Copy {
             return None;
         }
-        let (api_key, api_version) = summary.api.unwrap_or_default();
-        let timing = plugin.analysis.timing_of(summary).unwrap_or_default();
+        let (api_key, api_version) = dissection.api.unwrap_or_default();
+        let timing = plugin.analysis.timing_of(dissection).unwrap_or_default();
         Some(sys::kraft_counted_message {
-            is_other_data: (summary.kind != PduKind::Message).into(),
-            is_request: (summary.direction == Direction::Request).into(),
-            has_api: summary.api.is_some().into(),
+            is_other_data: (dissection.kind != PduKind::Message).into(),
+            is_request: (dissection.direction == Direction::Request).into(),
+            has_api: dissection.api.is_some().into(),
             api_key,
             api_version,
             // SAFETY: the shim passes its own struct.
             time_ns: unsafe { (*packet).time_ns },
-            response_time_ns: summary.response_time.map_or(-1, |time| (time + timing.sending).0),
+            response_time_ns: dissection.response_time.map_or(-1, |time| (time + timing.sending).0),
             long_poll_ns: timing.long_poll.0,
         })
     });

@@ -62,9 +62,9 @@ struct Dissected {
 fn dissect(pdu: &Pdu, analysis: &mut Analysis) -> Dissected {
     let mut tape = Tape::new();
     let mut info = String::new();
-    let summary = analysis.dissect(pdu, Pass::First, &mut tape);
-    summary.write_line(pdu.captured, &tape, analysis, &mut info);
-    let findings = match summary.id {
+    let dissection = analysis.dissect(pdu, Pass::First, &mut tape);
+    dissection.write_line(pdu.captured, &tape, analysis, &mut info);
+    let findings = match dissection.id {
         Some(id) => analysis.engine.log.items_of(id).to_vec(),
         None => Vec::new(),
     };

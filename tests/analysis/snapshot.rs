@@ -406,7 +406,7 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
         let pdus = pdus_of(&bundled(&format!("{name}.pcap")));
         let last = pdus
             .iter()
-            .rfind(|message| is_snapshot(message.summary.body))
+            .rfind(|message| is_snapshot(message.dissection.body))
             .expect("the capture should have a snapshot");
         let connection = last.captured.connection;
         let up_to_snapshot = pdus.iter().filter(|message| {

@@ -374,10 +374,12 @@ fn finding_texts(capture: &str, rule: &str) -> Vec<String> {
 
 /// The findings about the PDUs of a capture, in order.
 fn message_findings(dissected: &DissectedCapture) -> impl Iterator<Item = ExpertItem> {
-    dissected
-        .pdus
-        .iter()
-        .flat_map(|pdu| pdu_expert_items(&dissected.analysis, pdu.summary.id.expect("the PDU should be recorded")))
+    dissected.pdus.iter().flat_map(|pdu| {
+        pdu_expert_items(
+            &dissected.analysis,
+            pdu.dissection.id.expect("the PDU should be recorded"),
+        )
+    })
 }
 
 #[test]
@@ -422,7 +424,7 @@ fn every_rejected_registration_is_explained_as_in_the_controller_log() {
             let response = find_response(&dissected, &registration);
             let items = pdu_expert_items(
                 &dissected.analysis,
-                response.summary.id.expect("the PDU should be recorded"),
+                response.dissection.id.expect("the PDU should be recorded"),
             );
             let is_match = |(_, cause): &(usize, &RegistrationError)| {
                 cause.capture == name(&capture) && cause.matches(&reason, &items, &dissected)
@@ -559,7 +561,7 @@ fn a_repeated_cause_has_the_same_text() {
         let DissectedCapture { pdus, analysis } = dissect_capture(&capture);
         let mut texts: BTreeMap<(&str, String), BTreeSet<String>> = BTreeMap::new();
         for pdu in &pdus {
-            let id = pdu.summary.id.expect("the PDU should be recorded");
+            let id = pdu.dissection.id.expect("the PDU should be recorded");
             for item in pdu_expert_items(&analysis, id)
                 .into_iter()
                 .filter(|item| item.rule.severity > Severity::Chat)
@@ -706,7 +708,7 @@ fn fill_in(template: &str, words: &[&str]) -> String {
 
 fn info(pdu: &DissectedPdu) -> String {
     let mut info = String::new();
-    pdu.summary
+    pdu.dissection
         .write_info(&pdu.captured.bytes, &pdu.tape, &State::default(), &mut info);
     info
 }
@@ -770,7 +772,7 @@ fn find_response<'a>(dissected: &'a DissectedCapture, registration: &Value) -> &
             .bytes
             .get(4..8)
             .and_then(|id| Some(i32::from_be_bytes(*id.first_chunk()?)));
-        pdu.summary.direction == Direction::Response
+        pdu.dissection.direction == Direction::Response
             && registration["client_port"] == pdu.captured.destination.port()
             && registration["correlation_id"] == Value::from(id)
     };

@@ -92,7 +92,7 @@ fn describe(field: &str, evidence_frame: Option<u32>, text: &str) -> String {
 
 /// The schema id of the last message, or `None` if its body cannot be decoded.
 fn last_message_type(scenario: &Scenario) -> Option<u16> {
-    Some(scenario.last().summary.body?.id)
+    Some(scenario.last().dissection.body?.id)
 }
 
 /// Names the field that covers `place`, such as `Rack`, `Rack length` or `Rack text`.

@@ -117,7 +117,7 @@ fn a_likely_finding_says_so_once_alone_and_not_again_after_its_label() {
 fn every_finding_is_attached_to_exactly_one_tree_item() {
     for scenario in pairs().map(Pair::triggering_scenario) {
         for message in &scenario.messages {
-            let id = message.summary.id.expect("the PDU should be recorded");
+            let id = message.dissection.id.expect("the PDU should be recorded");
             for finding in scenario.analysis.engine.log.items_of(id).iter() {
                 let events = message.tape.events();
                 let items = events.iter().filter(|event| is_item(event, finding.range)).count();

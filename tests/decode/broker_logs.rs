@@ -95,7 +95,7 @@ fn is_registration(pdu: &DissectedPdu, direction: Direction) -> bool {
     let expected = schema::api(62)
         .expect("BrokerRegistration should be in the schema")
         .message(direction);
-    pdu.summary.direction == direction && pdu.summary.body.is_some_and(|body| body.id == expected.id)
+    pdu.dissection.direction == direction && pdu.dissection.body.is_some_and(|body| body.id == expected.id)
 }
 
 fn key_of_request(request: &DissectedPdu) -> ExchangeKey {
@@ -106,7 +106,7 @@ fn key_of_request(request: &DissectedPdu) -> ExchangeKey {
 }
 
 fn response_to<'a>(request: &DissectedPdu, pdus: &'a [DissectedPdu]) -> Option<&'a DissectedPdu> {
-    let counterpart = request.summary.counterpart?;
+    let counterpart = request.dissection.counterpart?;
     let is_response = |pdu: &&DissectedPdu| {
         pdu.captured.frame == counterpart.frame
             && pdu.captured.destination == request.captured.source
@@ -118,7 +118,7 @@ fn response_to<'a>(request: &DissectedPdu, pdus: &'a [DissectedPdu]) -> Option<&
 fn registration(request: &DissectedPdu, response: Option<&DissectedPdu>) -> Value {
     json!({
         "client_id": header(request, "RequestHeader.ClientId"),
-        "api_version": request.summary.body_version,
+        "api_version": request.dissection.body_version,
         "request": body(request),
         "response": response.map(body),
     })

@@ -84,6 +84,6 @@ fn severity(event: &TapeEvent) -> Option<Severity> {
 }
 
 fn is_abnormal(pdu: &DissectedPdu) -> bool {
-    let is_orphan = pdu.summary.direction == Direction::Response && pdu.summary.counterpart.is_none();
+    let is_orphan = pdu.dissection.direction == Direction::Response && pdu.dissection.counterpart.is_none();
     worst_severity(&pdu.tape).is_some() || pdu.tape.stop().is_some() || is_orphan
 }

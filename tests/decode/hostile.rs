@@ -34,7 +34,7 @@ fn damaged_messages_do_not_break_their_connection() {
         for DissectedPdu {
             captured,
             tape,
-            summary,
+            dissection,
         } in pdus[from..].iter().take(count)
         {
             let is_damaged = random.below(3) == 0;
@@ -43,7 +43,7 @@ fn damaged_messages_do_not_break_their_connection() {
             } else {
                 captured.bytes.clone()
             };
-            let mut flags = if summary.direction == Direction::Response {
+            let mut flags = if dissection.direction == Direction::Response {
                 connection::FROM_SERVER
             } else {
                 0
@@ -70,12 +70,12 @@ fn damaged_first_messages_keep_all_invariants() {
         let DissectedPdu {
             captured,
             tape,
-            summary,
+            dissection,
         } = &pdus[random.below(pdus.len())];
         let (bytes, _) = damaged(&captured.bytes, tape, &mut random);
         opening::run(&[&[0, random.below(3) as u8], &bytes[..]].concat());
-        let (key, version) = summary.api.unwrap_or((62, 4));
-        let is_response = summary.direction == Direction::Response;
+        let (key, version) = dissection.api.unwrap_or((62, 4));
+        let is_response = dissection.direction == Direction::Response;
         let mut flags = if is_response { fuzz::pdu::RESPONSE } else { 0 };
         if random.below(4) == 0 {
             flags |= fuzz::pdu::TRUNCATED;
@@ -194,11 +194,11 @@ fn longest_of_each_kind() -> BTreeMap<MessageKind, Template> {
     for DissectedPdu {
         captured,
         tape,
-        summary,
+        dissection,
     } in captures().iter().flat_map(|capture| pdus_of(capture))
     {
-        let Some((key, version)) = summary.api else { continue };
-        let is_response = summary.direction == Direction::Response;
+        let Some((key, version)) = dissection.api else { continue };
+        let is_response = dissection.direction == Direction::Response;
         let Some(longest) = templates.get_mut(&MessageKind {
             key,
             version,
@@ -295,8 +295,8 @@ fn count_events(response_to: Option<[u8; 2]>, bytes: &[u8]) -> usize {
         };
         analysis.dissect(&request, Pass::First, &mut tape);
     }
-    let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
+    let dissection = analysis.dissect(&pdu, Pass::First, &mut tape);
     invariants::check_tape(&pdu, &tape);
-    analysis.dissect(&pdu, Pass::Again(summary.id), &mut tape);
+    analysis.dissect(&pdu, Pass::Again(dissection.id), &mut tape);
     tape.events().len()
 }

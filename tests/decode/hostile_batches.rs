@@ -474,8 +474,8 @@ fn damaged_batches_do_not_affect_the_next_message() {
 }
 
 fn request_of<'a>(pdus: &'a [DissectedPdu], response: &DissectedPdu) -> Option<&'a DissectedPdu> {
-    let request = response.summary.request?;
-    pdus.iter().find(|pdu| pdu.summary.id == Some(request))
+    let request = response.dissection.request?;
+    pdus.iter().find(|pdu| pdu.dissection.id == Some(request))
 }
 
 /// The next request on the same connection, and its response if there is one. FetchSnapshot is skipped, because a chunk
@@ -487,16 +487,16 @@ fn next_pair(pdus: &[DissectedPdu], number: usize) -> Vec<&DissectedPdu> {
             .filter(|next| next.captured.connection == pdus[number].captured.connection)
     };
     let is_request = |next: &&DissectedPdu| {
-        next.summary.direction == Direction::Request
+        next.dissection.direction == Direction::Request
             && next
-                .summary
+                .dissection
                 .api
                 .is_some_and(|(key, _)| key != FETCH_SNAPSHOT_REQUEST.key)
     };
     let Some(request) = later().find(is_request) else {
         return Vec::new();
     };
-    match later().find(|next| next.summary.request == request.summary.id) {
+    match later().find(|next| next.dissection.request == request.dissection.id) {
         Some(response) => vec![request, response],
         None => vec![request],
     }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::iter;
 
 use kraft::DecodedMessage;
-use kraft_analysis::{Pass, Pdu, Summary};
+use kraft_analysis::{Dissection, Pass, Pdu};
 use kraft_protocol::bytes::{BASE_EVENT_LIMIT, FieldValue, StopReason, Tape, TapeEvent};
 use kraft_protocol::schema::header;
 use kraft_protocol::util::{ConnectionId, Direction, Timestamp};
@@ -69,10 +69,10 @@ fn decoding_a_message_again_gives_the_same_tape() {
         for DissectedPdu {
             captured,
             tape: before,
-            summary,
+            dissection,
         } in pdus.iter().rev()
         {
-            dissect_pdu(captured, Pass::Again(summary.id), &mut analysis, &mut tape);
+            dissect_pdu(captured, Pass::Again(dissection.id), &mut analysis, &mut tape);
             assert_eq!(
                 tape.events(),
                 before.events(),
@@ -92,15 +92,15 @@ fn the_tape_of_a_truncated_message_is_a_prefix_of_its_full_tape() {
     for capture in captures() {
         let DissectedCapture { pdus, mut analysis } = dissect_capture(&capture);
         for dissected in &pdus {
-            let is_request = dissected.summary.direction == Direction::Request;
+            let is_request = dissected.dissection.direction == Direction::Request;
             let count = counts
-                .entry((dissected.summary.api, is_request, dissected.captured.length))
+                .entry((dissected.dissection.api, is_request, dissected.captured.length))
                 .or_insert(0);
             *count += 1;
             if *count > MAX_SIMILAR {
                 continue;
             }
-            let again = Pass::Again(dissected.summary.id);
+            let again = Pass::Again(dissected.dissection.id);
             for cut in cuts(dissected.captured.bytes.len()) {
                 let whole = as_pdu(&dissected.captured);
                 let pdu = Pdu {
@@ -128,9 +128,9 @@ fn damaged_pdus_have_valid_tapes_and_can_be_rendered() {
             length,
             ..dissected.captured.clone()
         };
-        let (tape, summary) = dissect_alone(&captured, &dissected.summary);
+        let (tape, dissection) = dissect_alone(&captured, &dissected.dissection);
         check_tape(&as_pdu(&captured), &tape);
-        render(&as_pdu(&captured), &tape, &summary);
+        render(&as_pdu(&captured), &tape, &dissection);
     }
 }
 
@@ -259,7 +259,7 @@ fn normalized(event: &TapeEvent) -> TapeEvent {
 }
 
 /// Dissects a PDU as if nothing else had been captured but, for a response, the header of its request.
-fn dissect_alone(captured: &CapturedPdu, original: &Summary) -> (Tape, Summary) {
+fn dissect_alone(captured: &CapturedPdu, original: &Dissection) -> (Tape, Dissection) {
     let mut analysis = analysis_with_connections_of([captured]);
     let mut tape = Tape::new();
     if let (Direction::Response, Some((key, version)), Some(id)) =
@@ -285,14 +285,14 @@ fn dissect_alone(captured: &CapturedPdu, original: &Summary) -> (Tape, Summary) 
         };
         dissect_pdu(&request, Pass::First, &mut analysis, &mut tape);
     }
-    let summary = dissect_pdu(captured, Pass::First, &mut analysis, &mut tape);
-    (tape, summary)
+    let dissection = dissect_pdu(captured, Pass::First, &mut analysis, &mut tape);
+    (tape, dissection)
 }
 
-fn render(pdu: &Pdu, tape: &Tape, summary: &Summary) {
+fn render(pdu: &Pdu, tape: &Tape, dissection: &Dissection) {
     let mut text = String::new();
-    summary.write_info(pdu.captured, tape, &State::default(), &mut text);
-    text.push_str(&DecodedMessage::from_pdu(summary, pdu, tape).to_string());
+    dissection.write_info(pdu.captured, tape, &State::default(), &mut text);
+    text.push_str(&DecodedMessage::from_pdu(dissection, pdu, tape).to_string());
     assert!(!text.is_empty());
 }
 

@@ -128,8 +128,8 @@ fn file(set: &str, extension: &str) -> PathBuf {
 
 /// Compares a message with Kafka's JSON for it.
 fn compare(expected: &Value, dissected: &DissectedPdu) -> Result<(), String> {
-    let is_request = dissected.summary.direction == Direction::Request;
-    let (key, version) = dissected.summary.api.ok_or("the API is unknown")?;
+    let is_request = dissected.dissection.direction == Direction::Request;
+    let (key, version) = dissected.dissection.api.ok_or("the API is unknown")?;
     if (&expected["apiKey"], &expected["version"]) != (&key.into(), &version.into()) {
         return Err(format!("decoded as API {key} v{version}"));
     }
@@ -189,8 +189,8 @@ fn damage_all(masks: fn(usize) -> Vec<u8>) {
 /// copies.
 fn damage(dissected: &DissectedPdu, masks: fn(usize) -> Vec<u8>) -> usize {
     let bytes = &dissected.captured.bytes;
-    let (key, version) = dissected.summary.api.expect("the API should be known");
-    let flags = if dissected.summary.direction == Direction::Response {
+    let (key, version) = dissected.dissection.api.expect("the API should be known");
+    let flags = if dissected.dissection.direction == Direction::Response {
         pdu::RESPONSE
     } else {
         0

@@ -389,7 +389,7 @@ impl Part {
 fn with_records(name: &str) -> Vec<(bool, &'static DissectedPdu)> {
     let mut messages = Vec::new();
     for pdu in pdus_of(&bundled(&format!("{name}.pcap"))) {
-        let Some(body) = pdu.summary.body else { continue };
+        let Some(body) = pdu.dissection.body else { continue };
         let is_fetched = body.id == FETCH_RESPONSE.id || body.id == FETCH_SNAPSHOT_RESPONSE.id;
         if is_fetched || body.id == PRODUCE_REQUEST.id {
             messages.push((is_fetched, pdu));

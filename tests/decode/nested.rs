@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft::DecodedMessage;
-use kraft_analysis::{Analysis, Pass, Summary};
+use kraft_analysis::{Analysis, Dissection, Pass};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::ConnectionId;
 use kraft_state::net::Side;
@@ -62,7 +62,7 @@ impl TestConnection {
         self.frame += 1;
         let pdu = pdu(captured, self.connection, sender, self.frame);
         let mut tape = Tape::new();
-        let first: Summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
+        let first: Dissection = self.analysis.dissect(&pdu, Pass::First, &mut tape);
         let mut info = String::new();
         let mut dump = String::new();
         // The second pass must agree with the first.

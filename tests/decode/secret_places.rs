@@ -463,16 +463,16 @@ fn all_output(case: &SecretCase, captured: usize, records: fn() -> RecordsWanted
         );
     }
     let pdu = pdu(&case.bytes[..captured], case.bytes.len(), case.sender, 2, records);
-    let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
-    out.push_str(&DecodedMessage::from_pdu(&summary, &pdu, &tape).to_string());
-    summary.write_line(pdu.captured, &tape, &analysis, &mut out);
+    let dissection = analysis.dissect(&pdu, Pass::First, &mut tape);
+    out.push_str(&DecodedMessage::from_pdu(&dissection, &pdu, &tape).to_string());
+    dissection.write_line(pdu.captured, &tape, &analysis, &mut out);
     write_items(&tape, pdu.captured, &analysis, &mut out);
-    if let Some(id) = summary.id {
+    if let Some(id) = dissection.id {
         for item in pdu_expert_items(&analysis, id) {
             out.push_str(&item.text);
         }
     }
-    out += &format!("\n{:#}", Message::from_pdu(&summary, &pdu, &tape, &analysis));
+    out += &format!("\n{:#}", Message::from_pdu(&dissection, &pdu, &tape, &analysis));
     out
 }
 

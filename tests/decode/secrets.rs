@@ -85,8 +85,8 @@ fn dumped(pdu: &Pdu) -> String {
     let mut tape = Tape::new();
     let mut out = String::new();
     analysis.state.add_connection(None);
-    let summary = analysis.dissect(pdu, Pass::First, &mut tape);
-    out.push_str(&DecodedMessage::from_pdu(&summary, pdu, &tape).to_string());
+    let dissection = analysis.dissect(pdu, Pass::First, &mut tape);
+    out.push_str(&DecodedMessage::from_pdu(&dissection, pdu, &tape).to_string());
     out
 }
 

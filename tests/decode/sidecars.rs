@@ -165,11 +165,11 @@ fn requests_and_responses_are_paired() {
                     .any(|pdu| pdu.captured.frame == frame && pdu.captured.bytes.len() < pdu.captured.length as usize)
             };
             let found = dissected
-                .summary
+                .dissection
                 .counterpart
                 .map(|found| found.frame)
                 .filter(|frame| is_read || !has_hole(*frame));
-            expect_equal("direction", &direction, &dissected.summary.direction)?;
+            expect_equal("direction", &direction, &dissected.dissection.direction)?;
             expect_equal("counterpart", counterpart, &found.into())
         },
     );
@@ -273,7 +273,7 @@ fn must_be_decoded(expected: &ExpectedRow, dissected: &DissectedPdu) -> bool {
         RowValue::Array(_) | RowValue::Tags(_) => u32::from(prefix),
         _ => len,
     };
-    at + own_bytes <= dissected.captured.bytes.len() as u32 && dissected.summary.api.is_some()
+    at + own_bytes <= dissected.captured.bytes.len() as u32 && dissected.dissection.api.is_some()
 }
 
 /// The rows of a sidecar: those of the headers, and those of the body if its API is in the schema.
@@ -282,7 +282,7 @@ fn expected_rows(expected: &Value, dissected: &DissectedPdu) -> Vec<ExpectedRow>
         |path: &str| path == "Size" || path.starts_with("RequestHeader") || path.starts_with("ResponseHeader");
     let rows = array(&expected["fields"])
         .iter()
-        .filter(|row| dissected.summary.body.is_some() || is_header(text(&row[0])));
+        .filter(|row| dissected.dissection.body.is_some() || is_header(text(&row[0])));
     let expected_rows = rows.flat_map(|row| {
         if row[1] == "tagged_field" {
             tagged_field(row)

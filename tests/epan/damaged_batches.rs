@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use etherparse::PacketBuilder;
-use kraft_analysis::Summary;
+use kraft_analysis::Dissection;
 use kraft_protocol::bytes::{FieldId, FieldValue, TapeEvent};
 use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS};
 use kraft_protocol::util::Direction;
@@ -105,9 +105,9 @@ fn exchanges(pdus: &[DissectedPdu], codec: i64) -> Vec<Exchange<'_>> {
         } => *id == codec && CODEC_FIELDS.contains(field),
         _ => false,
     };
-    let request_of = |response: &Summary| {
+    let request_of = |response: &Dissection| {
         pdus.iter()
-            .find(|pdu| pdu.summary.id.is_some() && pdu.summary.id == response.request)
+            .find(|pdu| pdu.dissection.id.is_some() && pdu.dissection.id == response.request)
     };
 
     let mut exchanges = Vec::new();
@@ -115,15 +115,15 @@ fn exchanges(pdus: &[DissectedPdu], codec: i64) -> Vec<Exchange<'_>> {
         if !pdu.tape.events().iter().any(is_codec) {
             continue;
         }
-        let target = pdu.summary.direction;
+        let target = pdu.dissection.direction;
         if target == Direction::Request {
-            let response = pdus.iter().find(|other| other.summary.request == pdu.summary.id);
+            let response = pdus.iter().find(|other| other.dissection.request == pdu.dissection.id);
             exchanges.push(Exchange {
                 request: pdu,
                 response,
                 target,
             });
-        } else if let Some(request) = request_of(&pdu.summary) {
+        } else if let Some(request) = request_of(&pdu.dissection) {
             exchanges.push(Exchange {
                 request,
                 response: Some(pdu),
@@ -145,8 +145,8 @@ fn capture(exchanges: &[Exchange], random: &mut Random) -> Vec<u8> {
         let client = 40_000 + number as u16;
         let mut next = [1, 1];
         for pdu in [Some(exchange.request), exchange.response].into_iter().flatten() {
-            let to_server = pdu.summary.direction == Direction::Request;
-            let bytes = if pdu.summary.direction == exchange.target {
+            let to_server = pdu.dissection.direction == Direction::Request;
+            let bytes = if pdu.dissection.direction == exchange.target {
                 damaged(&pdu.captured.bytes, &pdu.tape, random).0
             } else {
                 pdu.captured.bytes.clone()

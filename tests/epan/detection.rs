@@ -110,8 +110,8 @@ fn mixed_capture() -> Vec<u8> {
 }
 
 /// Returns the dissection of [`mixed_capture`] on the default controller port.
-fn mixed_dissection() -> &'static Dissection {
-    static DISSECTION: OnceLock<Dissection> = OnceLock::new();
+fn mixed_dissection() -> &'static TsharkDissection {
+    static DISSECTION: OnceLock<TsharkDissection> = OnceLock::new();
     DISSECTION.get_or_init(|| dissect("several.pcap", &mixed_capture(), &[]))
 }
 
@@ -188,7 +188,7 @@ fn connections_older_than_the_capture_are_found_at_their_first_request() {
     let file = tshark().write("joined-odd.pcap", &writer.finish());
     for passes in [&[][..], &["-2"]] {
         let text = tshark().run(&[passes, &["-r", &file, "-T", "pdml"]].concat());
-        let dissection = Dissection::from_pdml(&text);
+        let dissection = TsharkDissection::from_pdml(&text);
         assert_eq!(dissection.frames(), [first, next].concat(), "{passes:?}");
         assert_eq!(dissection.value(first[0], "kraft.broker_id"), "1");
         assert_eq!(
@@ -254,7 +254,7 @@ fn assert_implausible_lengths_are_survived(sizes: &[u32], file: &str, options: &
         valid,
     } = implausible(sizes);
     let text = pdml_of(file, &capture, options);
-    let dissection = Dissection::from_pdml(&text);
+    let dissection = TsharkDissection::from_pdml(&text);
     for (frame, size) in invalid {
         assert_eq!(dissection.value(frame, "kraft.length"), size.to_string());
         dissection.assert_only(frame, &["kraft.length", "kraft.expert.frame_length", "kraft.undecoded"]);
@@ -527,7 +527,7 @@ fn a_rejected_api_versions_request_gets_a_v0_response() {
     }
     let valid = exchange(&mut writer, &mut connection, 3);
     let text = pdml_of("refused.pcap", &writer.finish(), &[]);
-    let dissection = Dissection::from_pdml(&text);
+    let dissection = TsharkDissection::from_pdml(&text);
     for [request, response] in rejected {
         dissection.assert_exchange(request, response);
         assert_eq!(dissection.value(response, "kraft.error_code"), "35");
@@ -551,7 +551,7 @@ fn worst_severity(pdml: &str) -> u32 {
 fn sasl_does_not_disturb_pairing() {
     let capture = bundled("sasl-kafka-4.4.pcap");
     let text = pdml_of("sasl.pcap", &read("sasl-kafka-4.4.pcap"), &[]);
-    let dissection = Dissection::from_pdml(&text);
+    let dissection = TsharkDissection::from_pdml(&text);
     let mut reserved = 0;
     let pdus = pdus(&capture);
     for response in pdus.iter().filter(|pdu| pdu.source.port() == CONTROLLER_PORT) {
@@ -626,7 +626,7 @@ fn raw_sasl_tokens_are_not_read_as_kafka() {
     let valid = exchange(&mut writer, &mut connection, 3);
     let file = tshark().write("tokens.pcap", &writer.finish());
     let text = tshark().run(&["-2", "-r", &file, "-T", "pdml"]);
-    let dissection = Dissection::from_pdml(&text);
+    let dissection = TsharkDissection::from_pdml(&text);
     for [request, response] in [handshake, api_versions, valid] {
         dissection.assert_exchange(request, response);
     }
@@ -763,15 +763,15 @@ fn encrypted_brokers_are_found_on_any_port() {
 // Helpers for tshark's output.
 
 /// The parts of tshark's PDML output that these tests compare.
-struct Dissection {
+struct TsharkDissection {
     /// The items of each PDU by frame.
     trees: BTreeMap<u32, Vec<Vec<Item>>>,
     /// The protocols in each frame.
     layers: Vec<String>,
 }
 
-fn dissect(file: &str, capture: &[u8], options: &[&str]) -> Dissection {
-    Dissection::from_pdml(&pdml_of(file, capture, options))
+fn dissect(file: &str, capture: &[u8], options: &[&str]) -> TsharkDissection {
+    TsharkDissection::from_pdml(&pdml_of(file, capture, options))
 }
 
 fn pdml_of(file: &str, capture: &[u8], options: &[&str]) -> String {
@@ -779,13 +779,13 @@ fn pdml_of(file: &str, capture: &[u8], options: &[&str]) -> String {
     tshark().run(&[&["-2", "-r", &file, "-T", "pdml"], options].concat())
 }
 
-impl Dissection {
-    fn from_pdml(pdml: &str) -> Dissection {
+impl TsharkDissection {
+    fn from_pdml(pdml: &str) -> TsharkDissection {
         let layers = pdml.lines().filter(|line| line.contains("name=\"frame.protocols\""));
         let layers = layers
             .filter_map(|line| Some(attribute(line, "show")?.to_owned()))
             .collect();
-        Dissection {
+        TsharkDissection {
             trees: pdml::pdus(pdml),
             layers,
         }
@@ -893,7 +893,7 @@ fn attribute<'a>(line: &'a str, name: &str) -> Option<&'a str> {
 }
 
 /// Asserts that every frame has the same protocols and the same items.
-fn assert_same(expected: &Dissection, actual: &Dissection) {
+fn assert_same(expected: &TsharkDissection, actual: &TsharkDissection) {
     let differ = |frame: &u32| expected.trees.get(frame) != actual.trees.get(frame);
     let frames: Vec<u32> = expected
         .trees

@@ -128,9 +128,9 @@ fn exchanges() -> Vec<Exchange> {
     for capture in captures() {
         let mut pending: BTreeMap<_, &DissectedPdu> = BTreeMap::new();
         for pdu in pdus_of(&capture) {
-            let request = pdu.summary.request.and_then(|id| pending.remove(&id));
-            let (Some(request), Some((key, _))) = (request, pdu.summary.api) else {
-                if let Some(id) = pdu.summary.id {
+            let request = pdu.dissection.request.and_then(|id| pending.remove(&id));
+            let (Some(request), Some((key, _))) = (request, pdu.dissection.api) else {
+                if let Some(id) = pdu.dissection.id {
                     pending.insert(id, pdu);
                 }
                 continue;

@@ -32,7 +32,7 @@ fn messages_have_the_fields_of_the_protocol_tree() {
         let DissectedCapture { pdus, analysis } = dissect_capture(capture);
         let library = pdus
             .iter()
-            .map(|pdu| Message::from_pdu(&pdu.summary, &as_pdu(&pdu.captured), &pdu.tape, &analysis));
+            .map(|pdu| Message::from_pdu(&pdu.dissection, &as_pdu(&pdu.captured), &pdu.tape, &analysis));
         compare(
             name(capture),
             library,

@@ -7,7 +7,7 @@ use expect_test::expect;
 use kraft::Certainty;
 use kraft::EntryState;
 use kraft_protocol::util::TimeDelta;
-use kraft_report::{EVENTS_TAP, Entry, Report, Style, Tap, Verdict};
+use kraft_report::{EVENTS_TAP, Report, Style, Tap, Verdict};
 
 use super::report::tshark_report;
 use crate::support::corpus::{all_captures, in_parallel, name, sample_if_quick};
@@ -189,30 +189,25 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
     }
 }
 
+/// The update about the two brokers with one id.
+fn duplicate_id_update() -> kraft::ProblemUpdate {
+    let reader = kraft::Reader::new().file("captures/faults/problem-duplicate-id.pcap");
+    let mut reading = reader.start().expect("the bundled capture should be readable");
+    while reading.step() != kraft::ReadStep::End {}
+    reading.problem_updates().remove(0)
+}
+
 #[test]
 fn updates_show_when_an_incident_opens_and_closes() {
-    let problem = tshark_report(Path::new("captures/faults/problem-duplicate-id.pcap"))
-        .problems
-        .remove(0);
-    let problem = Entry {
-        text: "It fails".to_owned().into(),
-        cause: None,
-        remedy: "Mend it".to_owned().into(),
-        ..problem
-    };
     let update = |is_closed, state| {
-        let problem = Entry {
-            state,
-            ..problem.clone()
-        };
-        written(|out| {
-            kraft::ProblemUpdate {
-                number: 3,
-                problem,
-                is_closed,
-            }
-            .write_text(Style::PLAIN, out)
-        })
+        let mut update = duplicate_id_update();
+        update.number = 3;
+        update.is_closed = is_closed;
+        update.problem.state = state;
+        update.problem.text = "It fails".to_owned().into();
+        update.problem.cause = None;
+        update.problem.remedy = "Mend it".to_owned().into();
+        written(|out| update.write_text(Style::PLAIN, out))
     };
     let when = "It fails.\n  When  21:04:34 to 21:04:42 UTC (8 s), 5 times\n";
     assert_eq!(
@@ -241,14 +236,9 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
     let report = Report::from_json(json.as_bytes()).expect("the output should be a JSON report");
     for style in [Style::PLAIN, SCREEN] {
         let tables = ["brokers", "events"].map(|name| written(|out| report.write_tables(&[name], style, out)));
-        let update = written(|out| {
-            kraft::ProblemUpdate {
-                problem: report.problems[0].clone(),
-                number: 1,
-                is_closed: false,
-            }
-            .write_text(style, out)
-        });
+        let mut update = duplicate_id_update();
+        update.problem = report.problems[0].clone();
+        let update = written(|out| update.write_text(style, out));
         for text in tables.into_iter().chain([text_of(&report, style), update]) {
             let is_odd = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
             assert!(

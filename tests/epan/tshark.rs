@@ -192,7 +192,7 @@ impl<'a> ExpectedTree<'a> {
     /// Returns the expected items of a PDU, including generated items and expert items.
     fn items(dissected: &'a DissectedPdu, analysis: &'a Analysis) -> Vec<Item> {
         let findings = dissected
-            .summary
+            .dissection
             .id
             .map(|id| analysis.engine.log.items_of(id))
             .unwrap_or_default();
@@ -346,7 +346,7 @@ impl<'a> ExpectedTree<'a> {
             FieldValue::Hidden { .. } => {
                 let is_named = field.style == FieldStyle::Secret || !matches!(field.kind, FieldType::String);
                 self.add(if is_named { filter } else { "kraft.secret" }, at, len, String::new());
-                if self.dissected.summary.sasl_token_field() == Some(id) {
+                if self.dissected.dissection.sasl_token_field() == Some(id) {
                     self.token(bytes);
                 }
             }
@@ -448,15 +448,15 @@ fn link(finding: &ExpertItem, analysis: &Analysis) -> Option<Item> {
 
 /// Returns the generated items, which do not correspond to bytes of the PDU.
 fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
-    let summary = &dissected.summary;
+    let dissection = &dissected.dissection;
     let mut items = Vec::new();
-    if let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) {
+    if let (Direction::Response, Some((key, version))) = (dissection.direction, dissection.api) {
         items.push(item("kraft.api_key", 0, 0, key.to_string()));
         items.push(item("kraft.api_version", 0, 0, version.to_string()));
-        let (innermost_key, _) = summary.inner.map_or((key, version), |forwarded| forwarded.api);
+        let (innermost_key, _) = dissection.inner.map_or((key, version), |forwarded| forwarded.api);
         let names_broker = schema::api(innermost_key)
             .is_some_and(|api| api.request.root.children().iter().any(|field| field.name == "BrokerId"));
-        let named = match summary.id {
+        let named = match dissection.id {
             Some(id) if names_broker => analysis.state.capture.pdus.named_broker(id),
             _ => None,
         };
@@ -464,14 +464,14 @@ fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
             items.push(item("kraft.broker_id", 0, 0, id.to_string()));
         }
     }
-    if let Some(counterpart) = summary.counterpart {
-        let link = match summary.direction {
+    if let Some(counterpart) = dissection.counterpart {
+        let link = match dissection.direction {
             Direction::Request => "kraft.response_in",
             Direction::Response => "kraft.response_to",
         };
         items.push(item(link, 0, 0, counterpart.frame.to_string()));
     }
-    if let Some(TimeDelta(ns)) = summary.response_time {
+    if let Some(TimeDelta(ns)) = dissection.response_time {
         let sign = if ns < 0 { "-" } else { "" };
         let ns = ns.unsigned_abs();
         let second = 1_000_000_000;
@@ -482,7 +482,10 @@ fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
             format!("{sign}{}.{:09}", ns / second, ns % second),
         ));
     }
-    if let Some((queue, service)) = analysis.timing_of(summary).and_then(|timing| timing.queue_and_service) {
+    if let Some((queue, service)) = analysis
+        .timing_of(dissection)
+        .and_then(|timing| timing.queue_and_service)
+    {
         items.push(item("kraft.queue_time", 0, 0, format!("{:.9}", queue.as_secs_f64())));
         items.push(item(
             "kraft.service_time",

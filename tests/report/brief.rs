@@ -66,10 +66,8 @@ fn beside_a_problem_the_notes_and_the_overview_need_verbose_or_a_name() {
         ]
     );
 
-    let narrowed = Report {
-        narrowed_to: Some("client orders-app".to_owned().into()),
-        ..report
-    };
+    let mut narrowed = report;
+    narrowed.narrowed_to = Some("client orders-app".to_owned().into());
     assert_eq!(narrowed.to_string(), verbose(&narrowed));
 }
 

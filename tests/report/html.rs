@@ -228,11 +228,9 @@ fn ten_thousand_clients_fit_and_the_page_says_what_it_leaves_out() {
 fn the_longest_texts_everywhere_give_less_than_2_mb() {
     let mut report = many_clients(400, &"\"".repeat(250));
     let long = || kraft::RedactableText::from("\"".repeat(40_000));
-    let problem = kraft::Entry {
-        text: long(),
-        remedy: long(),
-        ..report.problems[0].clone()
-    };
+    let mut problem = report.problems[0].clone();
+    problem.text = long();
+    problem.remedy = long();
     report.problems = vec![problem.clone(); 60];
     report.resolved = vec![problem.clone(); 60];
     report.notes = vec![problem; 60];

@@ -19,7 +19,7 @@ fn the_info_column_of_a_rejected_registration_ends_with_the_reason() {
     let responses = scenario
         .messages
         .iter()
-        .filter(|message| message.summary.counterpart.is_some())
+        .filter(|message| message.dissection.counterpart.is_some())
         .skip(1);
     let lines: Vec<String> = responses.map(|message| info_column(&scenario, message)).collect();
     assert_eq!(
@@ -39,7 +39,7 @@ fn the_info_column_of_a_rejected_registration_ends_with_the_reason() {
 fn info_column(scenario: &Scenario, message: &SentMessage) -> String {
     let mut info = String::new();
     message
-        .summary
+        .dissection
         .write_line(&message.bytes, &message.tape, &scenario.analysis, &mut info);
     info
 }

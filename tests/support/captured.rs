@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use kraft::{ReadStep, Reader};
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_capture::PduObserver;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
@@ -40,7 +40,7 @@ impl PduObserver for Collector {
         true
     }
 
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, _: &Tape, analysis: &Analysis) {
+    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, _: &Tape, analysis: &Analysis) {
         if pdu.is_stray {
             return;
         }
@@ -56,7 +56,7 @@ impl PduObserver for Collector {
             bytes: pdu.captured.to_vec(),
             length: pdu.length,
         };
-        self.0.push((captured, summary.id));
+        self.0.push((captured, dissection.id));
     }
 }
 

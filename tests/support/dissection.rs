@@ -7,7 +7,7 @@ use std::path::Path;
 
 use etherparse::{NetSlice, SlicedPacket, TransportSlice};
 use kraft::Reader;
-use kraft_analysis::{Analysis, Pass, Summary};
+use kraft_analysis::{Analysis, Dissection, Pass};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
 use kraft_state::net::{IpHeader, Side, TcpHeader};
@@ -34,7 +34,7 @@ pub struct DissectedPdu {
     /// The decoded fields.
     pub tape: Tape,
     /// The API, direction and pairing of the PDU.
-    pub summary: Summary,
+    pub dissection: Dissection,
 }
 
 /// The PDUs of a capture file. It is dissected once, and all tests share the result.
@@ -52,11 +52,11 @@ pub fn dissect_capture(path: &Path) -> DissectedCapture {
     };
     let dissect_again = |(captured, id)| {
         let mut tape = Tape::new();
-        let summary = dissect_pdu(&captured, Pass::Again(id), &mut analysis, &mut tape);
+        let dissection = dissect_pdu(&captured, Pass::Again(id), &mut analysis, &mut tape);
         DissectedPdu {
             captured,
             tape,
-            summary,
+            dissection,
         }
     };
     DissectedCapture {
@@ -141,6 +141,6 @@ pub fn analysis_with_connections_of<'a>(pdus: impl IntoIterator<Item = &'a Captu
 }
 
 /// Dissects a PDU.
-pub fn dissect_pdu(captured: &CapturedPdu, pass: Pass, analysis: &mut Analysis, tape: &mut Tape) -> Summary {
+pub fn dissect_pdu(captured: &CapturedPdu, pass: Pass, analysis: &mut Analysis, tape: &mut Tape) -> Dissection {
     analysis.dissect(&as_pdu(captured), pass, tape)
 }

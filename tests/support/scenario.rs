@@ -6,7 +6,7 @@ use std::net::{Ipv6Addr, SocketAddr};
 use bytes::BytesMut;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
-use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
 use kraft_protocol::bytes::{ByteRange, Tape, TapeEvent};
 use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
 use kraft_report::TappedPdu;
@@ -65,7 +65,7 @@ pub struct SentMessage {
     /// The decoded fields.
     pub tape: Tape,
     /// The API, direction and pairing of the message.
-    pub summary: Summary,
+    pub dissection: Dissection,
     /// The PDU that was passed to `Analysis::dissect`, without its bytes.
     template: Pdu<'static>,
 }
@@ -327,7 +327,7 @@ impl Scenario {
 
     /// The expert items of a message: first the decoding faults, then the findings of rules.
     pub fn expert_items(&self, message: &SentMessage) -> Vec<ExpertItem> {
-        let id = message.summary.id.expect("every message is recorded");
+        let id = message.dissection.id.expect("every message is recorded");
         message
             .tape
             .events()
@@ -343,8 +343,9 @@ impl Scenario {
             captured: &message.bytes,
             ..message.template
         };
-        message.summary.set_name_origin(pdu.connection, &self.analysis.state);
-        TappedPdu::new(&message.summary, &pdu, &message.tape, &self.analysis.state).expect("every message is recorded")
+        message.dissection.set_name_origin(pdu.connection, &self.analysis.state);
+        TappedPdu::new(&message.dissection, &pdu, &message.tape, &self.analysis.state)
+            .expect("every message is recorded")
     }
 
     /// Dissects the message at `index` again, as Wireshark does after the first pass.
@@ -355,7 +356,8 @@ impl Scenario {
             ..message.template
         };
         let mut tape = Tape::new();
-        self.analysis.dissect(&pdu, Pass::Again(message.summary.id), &mut tape);
+        self.analysis
+            .dissect(&pdu, Pass::Again(message.dissection.id), &mut tape);
         tape
     }
 
@@ -400,11 +402,11 @@ impl Scenario {
             captured: &bytes,
             ..template
         };
-        let summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
+        let dissection = self.analysis.dissect(&pdu, Pass::First, &mut tape);
         self.messages.push(SentMessage {
             bytes,
             tape,
-            summary,
+            dissection,
             template,
         });
     }

@@ -3,7 +3,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
 use kraft_protocol::bytes::{ByteReader, Tape};
 use kraft_protocol::decode::{DecodeContext, RecordsWanted, decode, decode_with_context};
 use kraft_protocol::schema;
@@ -128,7 +128,7 @@ impl RegistrationLoad {
     }
 
     /// Dissects request number `number`. Requests use the connections in turn.
-    pub fn request(&mut self, number: i32) -> Summary {
+    pub fn request(&mut self, number: i32) -> Dissection {
         let [correlation, broker] = REQUEST_OFFSETS;
         put(&mut self.request, correlation, number.to_be_bytes());
         put(&mut self.request, broker, (number % BROKERS).to_be_bytes());
@@ -141,7 +141,7 @@ impl RegistrationLoad {
     }
 
     /// Dissects the response to request number `number`.
-    pub fn respond(&mut self, number: i32) -> Summary {
+    pub fn respond(&mut self, number: i32) -> Dissection {
         let [correlation, error, epoch] = RESPONSE_OFFSETS;
         let code = if number % 10 < self.rejected_of_ten {
             DUPLICATE_BROKER_REGISTRATION
@@ -155,7 +155,7 @@ impl RegistrationLoad {
     }
 
     /// Processes a segment with one message like the plugin.
-    fn dissect_segment(&mut self, number: i32, sender: Side) -> Summary {
+    fn dissect_segment(&mut self, number: i32, sender: Side) -> Dissection {
         let index = number as usize % self.connections.len();
         let Connection { id, next_seq } = &mut self.connections[index];
         let captured = if sender == Side::A {

@@ -11,7 +11,7 @@ use kraft_state::{
     Connection, PendingRequest, ReceivedResponse, SaslTurn, SentClientId, State, is_regular_api, is_workload_api,
 };
 
-use super::pdu::{Pass, Pdu, Summary};
+use super::pdu::{Dissection, Pass, Pdu};
 
 /// The byte offset of the API key and version in a request, after the size prefix.
 const REQUEST_API_AT: usize = 4;
@@ -37,7 +37,7 @@ pub(crate) struct NewPdu {
 
 /// Determines the id, direction, API and counterpart of a PDU. In the first pass, also records the PDU and returns a
 /// [`NewPdu`].
-pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Option<NewPdu>) {
+pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Dissection, Option<NewPdu>) {
     let recorded_id = match pass {
         Pass::First => None,
         Pass::Again(id) => id.filter(|id| state.capture.pdus.frame(*id) == Some(pdu.frame.frame)),
@@ -62,7 +62,7 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
     let id = new_pdu.as_ref().map(|new_pdu| new_pdu.id).or(recorded_id);
     let counterpart_id = id.and_then(|id| state.capture.pdus.counterpart_id(id));
 
-    let mut summary = Summary {
+    let mut dissection = Dissection {
         id,
         direction,
         kind,
@@ -76,11 +76,11 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
         response_time: None,
     };
     if let (Direction::Response, Some(request)) = (direction, counterpart_id) {
-        summary.request = Some(request);
-        summary.api = state.capture.pdus.api(request);
-        summary.response_time = summary.counterpart.map(|request| pdu.frame.time - request.time);
+        dissection.request = Some(request);
+        dissection.api = state.capture.pdus.api(request);
+        dissection.response_time = dissection.counterpart.map(|request| pdu.frame.time - request.time);
     }
-    (summary, new_pdu)
+    (dissection, new_pdu)
 }
 
 /// Records a PDU in the first pass.
@@ -216,9 +216,9 @@ fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection:
 }
 
 /// Updates the state of the client and the server from the header of a PDU that is not a copy of another PDU.
-pub(crate) fn count_header(summary: &Summary, id: PduId, pdu: &Pdu, state: &mut State) {
-    let Some(api) = summary.api else { return };
-    match summary.direction {
+pub(crate) fn count_header(dissection: &Dissection, id: PduId, pdu: &Pdu, state: &mut State) {
+    let Some(api) = dissection.api else { return };
+    match dissection.direction {
         Direction::Request => count_request(pdu, state),
         Direction::Response => count_response(pdu, id, api, state),
     }

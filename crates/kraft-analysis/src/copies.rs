@@ -10,29 +10,29 @@ use kraft_state::net::{Exchange, MessageHash, ProxyHost, RelayOutcome, Side, Wat
 use kraft_state::{CopyStatus, PendingRequest, State, SuspectedPdu, is_workload_api};
 
 use super::conversation::NewPdu;
-use super::pdu::{Pdu, Summary};
+use super::pdu::{Dissection, Pdu};
 
 /// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may
 /// forward the PDU, its hash is stored in `pending`.
 pub(crate) fn classify(
-    summary: &Summary,
+    dissection: &Dissection,
     new_pdu: &NewPdu,
     pdu: &Pdu,
     expects_response: bool,
     pending: &mut PendingRequest,
     state: &mut State,
 ) -> bool {
-    let client_side = summary.client_side(pdu.sender);
+    let client_side = dissection.client_side(pdu.sender);
     let connection = state.connection_mut(pdu.connection);
     let is_watched = connection.copy.proxy.is_watched();
     if new_pdu.exchange.is_some() || !expects_response {
         connection.copy.proxy.exchanges = connection.copy.proxy.exchanges.saturating_add(1);
     }
 
-    let status = match (&new_pdu.exchange, new_pdu.correlation_id, summary.api) {
+    let status = match (&new_pdu.exchange, new_pdu.correlation_id, dissection.api) {
         _ if connection.copy.is_duplicate => CopyStatus::Copy,
         (Some(exchange), ..) => classify_response(exchange, pdu, state),
-        (None, Some(_), Some((key, _))) if is_watched && summary.direction == Direction::Request => {
+        (None, Some(_), Some((key, _))) if is_watched && dissection.direction == Direction::Request => {
             let hash = MessageHash::of(pdu.captured);
             let request = watched_request(new_pdu.id, hash, pdu.connection, client_side, state);
             pending.hash = Some(hash);
@@ -57,7 +57,7 @@ pub(crate) fn classify(
                 server: connection.endpoints[client_side.other() as usize],
             });
             // Diagnosing the copy of a Produce response would find the same offsets twice, and so invent lost records.
-            summary.api.is_some_and(|(key, _)| is_same_for_all_clients(key))
+            dissection.api.is_some_and(|(key, _)| is_same_for_all_clients(key))
         }
     }
 }

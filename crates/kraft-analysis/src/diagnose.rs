@@ -26,7 +26,7 @@ use kraft_state::{
 use smallvec::SmallVec;
 
 use super::conversation::{NewPdu, count_header};
-use super::pdu::{Pdu, Summary};
+use super::pdu::{Dissection, Pdu};
 use super::settle::{settle, settle_copy};
 use super::violations::DecodedPdu;
 use super::{copies, events};
@@ -34,7 +34,7 @@ use super::{copies, events};
 /// Processes the message in a new PDU, and the message that it forwards if it is an Envelope. A request is then stored
 /// until its response arrives. A copy of another PDU changes nothing outside its own connection.
 pub(crate) fn diagnose(
-    summary: &Summary,
+    dissection: &Dissection,
     new_pdu: &NewPdu,
     pdu: &Pdu,
     tape: &Tape,
@@ -42,20 +42,20 @@ pub(crate) fn diagnose(
     engine: &mut Engine,
     batches: &mut BatchChecker,
 ) {
-    let mut pending = begin_pending(summary, pdu, tape, state);
-    let body = summary.body.zip(summary.evidence(pdu.captured, tape));
+    let mut pending = begin_pending(dissection, pdu, tape, state);
+    let body = dissection.body.zip(dissection.evidence(pdu.captured, tape));
     let field_index = body.map(|(_, view)| FieldIndex::new(&view));
     let body = body
         .zip(field_index.as_ref())
         .map(|((kind, view), index)| (kind, view.indexed(index)));
-    let is_only_paired = !engine.depth.tracks_state() && !affects_other_messages(summary, pdu, tape, state);
+    let is_only_paired = !engine.depth.tracks_state() && !affects_other_messages(dissection, pdu, tape, state);
     let partitions = match body {
         // Produced records are shown with the offsets from their response.
         Some((kind, view)) if !is_only_paired || kind.key == PRODUCE_REQUEST.key => read_partitions(view),
         _ => SmallVec::new(),
     };
     let decoded = DecodedPdu {
-        summary,
+        dissection,
         new_pdu,
         pdu,
         tape,
@@ -63,9 +63,9 @@ pub(crate) fn diagnose(
     };
     let message = body.map(|(kind, view)| MessageContext {
         decoded,
-        client_side: summary.client_side(pdu.sender),
+        client_side: dissection.client_side(pdu.sender),
         kind,
-        version: summary.body_version,
+        version: dissection.body_version,
         view,
         forwarded: None,
     });
@@ -74,16 +74,16 @@ pub(crate) fn diagnose(
         message.record_for_counterpart(expects_response, state);
     }
 
-    let counts = copies::classify(summary, new_pdu, pdu, expects_response, &mut pending, state);
+    let counts = copies::classify(dissection, new_pdu, pdu, expects_response, &mut pending, state);
     if counts {
-        count_header(summary, new_pdu.id, pdu, state);
+        count_header(dissection, new_pdu.id, pdu, state);
     } else {
         settle_copy(pdu, state);
     }
     record_role(&decoded, message.as_ref(), pending.is_complete, state);
     if !counts || is_only_paired {
         // The response still needs its request to be decoded.
-        if let (true, Some(request)) = (expects_response, new_exchange(summary, new_pdu, pdu, pending)) {
+        if let (true, Some(request)) = (expects_response, new_exchange(dissection, new_pdu, pdu, pending)) {
             let exchanges = &mut state.connection_mut(pdu.connection).exchanges;
             exchanges.add_request(request.correlation_id, request.exchange);
         }
@@ -94,7 +94,7 @@ pub(crate) fn diagnose(
         message.process_all(&mut pending, expects_response, state, engine);
     }
     check_bytes(&decoded, &mut pending, state, engine, batches);
-    track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
+    track_exchange(dissection, new_pdu, pdu, pending, expects_response, state);
 }
 
 /// Checks whether a PDU and its record batches follow the protocol, and enters it into the account of bytes.
@@ -106,9 +106,12 @@ fn check_bytes(
     batches: &mut BatchChecker,
 ) {
     let DecodedPdu {
-        summary, new_pdu, pdu, ..
+        dissection,
+        new_pdu,
+        pdu,
+        ..
     } = *decoded;
-    let is_stray_response = summary.kind == PduKind::Stray && summary.direction == Direction::Response;
+    let is_stray_response = dissection.kind == PduKind::Stray && dissection.direction == Direction::Response;
     if is_stray_response && may_be_other_protocol(state.connection(pdu.connection)) {
         if let Some(protocol) = detect_foreign_protocol(pdu.captured) {
             events::on_foreign_response(protocol, new_pdu.id, pdu, state, engine);
@@ -126,18 +129,18 @@ fn check_bytes(
 
 /// Whether the decoding of other messages may depend on a PDU. It may announce a secret SASL token, give topic ids their
 /// names, or name the broker that its response is about.
-fn affects_other_messages(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> bool {
+fn affects_other_messages(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) -> bool {
     const OF_SESSION: [i16; 3] = [
         API_VERSIONS_REQUEST.key,
         SASL_HANDSHAKE_REQUEST.key,
         SASL_AUTHENTICATE_REQUEST.key,
     ];
 
-    let Some((kind, view)) = summary.body.zip(summary.evidence(pdu.captured, tape)) else {
+    let Some((kind, view)) = dissection.body.zip(dissection.evidence(pdu.captured, tape)) else {
         return true;
     };
     OF_SESSION.contains(&kind.key)
-        || summary.inner.is_some()
+        || dissection.inner.is_some()
         || metadata::names_topic_ids(kind)
         || AnyMessage::from(view).broker_id().is_some()
         || !read_log_entries(kind, pdu, tape, state).is_empty()
@@ -153,10 +156,10 @@ fn read_log_entries(kind: &MessageSpec, pdu: &Pdu, tape: &Tape, state: &State) -
 
 /// Records what a request shows about the role of its sender. Does nothing for other PDUs.
 fn record_role(decoded: &DecodedPdu, message: Option<&MessageContext>, is_complete: bool, state: &mut State) {
-    if decoded.summary.direction != Direction::Request {
+    if decoded.dissection.direction != Direction::Request {
         return;
     }
-    let Some((key, _)) = decoded.summary.api else { return };
+    let Some((key, _)) = decoded.dissection.api else { return };
     let evidence = RoleEvidence {
         request: decoded.new_pdu.id,
         sender: decoded.pdu.sender,
@@ -175,11 +178,11 @@ fn may_be_other_protocol(connection: &Connection) -> bool {
 }
 
 /// Records that a message has arrived in full, and returns the initial `PendingRequest`, which the later steps fill in.
-fn begin_pending(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &mut State) -> PendingRequest {
+fn begin_pending(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &mut State) -> PendingRequest {
     let connection = state.connection_mut(pdu.connection);
     let is_plaintext = connection.is_plaintext();
     PendingRequest {
-        is_complete: summary.body.is_some() && tape.stop().is_none() && !summary.is_malformed,
+        is_complete: dissection.body.is_some() && tape.stop().is_none() && !dissection.is_malformed,
         first_byte_at: connection
             .latency
             .wire
@@ -195,15 +198,15 @@ struct NewExchange {
 }
 
 /// The exchange that a PDU starts. Returns `None` unless the PDU is a request with a readable header.
-fn new_exchange(summary: &Summary, new_pdu: &NewPdu, pdu: &Pdu, pending: PendingRequest) -> Option<NewExchange> {
-    if summary.direction != Direction::Request {
+fn new_exchange(dissection: &Dissection, new_pdu: &NewPdu, pdu: &Pdu, pending: PendingRequest) -> Option<NewExchange> {
+    if dissection.direction != Direction::Request {
         return None;
     }
     Some(NewExchange {
         correlation_id: new_pdu.correlation_id?,
         exchange: Exchange {
             request: new_pdu.id,
-            api: summary.api?,
+            api: dissection.api?,
             sent_at: pdu.frame.time,
             length: pdu.length,
             fact: pending,
@@ -213,7 +216,7 @@ fn new_exchange(summary: &Summary, new_pdu: &NewPdu, pdu: &Pdu, pending: Pending
 
 /// Stores a request until its response arrives, or adds a completed exchange to the latency state.
 fn track_exchange(
-    summary: &Summary,
+    dissection: &Dissection,
     new_pdu: &NewPdu,
     pdu: &Pdu,
     pending: PendingRequest,
@@ -224,14 +227,14 @@ fn track_exchange(
     let id = pdu.connection;
     let receiver = pdu.sender.other();
 
-    if summary.kind == PduKind::Stray {
+    if dissection.kind == PduKind::Stray {
         state.connection_mut(id).latency.wire.has_missing_bytes = true;
         state.record_gap(id, pdu.frame);
     } else if let Some(exchange) = &new_pdu.exchange {
         let connection = state.connection_mut(id);
         connection.record_response_start(exchange, pending.first_byte_at);
         update_latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
-    } else if let Some(request) = new_exchange(summary, new_pdu, pdu, pending) {
+    } else if let Some(request) = new_exchange(dissection, new_pdu, pdu, pending) {
         let mut exchange = request.exchange;
         let (key, _) = exchange.api;
         let times = MessageTimes {
@@ -246,7 +249,7 @@ fn track_exchange(
         } else if connection.exchanges.next_expected().is_none() {
             update_latency::on_exchange_end(&exchange, None, id, pdu.sender, pdu_ref, state);
         }
-    } else if summary.kind == PduKind::Message && summary.direction == Direction::Response {
+    } else if dissection.kind == PduKind::Message && dissection.direction == Direction::Response {
         update_latency::on_unmatched_response(id, receiver, pdu_ref, state);
         // Long after the start of the capture, its request was more likely dropped than sent before.
         let is_late = pdu.frame.time - state.capture.coverage.start > STALE;
@@ -281,7 +284,7 @@ impl<'a> MessageContext<'a> {
     /// Records the values that are shown with the other message of the exchange. Copies need them, too.
     fn record_for_counterpart(&self, expects_response: bool, state: &mut State) {
         let id = self.new_pdu.id;
-        if self.summary.direction == Direction::Request {
+        if self.dissection.direction == Direction::Request {
             self.record_forwarded_header(state);
             state
                 .connections
@@ -290,7 +293,7 @@ impl<'a> MessageContext<'a> {
             if self.kind.id == PRODUCE_REQUEST.id && expects_response {
                 state.partitions.appends.on_request(id, self.partitions);
             }
-        } else if let (Some(request), true) = (self.summary.request, self.kind.id == PRODUCE_RESPONSE.id) {
+        } else if let (Some(request), true) = (self.dissection.request, self.kind.id == PRODUCE_RESPONSE.id) {
             state.partitions.appends.on_response(request, self.partitions);
         }
     }
@@ -308,12 +311,12 @@ impl<'a> MessageContext<'a> {
             self.record_offsets(pending, state);
         }
         pending.info = self.process(state, engine);
-        if let Some(inner) = self.summary.inner {
+        if let Some(inner) = self.dissection.inner {
             pending.forwarded = self.forwarded_client(state);
             pending.info = self.process_forwarded(inner, pending.forwarded, state, engine);
         }
 
-        let is_request = self.summary.direction == Direction::Request;
+        let is_request = self.dissection.direction == Direction::Request;
         if engine.depth.prepares_report() && (!is_request || !expects_response) {
             self.record_outdated_request(state);
         }
@@ -330,7 +333,7 @@ impl<'a> MessageContext<'a> {
     /// Applies the checks to the message and updates the state. For a request, returns the data to keep until its
     /// response.
     fn process(&self, state: &mut State, engine: &mut Engine) -> RequestInfo {
-        let errors = if self.summary.direction == Direction::Response {
+        let errors = if self.dissection.direction == Direction::Response {
             self.read_errors(state)
         } else {
             ResponseErrors::default()
@@ -351,7 +354,7 @@ impl<'a> MessageContext<'a> {
         let mut errors = ResponseErrors::read(self.kind, &self.view, &state.names);
         if let Some((millis, _)) = errors.throttle {
             let connection = state.connection_mut(self.pdu.connection);
-            if !self.summary.has_credible_throttle(self.tape, connection) {
+            if !self.dissection.has_credible_throttle(self.tape, connection) {
                 connection.validation.throttle_doubt =
                     ThrottleDoubt::Until(self.pdu.frame.time + TimeDelta::from_millis(millis));
                 errors.throttle = None;
@@ -362,7 +365,7 @@ impl<'a> MessageContext<'a> {
 
     /// Records the request of a finished exchange, if its client has chosen a version that Kafka 4 has removed.
     fn record_outdated_request(&self, state: &mut State) {
-        let Some(api) = self.summary.api else { return };
+        let Some(api) = self.dissection.api else { return };
         if schema::removed_in_kafka_4(api).is_none() {
             return;
         }
@@ -379,7 +382,7 @@ impl<'a> MessageContext<'a> {
             return;
         }
 
-        let request = self.summary.request.unwrap_or(self.new_pdu.id);
+        let request = self.dissection.request.unwrap_or(self.new_pdu.id);
         if let Some(frame) = state.capture.pdus.frame_ref(request) {
             state.clients.record_outdated(client, api, PduRef::new(request, frame));
         }
@@ -387,7 +390,7 @@ impl<'a> MessageContext<'a> {
 
     /// The sender of the request. Inside an Envelope, the client id is that of the original sender.
     fn client(&self, state: &State) -> ClientKey {
-        let request = self.summary.request.unwrap_or(self.new_pdu.id);
+        let request = self.dissection.request.unwrap_or(self.new_pdu.id);
         let mut client = state
             .connection(self.pdu.connection)
             .client_key(self.client_side, request);
@@ -399,7 +402,7 @@ impl<'a> MessageContext<'a> {
 
     /// Records the header inside an Envelope request, which its response does not repeat. Does nothing for other requests.
     fn record_forwarded_header(&self, state: &mut State) {
-        let Some(inner) = self.summary.inner else { return };
+        let Some(inner) = self.dissection.inner else { return };
         let header = ForwardedHeader {
             api: inner.api,
             client_id: ForwardedClient::read(&self.view, &state.names).client_id,
@@ -412,7 +415,7 @@ impl<'a> MessageContext<'a> {
         if let Some(exchange) = &self.new_pdu.exchange {
             return exchange.fact.forwarded;
         }
-        match self.summary.direction {
+        match self.dissection.direction {
             Direction::Request => Some(ForwardedClient::read(&self.view, &state.names)),
             Direction::Response => None,
         }
@@ -445,7 +448,7 @@ impl<'a> MessageContext<'a> {
         let pdu = self.pdu;
         let kind = self.kind;
         let message = self.view;
-        if self.summary.direction == Direction::Request {
+        if self.dissection.direction == Direction::Request {
             if let Some(broker) = AnyMessage::from(message).broker_id() {
                 state.capture.pdus.set_named_broker(self.new_pdu.id, broker);
             }
@@ -468,7 +471,7 @@ impl<'a> MessageContext<'a> {
             kind,
             message,
             partitions: self.partitions,
-            direction: self.summary.direction,
+            direction: self.dissection.direction,
             version: self.version,
             id: self.new_pdu.id,
             now: pdu.frame.time,
@@ -480,7 +483,7 @@ impl<'a> MessageContext<'a> {
             is_local: connection.is_local,
             is_complete: self.tape.stop().is_none(),
             is_too_late: pdu.is_too_late(connection),
-            request: self.summary.request,
+            request: self.dissection.request,
             request_info,
             is_forwarded: self.forwarded.is_some(),
             length: pdu.length,

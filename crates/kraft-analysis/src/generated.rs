@@ -18,7 +18,7 @@ use kraft_state::{CopyStatus, Timing};
 
 use self::Visibility::{ByName, Hidden, IfReferenced, Shown};
 use super::Analysis;
-use super::pdu::{Pdu, Summary};
+use super::pdu::{Dissection, Pdu};
 
 /// When the packet details show a generated field. Filters, columns and `-e` always find it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub trait FieldSink {
 /// A decoded PDU, and all that the rest of the capture adds to it: generated fields, findings and topic names.
 pub struct AnnotatedPdu<'a> {
     /// The result of [`Analysis::dissect`].
-    pub summary: &'a Summary,
+    pub dissection: &'a Dissection,
     /// The PDU with its bytes.
     pub pdu: &'a Pdu<'a>,
     /// The fields and faults in those bytes.
@@ -79,7 +79,7 @@ impl SeenSubjects {
 impl<'a> AnnotatedPdu<'a> {
     /// Writes the text of the Info column.
     pub fn write_line(&self, out: &mut String) {
-        self.summary
+        self.dissection
             .write_line(self.pdu.captured, self.tape, self.analysis, out);
     }
 
@@ -100,7 +100,9 @@ impl<'a> AnnotatedPdu<'a> {
     /// The findings about the PDU.
     #[inline]
     pub fn findings(&self) -> &'a [ExpertItem] {
-        self.summary.id.map_or(&[], |id| self.analysis.engine.log.items_of(id))
+        self.dissection
+            .id
+            .map_or(&[], |id| self.analysis.engine.log.items_of(id))
     }
 
     /// Writes the text of one of the findings.
@@ -120,7 +122,7 @@ impl<'a> AnnotatedPdu<'a> {
             (HIGH_WATERMARK, _) => {
                 let lags = &self.analysis.state.partitions.lags;
                 sink.offer(generated::LAG, Shown, || {
-                    lags.get(self.summary.id?, node.range.at).map(Int)
+                    lags.get(self.dissection.id?, node.range.at).map(Int)
                 });
             }
             (_, Some(FieldValue::Uuid | FieldValue::Bytes { .. } | FieldValue::Hidden { .. })) => {
@@ -147,7 +149,7 @@ impl<'a> AnnotatedPdu<'a> {
                     });
                 }
             }
-            (id, _) if self.summary.sasl_token_field() == Some(id) => {
+            (id, _) if self.dissection.sasl_token_field() == Some(id) => {
                 if let Some((filter, text)) = sasl::token_info(node.payload()).map(sasl::TokenInfo::field) {
                     sink.offer(filter, Shown, || Some(Text(text)));
                 }
@@ -164,33 +166,37 @@ impl<'a> AnnotatedPdu<'a> {
 
     /// Lists the fields about the PDU as a whole.
     pub fn list_message_fields(&self, sink: &mut impl FieldSink) {
-        let AnnotatedPdu { summary, analysis, .. } = *self;
+        let AnnotatedPdu {
+            dissection, analysis, ..
+        } = *self;
         let wants_subject = |subject: &FieldSubject| sink.wants(subject.filter(), Shown);
         if FieldSubject::ALL.iter().any(wants_subject) || sink.wants(generated::TOPIC_NAME, ByName) {
             self.list_subjects(sink);
         }
 
-        let (direction, link) = match summary.direction {
+        let (direction, link) = match dissection.direction {
             Direction::Request => (generated::REQUEST, generated::RESPONSE_IN),
             Direction::Response => (generated::RESPONSE, generated::RESPONSE_TO),
         };
-        sink.offer(generated::MALFORMED, ByName, || summary.is_malformed.then_some(Present));
-        sink.offer(direction, ByName, || {
-            (summary.kind == PduKind::Message).then_some(Present)
+        sink.offer(generated::MALFORMED, ByName, || {
+            dissection.is_malformed.then_some(Present)
         });
-        if summary.direction == Direction::Response {
+        sink.offer(direction, ByName, || {
+            (dissection.kind == PduKind::Message).then_some(Present)
+        });
+        if dissection.direction == Direction::Response {
             self.list_request_fields(sink);
         }
         sink.offer(generated::COPY, Shown, || {
-            let status = analysis.state.connections.copies.status(summary.id?);
+            let status = analysis.state.connections.copies.status(dissection.id?);
             (status == CopyStatus::Copy).then_some(Present)
         });
-        sink.offer(link, Shown, || Some(Frame(summary.counterpart?.frame)));
+        sink.offer(link, Shown, || Some(Frame(dissection.counterpart?.frame)));
 
-        if let Some(time) = summary.response_time {
+        if let Some(time) = dissection.response_time {
             sink.offer(generated::TIME, Shown, || Some(Duration(time)));
             sink.offer(generated::TIME_MS, ByName, || Some(Int(time.rounded_millis().into())));
-            let parts = || analysis.timing_of(summary)?.queue_and_service;
+            let parts = || analysis.timing_of(dissection)?.queue_and_service;
             sink.offer(generated::QUEUE_TIME, Shown, || {
                 parts().map(|(queue, _)| Duration(queue))
             });
@@ -237,7 +243,7 @@ impl<'a> AnnotatedPdu<'a> {
                 self.offer_name(generated::TOPIC_NAME, ByName, value, sink);
             }
         }
-        for (subject, id) in self.analysis.implied_ids(self.summary) {
+        for (subject, id) in self.analysis.implied_ids(self.dissection) {
             let id = self.names().bytes(id);
             sink.offer(subject.filter(), seen.insert(subject), || Some(Text(&id)));
         }
@@ -247,21 +253,21 @@ impl<'a> AnnotatedPdu<'a> {
     fn list_request_fields(&self, sink: &mut impl FieldSink) {
         const BROKER_ID: FilterId = FilterId::named("kraft.broker_id");
         const CLIENT_ID: FilterId = FilterId::of(header::CLIENT_ID);
-        let summary = self.summary;
+        let dissection = self.dissection;
         let state = &self.analysis.state;
-        if let Some((key, version)) = summary.api {
+        if let Some((key, version)) = dissection.api {
             sink.offer(const { FilterId::of(header::API_KEY) }, Shown, || Some(Int(key.into())));
             sink.offer(const { FilterId::of(header::API_VERSION) }, Shown, || {
                 Some(Int(version.into()))
             });
             sink.offer(BROKER_ID, Shown, || {
-                match state.capture.pdus.named_broker(summary.id?)? {
+                match state.capture.pdus.named_broker(dissection.id?)? {
                     NamedBroker::Id(broker) => Some(Int(broker.into())),
                     _ => None,
                 }
             });
         }
-        if let (Some(request), true) = (summary.request, sink.wants(CLIENT_ID, Shown)) {
+        if let (Some(request), true) = (dissection.request, sink.wants(CLIENT_ID, Shown)) {
             if let Some(client) = state.connection(self.pdu.connection).client_id(request) {
                 sink.add(CLIENT_ID, Shown, Text(&state.names.bytes(client)));
             }
@@ -272,9 +278,9 @@ impl<'a> AnnotatedPdu<'a> {
 impl Analysis {
     /// The PDU that [`Analysis::dissect`] has just decoded, with its generated fields.
     #[inline]
-    pub fn annotate<'a>(&'a self, summary: &'a Summary, pdu: &'a Pdu<'a>, tape: &'a Tape) -> AnnotatedPdu<'a> {
+    pub fn annotate<'a>(&'a self, dissection: &'a Dissection, pdu: &'a Pdu<'a>, tape: &'a Tape) -> AnnotatedPdu<'a> {
         AnnotatedPdu {
-            summary,
+            dissection,
             pdu,
             tape,
             analysis: self,
@@ -297,9 +303,11 @@ impl Analysis {
 
     /// The group ids and transactional ids that a message is about, but does not have under their common filter names.
     /// These are the ids in the request of a response, and the keys of a FindCoordinator request.
-    pub fn implied_ids(&self, summary: &Summary) -> impl Iterator<Item = (FieldSubject, Name)> {
-        let is_lookup = summary.body.is_some_and(|body| body.id == FIND_COORDINATOR_REQUEST.id);
-        let request = if is_lookup { summary.id } else { summary.request };
+    pub fn implied_ids(&self, dissection: &Dissection) -> impl Iterator<Item = (FieldSubject, Name)> {
+        let is_lookup = dissection
+            .body
+            .is_some_and(|body| body.id == FIND_COORDINATOR_REQUEST.id);
+        let request = if is_lookup { dissection.id } else { dissection.request };
         let ids = request
             .into_iter()
             .flat_map(|request| self.state.connections.request_ids.of_request(request));
@@ -310,7 +318,7 @@ impl Analysis {
     }
 
     /// For a response: the timing of its exchange. Returns `None` for a request, or if the request was not captured.
-    pub fn timing_of(&self, response: &Summary) -> Option<Timing> {
+    pub fn timing_of(&self, response: &Dissection) -> Option<Timing> {
         let (Some(id), Some(_)) = (response.id, response.request) else {
             return None;
         };

@@ -9,10 +9,10 @@ use kraft_state::net::PduKind;
 use kraft_state::{RequestAppends, State};
 
 use super::Analysis;
-use super::pdu::Summary;
+use super::pdu::Dissection;
 
-impl Summary {
-    /// Writes the line for the Info column: [`Summary::write_info`], plus the cause of an error if the rest of the
+impl Dissection {
+    /// Writes the line for the Info column: [`Dissection::write_info`], plus the cause of an error if the rest of the
     /// capture shows it.
     pub fn write_line(&self, pdu: &[u8], tape: &Tape, analysis: &Analysis, out: &mut String) {
         self.write_info(pdu, tape, &analysis.state, out);

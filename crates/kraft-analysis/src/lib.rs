@@ -35,7 +35,7 @@ pub use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
 pub use events::TlsSegment;
 pub use fired::RuleWords;
 pub use generated::{AnnotatedPdu, FieldSink, Visibility, topic_ids};
-pub use pdu::{Pass, Pdu, Summary};
+pub use pdu::{Dissection, Pass, Pdu};
 pub use queue::{Queue, QueuedInput, QueuedPayload};
 
 use std::net::IpAddr;
@@ -96,17 +96,24 @@ impl Analysis {
 
     /// Dissects one PDU in three steps: places it in its conversation, decodes its bytes onto `tape`, and applies the
     /// rules. The first pass records the PDU; later passes only decode it.
-    pub fn dissect(&mut self, pdu: &Pdu, pass: Pass, tape: &mut Tape) -> Summary {
+    pub fn dissect(&mut self, pdu: &Pdu, pass: Pass, tape: &mut Tape) -> Dissection {
         tape.begin_message(pdu.captured.len());
-        let (mut summary, new_pdu) = conversation::identify(pdu, pass, &mut self.state);
-        read::decode_pdu(&mut summary, pdu, pass, self.is_reassembly_off, &mut self.state, tape);
+        let (mut dissection, new_pdu) = conversation::identify(pdu, pass, &mut self.state);
+        read::decode_pdu(
+            &mut dissection,
+            pdu,
+            pass,
+            self.is_reassembly_off,
+            &mut self.state,
+            tape,
+        );
         if pass == Pass::First {
-            self.update_cluster(&summary, pdu, tape);
+            self.update_cluster(&dissection, pdu, tape);
         }
-        summary.set_name_origin(pdu.connection, &self.state);
+        dissection.set_name_origin(pdu.connection, &self.state);
         if let Some(new_pdu) = new_pdu {
             diagnose::diagnose(
-                &summary,
+                &dissection,
                 &new_pdu,
                 pdu,
                 tape,
@@ -115,18 +122,18 @@ impl Analysis {
                 &mut self.batches,
             );
         }
-        summary
+        dissection
     }
 
     /// Determines the cluster of a connection at a new PDU, before any of its names is interned.
-    fn update_cluster(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape) {
-        let (Some(id), Some((key, _))) = (summary.id, summary.api) else {
+    fn update_cluster(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape) {
+        let (Some(id), Some((key, _))) = (dissection.id, dissection.api) else {
             return;
         };
-        if summary.direction == Direction::Request {
+        if dissection.direction == Direction::Request {
             self.state.update_cluster_of(pdu.connection, id);
         } else if key == METADATA_REQUEST.key {
-            if let Some(body) = summary.evidence(pdu.captured, tape).and_then(|body| body.cast()) {
+            if let Some(body) = dissection.evidence(pdu.captured, tape).and_then(|body| body.cast()) {
                 self.state
                     .record_cluster_id(pdu.connection, PduRef::new(id, pdu.frame), body);
             }

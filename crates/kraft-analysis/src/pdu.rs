@@ -53,7 +53,7 @@ pub enum Pass {
 
 /// The result of dissection, in addition to the events on the tape.
 #[derive(Clone, Copy, Debug)]
-pub struct Summary {
+pub struct Dissection {
     /// The id of the PDU, for later passes; `None` if a later pass does not know it.
     pub id: Option<PduId>,
     /// Whether the PDU is a request or a response.
@@ -78,7 +78,7 @@ pub struct Summary {
     pub response_time: Option<TimeDelta>,
 }
 
-impl Summary {
+impl Dissection {
     /// Kafka's name of the API, or `None` if the key is unknown.
     pub fn api_name(&self) -> Option<&'static str> {
         let (key, _) = self.api?;

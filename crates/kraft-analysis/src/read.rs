@@ -12,12 +12,12 @@ use kraft_state::State;
 use kraft_state::net::{PduKind, detect_foreign_protocol};
 use smallvec::SmallVec;
 
-use super::pdu::{Pass, Pdu, Summary, first_fatal_fault};
+use super::pdu::{Dissection, Pass, Pdu, first_fatal_fault};
 use super::snapshot;
 
-/// Decodes the bytes of a PDU onto the tape, and adds the decoded message types to `summary`.
+/// Decodes the bytes of a PDU onto the tape, and adds the decoded message types to `dissection`.
 pub(crate) fn decode_pdu(
-    summary: &mut Summary,
+    dissection: &mut Dissection,
     pdu: &Pdu,
     pass: Pass,
     is_reassembly_off: bool,
@@ -25,35 +25,36 @@ pub(crate) fn decode_pdu(
     tape: &mut Tape,
 ) {
     let mut reader = ByteReader::new(pdu.captured, pdu.length);
-    let may_contain_secrets = summary.may_hide_secrets();
+    let may_contain_secrets = dissection.may_hide_secrets();
 
-    if summary.kind == PduKind::Stray {
-        let fault = stray_fault(summary, pdu, is_reassembly_off);
+    if dissection.kind == PduKind::Stray {
+        let fault = stray_fault(dissection, pdu, is_reassembly_off);
         tape.add_fault(header::UNDECODED, 0, pdu.length, fault);
     } else {
         let has_valid_size = decode_size_prefix(&mut reader, tape);
-        if has_valid_size && summary.kind == PduKind::Message {
-            let chunk = snapshot_chunk_start(summary, &reader, pdu, pass, state, tape);
-            let assigned_offsets = assigned_offsets(summary, state);
+        if has_valid_size && dissection.kind == PduKind::Message {
+            let chunk = snapshot_chunk_start(dissection, &reader, pdu, pass, state, tape);
+            let assigned_offsets = assigned_offsets(dissection, state);
             let mut context = DecodeContext {
                 names: Some(&state.names),
                 chunk,
                 may_contain_secrets,
                 assigned_offsets: &assigned_offsets,
-                forwarded_api: summary
+                forwarded_api: dissection
                     .request
                     .and_then(|request| state.capture.pdus.forwarded_api(request)),
                 records_wanted: pdu.wanted_records,
                 ..DecodeContext::default()
             };
-            if let Some(body) = decode_header_and_body(summary.direction, summary.api, &mut context, &mut reader, tape)
+            if let Some(body) =
+                decode_header_and_body(dissection.direction, dissection.api, &mut context, &mut reader, tape)
             {
-                summary.body = Some(body.message);
-                summary.body_version = body.version;
+                dissection.body = Some(body.message);
+                dissection.body_version = body.version;
             }
-            summary.inner = context.forwarded;
+            dissection.inner = context.forwarded;
         }
-        summary.is_malformed = first_fatal_fault(tape).is_some();
+        dissection.is_malformed = first_fatal_fault(tape).is_some();
         if !has_valid_size && pass == Pass::First {
             state.connection_mut(pdu.connection).transport.flows[pdu.sender as usize].lose_sync();
         }
@@ -67,18 +68,18 @@ pub(crate) fn decode_pdu(
         add_undecoded(&mut reader, tape, may_contain_secrets, pdu.wanted_records);
     }
 
-    let api = summary.api.and_then(|(key, _)| schema::api(key));
+    let api = dissection.api.and_then(|(key, _)| schema::api(key));
     if api.is_some_and(|api| api.request.secret) {
-        hide_echoed_secrets(summary, pdu, pass, &mut state.connections.echoes, tape);
+        hide_echoed_secrets(dissection, pdu, pass, &mut state.connections.echoes, tape);
     }
 }
 
 /// For a Produce request whose response is known: the offsets that the broker has assigned, in wire order.
-fn assigned_offsets(summary: &Summary, state: &State) -> SmallVec<[AssignedOffset; 4]> {
+fn assigned_offsets(dissection: &Dissection, state: &State) -> SmallVec<[AssignedOffset; 4]> {
     let mut offsets = SmallVec::new();
-    let is_produce = summary.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key);
-    let has_response = summary.direction == Direction::Request && summary.counterpart.is_some();
-    let (Some(request), true) = (summary.id, is_produce && has_response) else {
+    let is_produce = dissection.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key);
+    let has_response = dissection.direction == Direction::Request && dissection.counterpart.is_some();
+    let (Some(request), true) = (dissection.id, is_produce && has_response) else {
         return offsets;
     };
     for append in state.partitions.appends.of_request(request) {
@@ -95,24 +96,24 @@ fn assigned_offsets(summary: &Summary, state: &State) -> SmallVec<[AssignedOffse
 
 /// Records the secrets of a request, or hides them if its response repeats them.
 #[inline(never)]
-fn hide_echoed_secrets(summary: &Summary, pdu: &Pdu, pass: Pass, echoes: &mut EchoedSecrets, tape: &mut Tape) {
-    let Some(id) = summary.id else { return };
-    if let Some(request) = summary.request {
+fn hide_echoed_secrets(dissection: &Dissection, pdu: &Pdu, pass: Pass, echoes: &mut EchoedSecrets, tape: &mut Tape) {
+    let Some(id) = dissection.id else { return };
+    if let Some(request) = dissection.request {
         if pass == Pass::First {
             echoes.scan_response(request, id, tape, pdu.captured);
         }
         echoes.hide(id, tape);
     } else if pass == Pass::First {
         let is_complete = pdu.captured.len() >= pdu.length as usize;
-        echoes.record_request(id, tape, pdu.captured, is_complete, summary.sasl_token_field());
+        echoes.record_request(id, tape, pdu.captured, is_complete, dissection.sasl_token_field());
     }
 }
 
 /// The fault that describes bytes outside of any known message.
-fn stray_fault(summary: &Summary, pdu: &Pdu, is_reassembly_off: bool) -> Fault {
-    if summary.id.is_none() {
+fn stray_fault(dissection: &Dissection, pdu: &Pdu, is_reassembly_off: bool) -> Fault {
+    if dissection.id.is_none() {
         Fault::NotInFirstPass
-    } else if summary.direction == Direction::Response && detect_foreign_protocol(pdu.captured).is_some() {
+    } else if dissection.direction == Direction::Response && detect_foreign_protocol(pdu.captured).is_some() {
         Fault::OtherProtocol
     } else if is_reassembly_off {
         Fault::NotReassembled
@@ -126,23 +127,23 @@ fn stray_fault(summary: &Summary, pdu: &Pdu, is_reassembly_off: bool) -> Fault {
 /// The position of the chunk in the snapshot is needed before its batches can be decoded. So the message is first decoded
 /// without records, and the tape is then rewound.
 fn snapshot_chunk_start(
-    summary: &Summary,
+    dissection: &Dissection,
     reader: &ByteReader,
     pdu: &Pdu,
     pass: Pass,
     state: &mut State,
     tape: &mut Tape,
 ) -> Option<ChunkStart> {
-    let (key, _) = summary.api?;
-    if summary.direction != Direction::Response || key != FETCH_SNAPSHOT_RESPONSE.key {
+    let (key, _) = dissection.api?;
+    if dissection.direction != Direction::Response || key != FETCH_SNAPSHOT_RESPONSE.key {
         return None;
     }
 
     let tape_start = tape.len();
     let mut lookahead = *reader;
     decode_header_and_body(
-        summary.direction,
-        summary.api,
+        dissection.direction,
+        dissection.api,
         &mut DecodeContext::default(),
         &mut lookahead,
         tape,
@@ -151,5 +152,5 @@ fn snapshot_chunk_start(
     let chunk = view.cast().and_then(|response| snapshot::find_chunk(response, pdu));
     tape.rewind(tape_start);
 
-    Some(snapshot::chunk_beginning(&chunk?, summary.id, pass, state, tape))
+    Some(snapshot::chunk_beginning(&chunk?, dissection.id, pass, state, tape))
 }

@@ -7,7 +7,7 @@ use kraft_state::net::{PduKind, detect_foreign_protocol};
 use kraft_state::thresholds::PATIENCE;
 use kraft_state::{Connection, State, UnreadExample, UnreadReason};
 
-use super::pdu::{Pdu, Summary};
+use super::pdu::{Dissection, Pdu};
 use super::violations::DecodedPdu;
 
 /// Counts the bytes of a PDU as a copy of another PDU.
@@ -20,29 +20,29 @@ pub(crate) fn settle_copy(pdu: &Pdu, state: &mut State) {
 /// Counts the bytes of a checked PDU as decoded, unread or cut off. Bytes that belong to no known message stay
 /// unsettled, because the reason is only known at the end of the capture.
 pub(crate) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
-    let DecodedPdu { summary, pdu, .. } = *decoded;
+    let DecodedPdu { dissection, pdu, .. } = *decoded;
     let bytes = pdu.captured.len() as u64;
     let sender = pdu.sender as usize;
     let connection = state.connection(pdu.connection);
     let is_before_first = connection.transport.read[sender].before_first_message.is_none();
-    let is_identified = summary.api.is_some() || summary.kind == PduKind::SaslToken;
+    let is_identified = dissection.api.is_some() || dissection.kind == PduKind::SaslToken;
 
-    if has_unknown_api(summary, connection) {
-        let requests = u64::from(summary.direction == Direction::Request);
-        let example = example(summary, pdu, connection);
+    if has_unknown_api(dissection, connection) {
+        let requests = u64::from(dissection.direction == Direction::Request);
+        let example = example(dissection, pdu, connection);
         state
             .capture
             .coverage
             .settled
             .add_unread(UnreadReason::UnknownApi, requests, bytes, example);
     } else if is_doubtful {
-        let example = example(summary, pdu, connection);
+        let example = example(dissection, pdu, connection);
         state
             .capture
             .coverage
             .settled
             .add_unread(UnreadReason::Doubtful, 1, bytes, example);
-    } else if is_identified || is_foreign_response(summary, pdu, connection) {
+    } else if is_identified || is_foreign_response(dissection, pdu, connection) {
         state.capture.coverage.settled.decoded += bytes;
     } else if answers_earlier_request(decoded, connection) {
         state.capture.coverage.settled.cut_off += bytes;
@@ -56,7 +56,7 @@ pub(crate) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State)
     }
 
     if is_identified && is_before_first {
-        let before = bytes_before_first_message(summary, pdu, state);
+        let before = bytes_before_first_message(dissection, pdu, state);
         state.connection_mut(pdu.connection).transport.read[sender].before_first_message = Some(before);
     }
     state.connection_mut(pdu.connection).transport.read[sender].settled += bytes;
@@ -64,7 +64,7 @@ pub(crate) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State)
 
 /// The number of unsettled bytes before the first identified message of a direction, if they may belong to a message
 /// that the start of the capture has cut off. Otherwise 0.
-fn bytes_before_first_message(summary: &Summary, pdu: &Pdu, state: &State) -> u32 {
+fn bytes_before_first_message(dissection: &Dissection, pdu: &Pdu, state: &State) -> u32 {
     let connection = state.connection(pdu.connection);
     let Some(stream) = connection
         .transport
@@ -77,7 +77,7 @@ fn bytes_before_first_message(summary: &Summary, pdu: &Pdu, state: &State) -> u3
     if connection
         .exchanges
         .first()
-        .is_some_and(|oldest| Some(oldest.request) < summary.request)
+        .is_some_and(|oldest| Some(oldest.request) < dissection.request)
     {
         return 0;
     }
@@ -87,15 +87,15 @@ fn bytes_before_first_message(summary: &Summary, pdu: &Pdu, state: &State) -> u3
 }
 
 /// Whether a server has responded with TLS or HTTP from the start, which the diagnosis reports.
-fn is_foreign_response(summary: &Summary, pdu: &Pdu, connection: &Connection) -> bool {
-    summary.direction == Direction::Response
+fn is_foreign_response(dissection: &Dissection, pdu: &Pdu, connection: &Connection) -> bool {
+    dissection.direction == Direction::Response
         && !connection.exchanges.has_seen_response()
         && detect_foreign_protocol(pdu.captured).is_some()
 }
 
 /// Whether a PDU without a known request is the response to one that was sent before the capture.
 fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> bool {
-    let is_response = decoded.summary.direction == Direction::Response && decoded.new_pdu.correlation_id.is_some();
+    let is_response = decoded.dissection.direction == Direction::Response && decoded.new_pdu.correlation_id.is_some();
     // A server responds in order, so responses to uncaptured requests come first. That explanation is no longer
     // plausible once the oldest captured request has waited longer than `PATIENCE`.
     let oldest = connection.exchanges.first();
@@ -104,8 +104,8 @@ fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> boo
 }
 
 /// Whether something is lost because the API or the version of a message is newer than the schema.
-fn has_unknown_api(summary: &Summary, connection: &Connection) -> bool {
-    let Some(api @ (key, version)) = summary.api else {
+fn has_unknown_api(dissection: &Dissection, connection: &Connection) -> bool {
+    let Some(api @ (key, version)) = dissection.api else {
         return false;
     };
     if schema::api(key).is_some_and(|known| known.versions().contains(version)) {
@@ -122,12 +122,12 @@ fn has_unknown_api(summary: &Summary, connection: &Connection) -> bool {
     !is_ruled_out && key != API_VERSIONS_REQUEST.key
 }
 
-fn example(summary: &Summary, pdu: &Pdu, connection: &Connection) -> UnreadExample {
-    let client = summary.client_side(pdu.sender);
+fn example(dissection: &Dissection, pdu: &Pdu, connection: &Connection) -> UnreadExample {
+    let client = dissection.client_side(pdu.sender);
     UnreadExample {
         client: connection.endpoints[client as usize],
         server: connection.endpoints[client.other() as usize],
         frame: Some(pdu.frame.frame),
-        api: summary.api,
+        api: dissection.api,
     }
 }

@@ -13,12 +13,12 @@ use kraft_state::net::PduKind;
 use kraft_state::{LastViolation, PendingRequest, RequestedPartitions, State};
 
 use super::conversation::NewPdu;
-use super::pdu::{Pdu, Summary, first_fatal_fault};
+use super::pdu::{Dissection, Pdu, first_fatal_fault};
 
 /// A PDU that the first pass has just decoded.
 #[derive(Clone, Copy)]
 pub(crate) struct DecodedPdu<'a> {
-    pub(crate) summary: &'a Summary,
+    pub(crate) dissection: &'a Dissection,
     pub(crate) new_pdu: &'a NewPdu,
     pub(crate) pdu: &'a Pdu<'a>,
     pub(crate) tape: &'a Tape,
@@ -29,19 +29,19 @@ pub(crate) struct DecodedPdu<'a> {
 impl DecodedPdu<'_> {
     /// Checks everything but the batches. For a request, fills in what the check of its response needs.
     pub(crate) fn check(&self, pending: &mut PendingRequest, state: &mut State, engine: &mut Engine) {
-        if self.summary.kind == PduKind::Stray {
+        if self.dissection.kind == PduKind::Stray {
             return self.check_stray_bytes(state, engine);
         }
         self.track_framing(pending, state);
         if !engine.depth.checks_messages() {
             return;
         }
-        if self.summary.is_malformed && !self.may_blame_sender(pending, state) {
+        if self.dissection.is_malformed && !self.may_blame_sender(pending, state) {
             return;
         }
 
         let checked = self.context(state);
-        let violation = match self.summary.direction {
+        let violation = match self.dissection.direction {
             Direction::Request => self.check_request(&checked, pending),
             Direction::Response => self.check_response(&checked),
         };
@@ -58,7 +58,7 @@ impl DecodedPdu<'_> {
         if reaction == Some(PeerReaction::Disconnects) {
             let connection = state.connection_mut(self.pdu.connection);
             connection.validation.fatal_violation = pending.violation;
-            connection.validation.last_violation = Some(LastViolation::Reported(self.summary.direction));
+            connection.validation.last_violation = Some(LastViolation::Reported(self.dissection.direction));
         }
     }
 
@@ -76,7 +76,7 @@ impl DecodedPdu<'_> {
         connection.transport.gaps.count_hole();
         if reported.is_some() {
             connection.validation.fatal_violation = reported;
-            connection.validation.last_violation = Some(LastViolation::Reported(self.summary.direction));
+            connection.validation.last_violation = Some(LastViolation::Reported(self.dissection.direction));
         }
     }
 
@@ -84,7 +84,7 @@ impl DecodedPdu<'_> {
     fn track_framing(&self, pending: &mut PendingRequest, state: &mut State) {
         let connection = state.connection_mut(self.pdu.connection);
         pending.holes = connection.transport.gaps.holes;
-        if let (Some(exchange), false) = (&self.new_pdu.exchange, self.summary.is_malformed) {
+        if let (Some(exchange), false) = (&self.new_pdu.exchange, self.dissection.is_malformed) {
             connection.validation.last_violation = None;
             connection.validation.fatal_violation = None;
             if exchange.fact.is_complete && pending.is_complete {
@@ -113,7 +113,7 @@ impl DecodedPdu<'_> {
         if let Some(Fault::FrameLength { size }) = first_fatal_fault(self.tape).map(|first| first.fault) {
             if is_kafka {
                 connection.validation.last_violation =
-                    Some(LastViolation::ImplausibleSize(self.summary.direction, size));
+                    Some(LastViolation::ImplausibleSize(self.dissection.direction, size));
             }
             return false;
         }
@@ -123,7 +123,7 @@ impl DecodedPdu<'_> {
     fn check_request(&self, request: &CheckedPdu, pending: &mut PendingRequest) -> Option<Finding> {
         let connection = request.connection;
         if connection.transport.gaps.is_in_step() && connection.validation.last_violation.is_none() {
-            if self.summary.kind == PduKind::SaslToken && !connection.session.sasl_tokens {
+            if self.dissection.kind == PduKind::SaslToken && !connection.session.sasl_tokens {
                 return Some(encoding::bare_token(request));
             }
             if let Some(violation) = versions::check(request) {
@@ -131,7 +131,7 @@ impl DecodedPdu<'_> {
                 return Some(violation);
             }
         }
-        if self.summary.is_malformed {
+        if self.dissection.is_malformed {
             return Some(encoding::malformed(request, first_fatal_fault(self.tape)?));
         }
 
@@ -152,7 +152,7 @@ impl DecodedPdu<'_> {
     }
 
     fn check_response(&self, response: &CheckedPdu) -> Option<Finding> {
-        if self.summary.is_malformed {
+        if self.dissection.is_malformed {
             return Some(encoding::malformed(response, first_fatal_fault(self.tape)?));
         }
         let exchange = self.new_pdu.exchange.as_ref();
@@ -200,7 +200,7 @@ impl DecodedPdu<'_> {
             return false;
         }
 
-        let origin = BatchOrigin::of(message, self.summary.body_version);
+        let origin = BatchOrigin::of(message, self.dissection.body_version);
         let mut sample = state.connection(self.pdu.connection).validation.sample;
         checker.begin_message(self.pdu.captured.len());
         for partition in self.partitions {
@@ -244,16 +244,16 @@ impl DecodedPdu<'_> {
         if self.tape.stop().is_some() {
             return None;
         }
-        self.summary.evidence(self.pdu.captured, self.tape)
+        self.dissection.evidence(self.pdu.captured, self.tape)
     }
 
     fn context<'s>(&self, state: &'s State) -> CheckedPdu<'s> {
         let connection = state.connection(self.pdu.connection);
-        let client_side = self.summary.client_side(self.pdu.sender);
+        let client_side = self.dissection.client_side(self.pdu.sender);
         CheckedPdu {
-            direction: self.summary.direction,
-            api: self.summary.api,
-            client: connection.client_key(client_side, self.summary.request.unwrap_or(self.new_pdu.id)),
+            direction: self.dissection.direction,
+            api: self.dissection.api,
+            client: connection.client_key(client_side, self.dissection.request.unwrap_or(self.new_pdu.id)),
             server: connection.endpoints[client_side.other() as usize],
             connection,
             state,

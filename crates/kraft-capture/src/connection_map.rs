@@ -4,7 +4,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
-use kraft_analysis::{Pdu, Summary, topic_ids};
+use kraft_analysis::{Dissection, Pdu, topic_ids};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::{Cache, Endpoint, Name, NameTable};
 use kraft_report::TappedPdu;
@@ -103,7 +103,14 @@ impl ConnectionMap {
     }
 
     /// Notes the client of a PDU, and the topic ids in it.
-    pub(crate) fn add_pdu(&mut self, tapped: &TappedPdu, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
+    pub(crate) fn add_pdu(
+        &mut self,
+        tapped: &TappedPdu,
+        dissection: &Dissection,
+        pdu: &Pdu,
+        tape: &Tape,
+        state: &State,
+    ) {
         let (Some(stream), Some(_)) = (self.stream_of(pdu.frame.frame), tapped.api) else {
             return;
         };
@@ -117,7 +124,7 @@ impl ConnectionMap {
             self.node_hosts.insert(client.host);
         }
 
-        let has_names = summary.body.is_some_and(metadata::names_topic_ids);
+        let has_names = dissection.body.is_some_and(metadata::names_topic_ids);
         for id in topic_ids(pdu, tape) {
             *self.topic_ids.entry((client, id)) |= has_names;
             let is_first_name = state.names.topic_name(id).is_some_and(|(_, namer)| namer == tapped.id);

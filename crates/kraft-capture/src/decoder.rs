@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 
-use kraft_analysis::{Analysis, Pass, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
 use kraft_diagnosis::{AnalysisDepth, Engine};
 use kraft_export::{Decoded, DecodedKind, DecodedMessage, Diagnostic, find_api};
 use kraft_protocol::bytes::{ByteRange, FieldValue, Severity, Tape, TapeEvent, payload};
@@ -297,22 +297,24 @@ impl PastedConversation {
         // Each message gets its own findings, even if an earlier one has had the same.
         self.analysis.engine = Engine::default();
         self.analysis.engine.depth = AnalysisDepth::MessageRules;
-        let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
+        let dissection = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         hide_foreign_bytes(&mut self.tape, bytes);
 
-        if let (NextMessage::Request, Some((key, version))) = (next, summary.api) {
+        if let (NextMessage::Request, Some((key, version))) = (next, dissection.api) {
             self.expects_tokens = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
         }
         let mut message =
-            DecodedMessage::with_budget(&summary, &pdu, &self.tape, self.has_size_prefixes, &mut self.budget);
-        self.explain_undecoded(&summary, bytes, &mut message);
-        self.add_violations(&summary, &mut message);
+            DecodedMessage::with_budget(&dissection, &pdu, &self.tape, self.has_size_prefixes, &mut self.budget);
+        self.explain_undecoded(&dissection, bytes, &mut message);
+        self.add_violations(&dissection, &mut message);
         message
     }
 
     /// Adds the protocol violations that the rules have found. The message already has the faults from decoding.
-    fn add_violations(&self, summary: &Summary, message: &mut DecodedMessage) {
-        let findings = summary.id.map_or(&[][..], |id| self.analysis.engine.log.items_of(id));
+    fn add_violations(&self, dissection: &Dissection, message: &mut DecodedMessage) {
+        let findings = dissection
+            .id
+            .map_or(&[][..], |id| self.analysis.engine.log.items_of(id));
         for finding in findings.iter().filter(|finding| finding.rule.violation.is_some()) {
             let mut text = String::new();
             self.analysis.write_finding(finding, &mut text);
@@ -353,7 +355,7 @@ impl PastedConversation {
     }
 
     /// Adds the reason why a message has no body, if its bytes have no fault that says so.
-    fn explain_undecoded(&self, summary: &Summary, bytes: &[u8], message: &mut DecodedMessage) {
+    fn explain_undecoded(&self, dissection: &Dissection, bytes: &[u8], message: &mut DecodedMessage) {
         let error = |rule, range, text: &str| Diagnostic::new(Severity::Error, rule, range, text.to_owned());
         if message.kind == DecodedKind::Unknown {
             let text = if message.size == 0 {
@@ -367,10 +369,10 @@ impl PastedConversation {
             message.add(error("not_a_message", ByteRange::WHOLE_PDU, text));
             return;
         }
-        if summary.body.is_some() || message.kind == DecodedKind::SaslToken || !message.diagnostics.is_empty() {
+        if dissection.body.is_some() || message.kind == DecodedKind::SaslToken || !message.diagnostics.is_empty() {
             return;
         }
-        let Some((key, version)) = summary.api else {
+        let Some((key, version)) = dissection.api else {
             let id = guess::first_i32(&bytes[PREFIX_LENGTH..]).unwrap_or_default();
             let text = format!("correlation_id: no request before this response is waiting with the id {id}");
             message.add(error("unknown_correlation_id", ByteRange { at: 4, len: 4 }, &text));

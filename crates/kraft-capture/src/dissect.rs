@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use kraft_analysis::{Analysis, IncomingSegment, Pass, Pdu, SegmentProtocol, Summary, TlsSegment};
+use kraft_analysis::{Analysis, Dissection, IncomingSegment, Pass, Pdu, SegmentProtocol, TlsSegment};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, NameTable};
@@ -25,7 +25,7 @@ const MAX_UNRECOGNIZED_TURNS: u32 = 64;
 /// Receives each PDU after it was dissected.
 pub trait PduObserver {
     /// Processes a PDU, whose fields are on `tape`.
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis);
+    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis);
 
     /// The records that have to be decoded for this observer. The default is enough if it reads batches by itself.
     fn wanted_records(&self) -> fn() -> RecordsWanted {
@@ -38,7 +38,7 @@ pub trait PduObserver {
     }
 
     /// Whether this observer shows the topics of a PDU at once, so that their names cannot wait for the end of the capture.
-    fn shows_topics(&self, _: &Summary, _: &Pdu, _: &Analysis) -> bool {
+    fn shows_topics(&self, _: &Dissection, _: &Pdu, _: &Analysis) -> bool {
         false
     }
 
@@ -404,13 +404,13 @@ impl PduSplitter<'_, '_> {
             is_stray,
             wanted_records: observer.wanted_records(),
         };
-        let summary = analysis.dissect(&pdu, Pass::First, tape);
-        if name_search.is_some() && observer.shows_topics(&summary, &pdu, analysis) {
+        let dissection = analysis.dissect(&pdu, Pass::First, tape);
+        if name_search.is_some() && observer.shows_topics(&dissection, &pdu, analysis) {
             if let Some(id) = analysis.unnamed_topic_id(&pdu, tape) {
                 analysis.state.final_names = name_search.take().and_then(|search| search(id, pdu.frame.frame));
             }
         }
-        observer.on_pdu(&summary, &pdu, tape, analysis);
+        observer.on_pdu(&dissection, &pdu, tape, analysis);
     }
 
     fn split_tls(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{BaselineBuilder, MessageExport};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
@@ -21,8 +21,8 @@ pub struct WrittenMessages {
 }
 
 impl<W: Write> PduObserver for MessageExport<W> {
-    fn shows_topics(&self, summary: &Summary, _: &Pdu, _: &Analysis) -> bool {
-        self.is_selected(summary)
+    fn shows_topics(&self, dissection: &Dissection, _: &Pdu, _: &Analysis) -> bool {
+        self.is_selected(dissection)
     }
 
     fn wanted_records(&self) -> fn() -> RecordsWanted {
@@ -33,13 +33,13 @@ impl<W: Write> PduObserver for MessageExport<W> {
         }
     }
 
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        MessageExport::on_pdu(self, summary, pdu, tape, analysis);
+    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        MessageExport::on_pdu(self, dissection, pdu, tape, analysis);
     }
 }
 
 impl PduObserver for BaselineBuilder {
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        BaselineBuilder::on_pdu(self, summary, pdu, tape, analysis);
+    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        BaselineBuilder::on_pdu(self, dissection, pdu, tape, analysis);
     }
 }

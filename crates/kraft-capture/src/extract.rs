@@ -11,7 +11,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use foldhash::{HashMap, HashSet};
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_diagnosis::{Argument, Component, Diagnosed, Diagnosis, EntryGroup, JudgedCapture};
 use kraft_protocol::bytes::Tape;
 use kraft_report::{Entry, Labels, Narrowing, Report, Scope, TappedPdu, UnfilteredTap};
@@ -122,10 +122,10 @@ pub(crate) struct ExtractPlanner {
 }
 
 impl PduObserver for ExtractPlanner {
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if let Some(tapped) = TappedPdu::new(summary, pdu, tape, &analysis.state) {
+    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        if let Some(tapped) = TappedPdu::new(dissection, pdu, tape, &analysis.state) {
             self.tap.add_pdu(&tapped, analysis);
-            self.map.add_pdu(&tapped, summary, pdu, tape, &analysis.state);
+            self.map.add_pdu(&tapped, dissection, pdu, tape, &analysis.state);
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::io;
 
 use foldhash::HashMap;
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::Message;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
@@ -161,7 +161,7 @@ impl MessageQueue {
 }
 
 impl PduObserver for MessageQueue {
-    fn shows_topics(&self, _: &Summary, _: &Pdu, _: &Analysis) -> bool {
+    fn shows_topics(&self, _: &Dissection, _: &Pdu, _: &Analysis) -> bool {
         true
     }
 
@@ -173,26 +173,26 @@ impl PduObserver for MessageQueue {
         true
     }
 
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         let copies = &analysis.state.connections.copies;
         // The PDU may have shown that earlier ones are no copies.
         while let Some(released) = self.originals.next_released(copies) {
             self.push(released);
         }
-        let (Some(id), false) = (summary.id, pdu.is_stray) else {
+        let (Some(id), false) = (dissection.id, pdu.is_stray) else {
             return;
         };
         if tape.is_limited() {
             count_with_example(&mut self.oversized_messages, pdu.frame.frame);
         }
-        let body = summary.evidence(pdu.captured, tape);
+        let body = dissection.evidence(pdu.captured, tape);
         let is_one_way = body.is_some_and(|view| !expects_response(view));
         let to_queued = || QueuedMessage {
-            message: Message::from_pdu(summary, pdu, tape, analysis),
+            message: Message::from_pdu(dissection, pdu, tape, analysis),
             id,
             connection: pdu.connection,
-            request: summary.request,
-            awaits_response: summary.direction == Direction::Request && summary.api.is_some() && !is_one_way,
+            request: dissection.request,
+            awaits_response: dissection.direction == Direction::Request && dissection.api.is_some() && !is_one_way,
         };
         if self.originals.admits(id, copies, to_queued) {
             self.push(to_queued());

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{
     Baseline, BaselineBuilder, BaselineOptions, MessageExport, RecordDirection, RecordExport, RecordFilter, find_api,
 };
@@ -452,7 +452,7 @@ pub enum NameSearchEvent {
 struct NoObserver;
 
 impl PduObserver for NoObserver {
-    fn on_pdu(&mut self, _: &Summary, _: &Pdu, _: &Tape, _: &Analysis) {}
+    fn on_pdu(&mut self, _: &Dissection, _: &Pdu, _: &Tape, _: &Analysis) {}
 }
 
 /// Reads captures one frame at a time. Created by [`Reader::start`].
@@ -521,8 +521,8 @@ impl PduObserver for UnfilteredTap {
         true
     }
 
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if let Some(tapped) = TappedPdu::new(summary, pdu, tape, &analysis.state) {
+    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        if let Some(tapped) = TappedPdu::new(dissection, pdu, tape, &analysis.state) {
             self.add_pdu(&tapped, analysis);
         }
     }

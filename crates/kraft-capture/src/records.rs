@@ -2,7 +2,7 @@
 
 use std::io;
 
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_export::{Record, RecordExport, record_direction};
 use kraft_protocol::bytes::Tape;
 use kraft_report::NotRead;
@@ -11,12 +11,12 @@ use super::dissect::PduObserver;
 use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
 
 impl PduObserver for RecordExport {
-    fn shows_topics(&self, summary: &Summary, pdu: &Pdu, analysis: &Analysis) -> bool {
-        record_direction(summary, pdu, &analysis.state).is_some()
+    fn shows_topics(&self, dissection: &Dissection, pdu: &Pdu, analysis: &Analysis) -> bool {
+        record_direction(dissection, pdu, &analysis.state).is_some()
     }
 
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if let Some(transfer) = self.read_pdu(summary, pdu, tape, &analysis.state) {
+    fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        if let Some(transfer) = self.read_pdu(dissection, pdu, tape, &analysis.state) {
             self.add(transfer, &analysis.state);
         }
     }

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::io;
 use std::ops::Index;
 
-use kraft_analysis::{Pdu, Summary};
+use kraft_analysis::{Dissection, Pdu};
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, Fault, Severity, Tape, TapeEvent};
 use kraft_protocol::object_tree::{
     DecodedField, FIELD_COST, ObjectTreeBuilder, TREE_BUDGET, Value, field_name, is_field_name, write_fields,
@@ -22,6 +22,7 @@ const DECODED_FORMAT: u32 = 1;
 
 /// The messages in some bytes. [`Display`] prints them as `kraftshark decode` does.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
 pub struct Decoded {
     format: u32,
     /// The worst validity of any message.
@@ -146,32 +147,32 @@ impl Decoded {
 impl DecodedMessage {
     /// Converts the PDU that `Analysis::dissect` has just decoded.
     #[doc(hidden)]
-    pub fn from_pdu(summary: &Summary, pdu: &Pdu, tape: &Tape) -> DecodedMessage {
-        DecodedMessage::with_budget(summary, pdu, tape, true, &mut { TREE_BUDGET })
+    pub fn from_pdu(dissection: &Dissection, pdu: &Pdu, tape: &Tape) -> DecodedMessage {
+        DecodedMessage::with_budget(dissection, pdu, tape, true, &mut { TREE_BUDGET })
     }
 
     /// Converts a PDU, and deducts the memory of the result from `budget`. Without `has_size_prefix`, the first four
     /// bytes of the PDU are not the user's, so they are left out.
     #[doc(hidden)]
     pub fn with_budget(
-        summary: &Summary,
+        dissection: &Dissection,
         pdu: &Pdu,
         tape: &Tape,
         has_size_prefix: bool,
         budget: &mut usize,
     ) -> DecodedMessage {
         let added_prefix = if has_size_prefix { 0 } else { 4 };
-        let mut builder = ObjectTreeBuilder::new(tape, summary.api, summary.inner, added_prefix, *budget);
+        let mut builder = ObjectTreeBuilder::new(tape, dissection.api, dissection.inner, added_prefix, *budget);
         let mut message = DecodedMessage {
-            kind: match (summary.kind, summary.direction) {
+            kind: match (dissection.kind, dissection.direction) {
                 (PduKind::Message, Direction::Request) => DecodedKind::Request,
                 (PduKind::Message, Direction::Response) => DecodedKind::Response,
                 (PduKind::SaslToken, _) => DecodedKind::SaslToken,
                 (PduKind::Stray, _) => DecodedKind::Unknown,
             },
-            api: summary.api_name(),
-            api_key: summary.api.map(|(key, _)| key),
-            api_version: summary.api.map(|(_, version)| version),
+            api: dissection.api_name(),
+            api_key: dissection.api.map(|(key, _)| key),
+            api_version: dissection.api.map(|(_, version)| version),
             input_offset: 0,
             size: pdu.captured.len() as u32 - added_prefix,
             has_size_prefix,

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::ops::Index;
 use std::sync::Arc;
 
-use kraft_analysis::{Analysis, AnnotatedPdu, FieldSink, Pdu, Summary, Visibility};
+use kraft_analysis::{Analysis, AnnotatedPdu, Dissection, FieldSink, Pdu, Visibility};
 use kraft_diagnosis::checks::expert_rules;
 use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS, LocatedFault, Tape, TapeNode, TapeNodes};
 use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
@@ -90,8 +90,8 @@ impl Message {
     /// Converts the PDU that [`Analysis::dissect`] has just decoded. It contains the records that were
     /// [wanted](Pdu::wanted_records).
     #[doc(hidden)]
-    pub fn from_pdu(summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> Message {
-        let annotated = analysis.annotate(summary, pdu, tape);
+    pub fn from_pdu(dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> Message {
+        let annotated = analysis.annotate(dissection, pdu, tape);
         let mut collector = FieldCollector::default();
         collector.add_nodes(tape.nodes(pdu.captured), &annotated);
         annotated.list_message_fields(&mut collector);
@@ -112,9 +112,9 @@ impl Message {
             .state
             .names
             .socket_address(endpoints[pdu.sender.other() as usize]);
-        let Summary { direction, api, .. } = *summary;
-        let mut tree = ObjectTreeBuilder::new(tape, api, summary.inner, 0, TREE_BUDGET);
-        let body = match summary.body {
+        let Dissection { direction, api, .. } = *dissection;
+        let mut tree = ObjectTreeBuilder::new(tape, api, dissection.inner, 0, TREE_BUDGET);
+        let body = match dissection.body {
             Some(_) => tree.build_body(pdu.captured),
             None => Err("was not decoded"),
         };

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use data_encoding::BASE64;
-use kraft_analysis::{Analysis, Pdu, Summary, topic_ids};
+use kraft_analysis::{Analysis, Dissection, Pdu, topic_ids};
 use kraft_protocol::bytes::{ExpertGroup, FieldId, FieldNode, FieldValue, Severity, Tape, TapeEvent, payload};
 use kraft_protocol::object_tree::{field_name, spec_of};
 use kraft_protocol::schema::error_codes::ErrorCode;
@@ -91,9 +91,9 @@ impl<W: Write> MessageExport<W> {
     }
 
     /// Writes the PDU that was dissected last, if it is selected.
-    pub fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+    pub fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if self.failure.is_none() {
-            self.failure = self.write(summary, pdu, tape, analysis).err();
+            self.failure = self.write(dissection, pdu, tape, analysis).err();
         }
     }
 
@@ -104,17 +104,17 @@ impl<W: Write> MessageExport<W> {
         }
     }
 
-    fn write(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> io::Result<()> {
+    fn write(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> io::Result<()> {
         let copies = &analysis.state.connections.copies;
         while let Some(line) = self.suspects.next_released(copies) {
             self.out.write_all(&line)?;
             self.count += 1;
         }
-        let Some(id) = summary.id else { return Ok(()) };
-        if !self.is_selected(summary) || copies.status(id) == CopyStatus::Copy {
+        let Some(id) = dissection.id else { return Ok(()) };
+        if !self.is_selected(dissection) || copies.status(id) == CopyStatus::Copy {
             return Ok(());
         }
-        if !self.is_of_selected_client(summary.request.unwrap_or(id), summary, pdu, &analysis.state) {
+        if !self.is_of_selected_client(dissection.request.unwrap_or(id), dissection, pdu, &analysis.state) {
             return Ok(());
         }
         if !self.filter.topics.is_empty() && !self.has_selected_topic(pdu, tape, analysis) {
@@ -122,12 +122,12 @@ impl<W: Write> MessageExport<W> {
         }
         if tape.is_limited() {
             count_with_example(&mut self.oversized, pdu.frame.frame);
-        } else if is_damaged(summary, tape) {
+        } else if is_damaged(dissection, tape) {
             count_with_example(&mut self.damaged, pdu.frame.frame);
         }
 
         let line = MessageLine {
-            summary,
+            dissection,
             pdu,
             tape,
             analysis,
@@ -143,10 +143,10 @@ impl<W: Write> MessageExport<W> {
     }
 
     /// Whether a PDU is a message of a selected API.
-    pub fn is_selected(&self, summary: &Summary) -> bool {
-        let key = summary.api.map(|(key, _)| key);
+    pub fn is_selected(&self, dissection: &Dissection) -> bool {
+        let key = dissection.api.map(|(key, _)| key);
         let is_of_api = self.apis.is_empty() || self.apis.iter().any(|api| Some(api.request.key) == key);
-        is_of_api && summary.kind != PduKind::Stray
+        is_of_api && dissection.kind != PduKind::Stray
     }
 
     /// Whether a message has the name or the id of a selected topic.
@@ -179,10 +179,10 @@ impl<W: Write> MessageExport<W> {
     }
 
     /// Whether a selected client has sent `request`, or a broker has forwarded it for one.
-    fn is_of_selected_client(&mut self, request: PduId, summary: &Summary, pdu: &Pdu, state: &State) -> bool {
+    fn is_of_selected_client(&mut self, request: PduId, dissection: &Dissection, pdu: &Pdu, state: &State) -> bool {
         let sender = state
             .connection(pdu.connection)
-            .client_key(summary.client_side(pdu.sender), request);
+            .client_key(dissection.client_side(pdu.sender), request);
         if self.filter.clients.selects(sender, state) {
             return true;
         }
@@ -243,7 +243,7 @@ impl<W: Write> MessageExport<W> {
 }
 
 /// Whether a message or one of its batches is invalid, or could not be decoded to its end.
-fn is_damaged(summary: &Summary, tape: &Tape) -> bool {
+fn is_damaged(dissection: &Dissection, tape: &Tape) -> bool {
     let hides_fields = |event: &TapeEvent| {
         let TapeEvent::Fault { fault, .. } = event else {
             return false;
@@ -252,13 +252,13 @@ fn is_damaged(summary: &Summary, tape: &Tape) -> bool {
         let is_undecoded = info.group == ExpertGroup::Undecoded && info.severity >= Severity::Warn;
         is_undecoded || info.group == ExpertGroup::Malformed || info.name == "invalid_batch"
     };
-    let lacks_body = summary.api.is_some() && summary.body.is_none();
-    summary.is_malformed || lacks_body || tape.stop().is_some() || tape.faults().any(hides_fields)
+    let lacks_body = dissection.api.is_some() && dissection.body.is_none();
+    dissection.is_malformed || lacks_body || tape.stop().is_some() || tape.faults().any(hides_fields)
 }
 
 /// A message as one JSON object. `docs/reference/output.md` lists its keys.
 struct MessageLine<'a> {
-    summary: &'a Summary,
+    dissection: &'a Dissection,
     pdu: &'a Pdu<'a>,
     tape: &'a Tape,
     analysis: &'a Analysis,
@@ -287,8 +287,8 @@ impl MessageLine<'_> {
     /// The client id of the request, also for its response.
     fn client_id(&self) -> Option<String> {
         let state = &self.analysis.state;
-        let request = self.summary.request.or(self.summary.id)?;
-        let has_request = self.summary.direction == Direction::Request || self.summary.request.is_some();
+        let request = self.dissection.request.or(self.dissection.id)?;
+        let has_request = self.dissection.direction == Direction::Request || self.dissection.request.is_some();
         let id = state.connection(self.pdu.connection).client_id(request)?;
         if has_request && id.is_known() {
             Some(String::from_utf8_lossy(&state.names.bytes(id)).into_owned())
@@ -329,7 +329,7 @@ impl MessageLine<'_> {
 
 impl Serialize for MessageLine<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let MessageLine { summary, pdu, .. } = *self;
+        let MessageLine { dissection, pdu, .. } = *self;
         let state = &self.analysis.state;
         let address = |side: Side| {
             state
@@ -341,19 +341,22 @@ impl Serialize for MessageLine<'_> {
         object.serialize_entry("time", &pdu.frame.time)?;
         object.serialize_entry("source", &address(pdu.sender))?;
         object.serialize_entry("destination", &address(pdu.sender.other()))?;
-        if summary.direction == Direction::Request {
+        if dissection.direction == Direction::Request {
             object.serialize_entry("direction", "request")?;
         } else {
             object.serialize_entry("direction", "response")?;
-            object.serialize_entry("request_frame", &summary.counterpart.map(|request| request.frame))?;
+            object.serialize_entry("request_frame", &dissection.counterpart.map(|request| request.frame))?;
         }
-        object.serialize_entry("api", &summary.api_name())?;
-        object.serialize_entry("api_key", &summary.api.map(|(key, _)| key))?;
-        object.serialize_entry("api_version", &summary.api.map(|(_, version)| version))?;
+        object.serialize_entry("api", &dissection.api_name())?;
+        object.serialize_entry("api_key", &dissection.api.map(|(key, _)| key))?;
+        object.serialize_entry("api_version", &dissection.api.map(|(_, version)| version))?;
         object.serialize_entry("client_id", &self.client_id())?;
         object.serialize_entry("size", &pdu.length)?;
         object.serialize_entry("header", &self.part(header::is_header))?;
-        object.serialize_entry("body", &self.part(|id| summary.body.is_some_and(|body| body.id == id)))?;
+        object.serialize_entry(
+            "body",
+            &self.part(|id| dissection.body.is_some_and(|body| body.id == id)),
+        )?;
         object.serialize_entry("errors", &self.errors())?;
         object.serialize_entry("faults", &self.faults())?;
         object.end()

@@ -266,7 +266,7 @@ fn check_fields(fields: &[FieldDef], message: &MessageDef, parent: &str) {
             );
         }
 
-        let may_be_null = message.kind == "around"
+        let may_be_null = message.kind == "framing"
             || field.element_type().is_some()
             || matches!(kind, "string" | "bytes" | "records")
             || !is_primitive(kind);

@@ -37,7 +37,7 @@ pub fn tables(messages: &[MessageDef], generated: Vec<GeneratedDef>) -> String {
 
 fn rank(message: &MessageDef) -> u8 {
     match message.kind.as_str() {
-        "around" => 0,
+        "framing" => 0,
         "header" => 1,
         "request" | "response" => 2,
         "metadata" => 3,
@@ -383,7 +383,7 @@ impl Emitter {
     /// Fails if a field looks like a secret, and nobody has decided whether it is one.
     fn check_secrets(&mut self, message: &MessageDef, fields: &[FieldDef]) {
         for field in fields {
-            let is_value = field.fields.is_empty() && message.kind != "around";
+            let is_value = field.fields.is_empty() && message.kind != "framing";
             if is_value && overlay::looks_secret(&field.name, &field.kind) {
                 let is_decided = self.apply_rules(overlay::SECRETS, message, field)
                     || self.apply_rules(overlay::HARMLESS, message, field);

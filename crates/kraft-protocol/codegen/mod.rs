@@ -13,7 +13,7 @@ mod views;
 /// # Panics
 /// If the definitions contradict themselves or the overlay. That fails the build.
 pub fn files(read: impl Fn(&str) -> String) -> [(&'static str, String); 2] {
-    let mut messages = definitions::parse(&read("around.json"), "around.json");
+    let mut messages = definitions::parse(&read("framing.json"), "framing.json");
     messages.extend(definitions::parse(&read("messages.json"), "messages.json"));
     let generated = definitions::parse_generated(&read("generated.json"));
     emit::sort(&mut messages);

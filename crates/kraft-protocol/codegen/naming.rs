@@ -39,7 +39,7 @@ pub const RESERVED: [&str; 6] = ["group", "key", "offset", "partition", "topic",
 pub fn check_for_conflicts(messages: &[MessageDef]) {
     let mut classes = HashMap::new();
     for message in messages {
-        if matches!(message.kind.as_str(), "around" | "header") {
+        if matches!(message.kind.as_str(), "framing" | "header") {
             continue;
         }
         visit_short_names(&message.fields, &[], &mut |short, class| {

@@ -26,6 +26,7 @@ pub(crate) const MAX_ENTRIES_SHOWN: usize = 50;
 
 /// A problem or a note in a [`Report`](super::Report).
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct Entry {
     /// The position in its list, from 1. It stays the same if the report is narrowed. `None` for a related entry.
     pub number: Option<u32>,
@@ -96,6 +97,7 @@ pub struct Entry {
 
 /// The component that an [`Entry`] is about.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct ComponentName {
     /// The kind of the component.
     pub kind: ComponentKind,
@@ -105,6 +107,7 @@ pub struct ComponentName {
 
 /// The reason for what an [`Entry`] has observed.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct Cause {
     /// The cause in words. If it is only likely, they say so.
     pub text: RedactableText,
@@ -116,6 +119,7 @@ pub struct Cause {
 
 /// A message or a connection event that shows a problem.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct EvidenceItem {
     /// The time of the frame.
     pub time: Timestamp,

@@ -34,6 +34,7 @@ const MAX_EVENTS: usize = 5_000;
 
 /// Something that happened during the capture, once or repeatedly.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct Event {
     /// The time of the first occurrence.
     pub time: Timestamp,
@@ -55,6 +56,7 @@ pub struct Event {
 /// The rank of an [`Event`]. If a timeline is cut, the higher ranks stay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[non_exhaustive]
 pub enum Importance {
     /// A step that healthy groups and nodes take all the time, such as joining, voting, or retrying a request.
     Routine,

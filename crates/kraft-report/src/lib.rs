@@ -82,6 +82,7 @@ const OMITTED_FINDINGS: &str = "findings";
 /// The diagnosis of a capture. `{report}` prints it as text. The field names are a stable interface, because scripts
 /// read them in JSON.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct Report {
     /// The version of the JSON format.
     pub format: u32,
@@ -144,6 +145,7 @@ pub enum Verdict {
 
 /// The numbers of entries that a [`Report`] lacks because it is narrowed or filtered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct HiddenEntries {
     /// The number of other problems.
     pub problems: usize,
@@ -153,6 +155,7 @@ pub struct HiddenEntries {
 
 /// The time range of a capture, and counts of what it contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct CaptureSummary {
     /// The time of the first frame. `None` if there are no frames.
     pub start: Option<Timestamp>,
@@ -462,6 +465,7 @@ impl CaptureSummary {
 /// Why a part of the capture could not be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[non_exhaustive]
 pub enum NotReadReason {
     /// Connections use TLS, and their keys are missing.
     Encrypted,

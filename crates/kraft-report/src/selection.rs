@@ -4,7 +4,7 @@
 //! shown. The diagnosis does not depend on it, and neither does the final state of anything.
 
 use foldhash::HashSet;
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_diagnosis::{Episode, Site};
 use kraft_protocol::bytes::{StructView, Tape};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST};
@@ -60,34 +60,34 @@ pub(crate) struct ConnectedNodes {
 
 impl TappedPdu {
     /// Extracts the data from the PDU that was dissected last. Returns `None` if that PDU has no id.
-    pub fn new(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<TappedPdu> {
-        let id = summary.id?;
+    pub fn new(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) -> Option<TappedPdu> {
+        let id = dissection.id?;
         let connection = state.connection(pdu.connection);
-        let client_side = summary.client_side(pdu.sender);
-        let forwarded = match (summary.inner, summary.request) {
+        let client_side = dissection.client_side(pdu.sender);
+        let forwarded = match (dissection.inner, dissection.request) {
             (Some(_), Some(request)) => state.capture.pdus.forwarded_header(request),
             _ => None,
         };
-        let timing = summary.response_time.and_then(|response_time| {
+        let timing = dissection.response_time.and_then(|response_time| {
             let timing = state.latency.timings.get(id)?;
             Some((response_time + timing.sending, timing))
         });
 
         Some(TappedPdu {
             id,
-            request: summary.request,
-            api: summary.api,
-            direction: summary.direction,
+            request: dissection.request,
+            api: dissection.api,
+            direction: dissection.direction,
             connection: pdu.connection,
-            client: connection.client_key(client_side, summary.request.unwrap_or(id)),
+            client: connection.client_key(client_side, dissection.request.unwrap_or(id)),
             forwarded,
             server: connection.endpoints[client_side.other() as usize],
             is_replica: connection.is_from_node_at(id),
             frame_ref: pdu.frame,
             timing,
             bytes: pdu.length,
-            traffic: read_traffic(summary, pdu, tape, state).unwrap_or_default(),
-            is_stray: summary.kind == PduKind::Stray,
+            traffic: read_traffic(dissection, pdu, tape, state).unwrap_or_default(),
+            is_stray: dissection.kind == PduKind::Stray,
             is_decrypted: connection.tls.is_decrypted,
         })
     }
@@ -219,10 +219,10 @@ impl TappedPdu {
 
 /// Reads the body of a PDU, or the response inside it if it is an Envelope. Returns `None` if that was not decoded,
 /// or if the PDU is malformed.
-fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<MessageTraffic> {
-    let body = summary.evidence(pdu.captured, tape)?;
+fn read_traffic(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) -> Option<MessageTraffic> {
+    let body = dissection.evidence(pdu.captured, tape)?;
     let is_complete = tape.stop().is_none();
-    if let (Direction::Response, Some(inner)) = (summary.direction, summary.inner) {
+    if let (Direction::Response, Some(inner)) = (dissection.direction, dissection.inner) {
         let body = StructView::nested(tape.events(), pdu.captured, inner.message.id)?;
         return Some(MessageTraffic::read(
             inner.message,
@@ -233,24 +233,24 @@ fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Opt
             &state.names,
         ));
     }
-    let id = summary.id?;
+    let id = dissection.id?;
     let dropped = state.capture.pdus.dropped_partitions(id);
     let fetch_offset_of = |entry: &PartitionEntry| state.partitions.lags.fetch_offset(id, entry.range.at, entry.offset);
     let mut traffic = MessageTraffic::read(
-        summary.body?,
+        dissection.body?,
         &body,
         is_complete,
         dropped,
         fetch_offset_of,
         &state.names,
     );
-    if !summary.has_credible_throttle(tape, state.connection(pdu.connection)) {
+    if !dissection.has_credible_throttle(tape, state.connection(pdu.connection)) {
         traffic.throttle = TimeDelta::ZERO;
     }
     let has_failed = traffic.topics.iter().any(|topic| !topic.failed_partitions.is_empty());
-    if summary.direction == Direction::Response && pdu.is_too_late(state.connection(pdu.connection)) {
+    if dissection.direction == Direction::Response && pdu.is_too_late(state.connection(pdu.connection)) {
         traffic.discard_records();
-    } else if let (Some(request), true) = (summary.request, has_failed) {
+    } else if let (Some(request), true) = (dissection.request, has_failed) {
         state.partitions.appends.count_rejected(request, &mut traffic.topics);
     }
     Some(traffic)

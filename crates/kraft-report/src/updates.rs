@@ -12,6 +12,7 @@ use super::entry::{Entry, EntryBuilder};
 
 /// A notification that an incident has become a problem, or is no longer one.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct ProblemUpdate {
     /// The number of the incident, from 1. Both its updates have it, while its headline may change.
     pub number: u64,

@@ -100,15 +100,15 @@ pub(super) fn set_label(
 fn api_of_header(header: &FieldNode, pdu: &AnnotatedPdu) -> Option<(i16, i16)> {
     const SIZE_PREFIX: u32 = 4;
     if header.range.at == SIZE_PREFIX {
-        pdu.summary.api
+        pdu.dissection.api
     } else {
-        Some(pdu.summary.inner?.api)
+        Some(pdu.dissection.inner?.api)
     }
 }
 
 /// Whether the PDU is a Produce request, whose records have no offsets of their own.
 pub(super) fn is_produced(pdu: &AnnotatedPdu) -> bool {
-    pdu.summary.body == Some(&PRODUCE_REQUEST)
+    pdu.dissection.body == Some(&PRODUCE_REQUEST)
 }
 
 /// Escapes the label of a string, because Wireshark itself lets some characters pass that break a line.

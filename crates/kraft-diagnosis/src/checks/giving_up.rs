@@ -14,7 +14,7 @@ use crate::checks::context::is_node;
 use crate::{Component, Engine, Episode, Failure};
 
 /// The successes of the clients and their hosts by the end of the capture, and the hosts that are still trying.
-pub(super) struct Achievements<'a> {
+pub(super) struct ClientSuccesses<'a> {
     state: &'a State,
     /// The clients that have succeeded beyond their bootstrap requests.
     working_clients: HashSet<ClientKey>,
@@ -29,9 +29,9 @@ pub(super) struct Achievements<'a> {
     successful_kinds: HashSet<(AddressKind, Option<Name>)>,
 }
 
-impl<'a> Achievements<'a> {
+impl<'a> ClientSuccesses<'a> {
     /// Collects the successes that the checks have recorded, and the open connections.
-    pub(super) fn new(state: &'a State, engine: &Engine) -> Achievements<'a> {
+    pub(super) fn new(state: &'a State, engine: &Engine) -> ClientSuccesses<'a> {
         let mut working_clients = HashSet::default();
         let mut served_hosts = HashSet::default();
         for component in engine.working() {
@@ -54,7 +54,7 @@ impl<'a> Achievements<'a> {
                 successful_kinds.insert((AddressKind::of(client.host, state), client.id));
             }
         }
-        Achievements {
+        ClientSuccesses {
             successful_kinds,
             state,
             working_clients,

@@ -32,7 +32,7 @@ pub use words::{change_subject, counted};
 use kraft_protocol::util::{ConnectionId, PduId};
 use kraft_state::{State, Transition};
 
-use crate::checks::giving_up::Achievements;
+use crate::checks::giving_up::ClientSuccesses;
 use crate::{Component, Engine, EventLabel, Involved, Location, Occasion, Recorder, Rule};
 
 /// The rules of one module of the checks.
@@ -152,9 +152,9 @@ pub fn at_end(engine: &Engine, state: &State) -> Engine {
 }
 
 fn check_end(state: &State, out: &mut Recorder) {
-    let achievements = Achievements::new(state, out);
-    endpoint::at_end(state, &achievements, out);
-    request::at_end(state, &achievements, out);
+    let successes = ClientSuccesses::new(state, out);
+    endpoint::at_end(state, &successes, out);
+    request::at_end(state, &successes, out);
     quorum::at_end(state, out);
     broker::at_end(state, out);
     group::at_end(state, out);

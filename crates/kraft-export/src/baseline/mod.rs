@@ -11,7 +11,7 @@ use std::fmt::{self, Display};
 use std::io;
 
 use foldhash::{HashMap, HashSet};
-use kraft_analysis::{Analysis, Pdu, Summary};
+use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_protocol::bytes::{StructView, Tape, WorkBudget};
 use kraft_protocol::decode::records::{BatchError, RecordCursor, batch_headers};
 use kraft_protocol::schema::MessageSpec;
@@ -156,47 +156,47 @@ impl BaselineBuilder {
     }
 
     /// Adds the PDU that was dissected last.
-    pub fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+    pub fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         let state = &analysis.state;
         let connection = state.connection(pdu.connection);
-        let request_id = match summary.direction {
-            Direction::Request => summary.id,
-            Direction::Response => summary.request,
+        let request_id = match dissection.direction {
+            Direction::Request => dissection.id,
+            Direction::Response => dissection.request,
         };
-        let (Some(id), Some((key, version))) = (request_id, summary.api) else {
+        let (Some(id), Some((key, version))) = (request_id, dissection.api) else {
             return;
         };
         let request = SentRequest {
             id,
-            sender: connection.client_key(summary.client_side(pdu.sender), id),
+            sender: connection.client_key(dissection.client_side(pdu.sender), id),
             client: client_of(id, key, connection),
             key,
             version,
             connection,
         };
         // A client that is not selected may show where the group of a selected one starts.
-        if let (Some(_), Some(body)) = (request.client, summary.evidence(pdu.captured, tape)) {
-            self.track_starts(&request, summary, &body, analysis);
+        if let (Some(_), Some(body)) = (request.client, dissection.evidence(pdu.captured, tape)) {
+            self.track_starts(&request, dissection, &body, analysis);
         }
         if !self.options.clients.selects(request.sender, state) {
             return;
         }
-        match (summary.direction, request.client) {
-            (Direction::Request, _) => self.add_request(&request, summary, pdu, tape, state),
+        match (dissection.direction, request.client) {
+            (Direction::Request, _) => self.add_request(&request, dissection, pdu, tape, state),
             // A request in a fetch session only names the partitions that have changed.
-            (Direction::Response, Some(client)) => self.add_fetched_topics(client, summary, pdu, tape, state),
+            (Direction::Response, Some(client)) => self.add_fetched_topics(client, dissection, pdu, tape, state),
             (Direction::Response, None) => {}
         }
     }
 
     /// Passes the offsets in a client's request, or in its response, to the [`StartTracker`].
-    fn track_starts(&mut self, request: &SentRequest, summary: &Summary, body: &StructView, analysis: &Analysis) {
+    fn track_starts(&mut self, request: &SentRequest, dissection: &Dissection, body: &StructView, analysis: &Analysis) {
         let names = &analysis.state.names;
         match Body::new(*body) {
             Body::ListOffsetsRequest(lookup) => self.starts.on_lookup(request.id, lookup, names),
             Body::ListOffsetsResponse(response) => self.starts.on_listed(request.sender, request.id, response, names),
             Body::OffsetFetchResponse(response) => {
-                let requested = analysis.implied_ids(summary).next().map(|(_, group)| group);
+                let requested = analysis.implied_ids(dissection).next().map(|(_, group)| group);
                 for (group, offsets) in committed_offsets(response, requested, names) {
                     for (partition, offset) in offsets {
                         self.starts.on_committed(request.sender, group, partition, offset);
@@ -230,9 +230,9 @@ impl BaselineBuilder {
         }
     }
 
-    fn add_request(&mut self, request: &SentRequest, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
+    fn add_request(&mut self, request: &SentRequest, dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) {
         self.add_api(request);
-        let decoded = summary.body.zip(summary.evidence(pdu.captured, tape));
+        let decoded = dissection.body.zip(dissection.evidence(pdu.captured, tape));
         let (Some((message, body)), None) = (decoded, tape.stop()) else {
             count_with_example(&mut self.damaged, pdu.frame.frame);
             return;
@@ -250,7 +250,7 @@ impl BaselineBuilder {
         };
         settings.read(|setting| self.add(client, Behavior::Setting(setting)));
         self.add_groups(client, message, &body, state);
-        self.add_fetched_topics(client, summary, pdu, tape, state);
+        self.add_fetched_topics(client, dissection, pdu, tape, state);
         if message.id == PRODUCE_REQUEST.id {
             match self.add_producer(client, &body, WorkBudget::of_message(pdu.captured.len()), state) {
                 Ok(()) => {}
@@ -281,11 +281,11 @@ impl BaselineBuilder {
     }
 
     /// Adds the topics in a request or a response of Fetch or ShareFetch.
-    fn add_fetched_topics(&mut self, client: Program, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
-        if !summary.body.is_some_and(|message| is_fetch_api(message.key)) {
+    fn add_fetched_topics(&mut self, client: Program, dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) {
+        if !dissection.body.is_some_and(|message| is_fetch_api(message.key)) {
             return;
         }
-        let Some(body) = summary.evidence(pdu.captured, tape) else {
+        let Some(body) = dissection.evidence(pdu.captured, tape) else {
             return;
         };
         self.add(client, Behavior::Consumes(None));

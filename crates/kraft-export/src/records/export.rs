@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 use foldhash::HashMap;
-use kraft_analysis::{Pdu, Summary};
+use kraft_analysis::{Dissection, Pdu};
 use kraft_protocol::bytes::{StructView, Tape};
 use kraft_protocol::decode::records::batch_headers;
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
@@ -56,10 +56,10 @@ impl RecordExport {
 
     /// Processes the PDU that was dissected last. If it has records, returns them for [`add`](RecordExport::add), so
     /// that the host can apply its own filter.
-    pub fn read_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<Transfer> {
-        let id = summary.id?;
-        let body = summary.body.zip(summary.evidence(pdu.captured, tape));
-        if let Some(request) = summary.request {
+    pub fn read_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) -> Option<Transfer> {
+        let id = dissection.id?;
+        let body = dissection.body.zip(dissection.evidence(pdu.captured, tape));
+        if let Some(request) = dissection.request {
             let is_received = !pdu.is_too_late(state.connection(pdu.connection));
             let response = body.filter(|(kind, _)| is_received && kind.id == PRODUCE_RESPONSE.id);
             self.on_response(request, response.map(|(_, view)| view), state);
@@ -69,9 +69,9 @@ impl RecordExport {
             return None;
         }
 
-        let direction = record_direction(summary, pdu, state)?;
+        let direction = record_direction(dissection, pdu, state)?;
         let connection = state.connection(pdu.connection);
-        let client = connection.client_key(summary.client_side(pdu.sender), summary.request.unwrap_or(id));
+        let client = connection.client_key(dissection.client_side(pdu.sender), dissection.request.unwrap_or(id));
         if !self.filter.has_direction(direction) || !self.filter.clients.selects(client, state) {
             return None;
         }
@@ -82,7 +82,7 @@ impl RecordExport {
         let (_, body) = body?;
         let message = RecordMessage {
             id,
-            summary,
+            dissection,
             pdu,
             direction,
             body,

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
-use kraft_analysis::{Pdu, Summary};
+use kraft_analysis::{Dissection, Pdu};
 use kraft_protocol::bytes::{StructView, WorkBudget};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
@@ -107,9 +107,9 @@ pub(super) enum Delivery {
 
 /// The direction of the records in a message; `None` unless its type can have records from a client, or records
 /// that a client reads.
-pub fn record_direction(summary: &Summary, pdu: &Pdu, state: &State) -> Option<RecordDirection> {
-    let (key, _) = summary.api?;
-    let is_response = summary.request.is_some();
+pub fn record_direction(dissection: &Dissection, pdu: &Pdu, state: &State) -> Option<RecordDirection> {
+    let (key, _) = dissection.api?;
+    let is_response = dissection.request.is_some();
     if key == PRODUCE_REQUEST.key && !is_response {
         return Some(RecordDirection::Produce);
     }
@@ -129,7 +129,7 @@ pub fn record_direction(summary: &Summary, pdu: &Pdu, state: &State) -> Option<R
 /// A message with records in a known direction, and its body.
 pub(super) struct RecordMessage<'a> {
     pub(super) id: PduId,
-    pub(super) summary: &'a Summary,
+    pub(super) dissection: &'a Dissection,
     pub(super) pdu: &'a Pdu<'a>,
     pub(super) direction: RecordDirection,
     pub(super) body: StructView<'a>,
@@ -139,8 +139,8 @@ impl RecordMessage<'_> {
     /// Copies the batches that pass the filter.
     pub(super) fn to_transfer(&self, filter: &mut TopicFilter, state: &State) -> Transfer {
         let connection = state.connection(self.pdu.connection);
-        let client_id = connection.client_id(self.summary.request.unwrap_or(self.id));
-        let client_side = self.summary.client_side(self.pdu.sender);
+        let client_id = connection.client_id(self.dissection.request.unwrap_or(self.id));
+        let client_side = self.dissection.client_side(self.pdu.sender);
         let server = connection.endpoints[client_side.other() as usize];
         let advertised = state.endpoints.advertised.find(server, &state.names);
         let mut transfer = Transfer {
@@ -154,7 +154,7 @@ impl RecordMessage<'_> {
             transactional_id: self.transactional_id(),
             broker: advertised.and_then(|advertised| advertised.broker),
             expects_response: self.direction == RecordDirection::Produce && expects_response(self.body),
-            has_response: self.summary.counterpart.is_some(),
+            has_response: self.dissection.counterpart.is_some(),
             partitions: Vec::new(),
             skipped_ids: Vec::new(),
             budget: WorkBudget::of_message(self.pdu.captured.len()),

@@ -30,7 +30,7 @@ pub const API_VERSION: FieldId = REQUEST_HEADER.id_of("RequestApiVersion");
 /// The client id in the request header.
 pub const CLIENT_ID: FieldId = REQUEST_HEADER.id_of("ClientId");
 
-/// Whether a message id is that of a header or of a structure from `around.json`. These have the lowest ids.
+/// Whether a message id is that of a header or of a structure from `framing.json`. These have the lowest ids.
 pub const fn is_framing(message: u16) -> bool {
     message <= RESPONSE_HEADER.id
 }

@@ -1,6 +1,6 @@
 //! The definitions of Kafka's messages.
 //!
-//! `messages.json` contains Kafka's own definitions. `around.json` describes the framing around messages, such as the
+//! `messages.json` contains Kafka's own definitions. `framing.json` describes the framing around messages, such as the
 //! size prefix and record batches, and `generated.json` the fields that are not on the wire. `codegen/overlay.rs` adds
 //! what the definitions do not say: names of values, secrets, times. From these, `build.rs` generates const tables, which
 //! drive the decoder, Wireshark's fields and the filter reference.

@@ -18,6 +18,7 @@ pub(crate) const MAX_LANES: usize = 200;
 
 /// States and metrics over the duration of a capture.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct Timeline {
     /// The lanes of controllers, brokers and groups, in this order.
     pub lanes: Vec<Lane>,
@@ -33,6 +34,7 @@ pub struct Timeline {
 
 /// The states of a controller, a broker or a group over time.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct Lane {
     /// The name of the controller, broker or group: `Controller 3001`.
     pub name: RedactableText,
@@ -49,6 +51,7 @@ pub struct Lane {
 
 /// A period in one state. Its start and end are accurate to about 1 % of the duration of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct LaneSegment {
     /// The state that the lane shows from `start` to `end`.
     pub state: LaneState,
@@ -62,6 +65,7 @@ pub struct LaneSegment {
 /// last in this list is shown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[non_exhaustive]
 pub enum LaneState {
     /// The party sends requests or responses. Nothing more is known.
     #[default]
@@ -100,6 +104,7 @@ pub enum LaneState {
 
 /// The metrics for one interval of the timeline.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct Interval {
     /// The start of the interval.
     pub start: Timestamp,
@@ -118,6 +123,7 @@ pub struct Interval {
 
 /// The consumer lag of a group over time.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
 pub struct GroupLag {
     /// The group id.
     pub group: RedactableText,

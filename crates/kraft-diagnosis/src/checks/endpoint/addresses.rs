@@ -16,7 +16,7 @@ use super::encrypted;
 use super::step::{CANNOT_CONNECT, FailedStep, UNKNOWN_HOST};
 use super::unidentified::is_serious;
 use crate::checks::context::{Context, EventContext, is_node};
-use crate::checks::giving_up::Achievements;
+use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::words::{describe_shared_address, the_client};
 use crate::{
     Circumstance, Component, Detail, Episode, Failure, Finding, LIKELY, Persistence, Recorder, any_of, rules, say,
@@ -56,8 +56,8 @@ pub fn on_name_resolved(out: &mut Recorder) {
 }
 
 /// Judges each advertised address by what has happened to it, and the clients by whether they have found a broker.
-pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
-    let hosts = progress_by_origin(state, achievements);
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
+    let hosts = progress_by_origin(state, successes);
     for (host, lookups) in state.endpoints.lookups.failures() {
         unresolved_name(host, lookups, &hosts, state, out);
     }
@@ -66,7 +66,7 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
         progress.is_some_and(HostProgress::has_given_up)
     });
 
-    judge_unused_addresses(state, achievements, out);
+    judge_unused_addresses(state, successes, out);
 
     for (key, client) in state.clients.all.iter() {
         if let Some(failure) = at_controller(key, client, state) {
@@ -77,7 +77,7 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
 
 /// Decides which `never_connects` episodes to keep. One is dropped if a failed DNS lookup or connection already shows
 /// why its client reaches no broker.
-fn judge_unused_addresses(state: &State, achievements: &Achievements, out: &mut Recorder) {
+fn judge_unused_addresses(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
     let serious = out
         .episodes()
         .filter(|episode| is_serious(episode) && !episode.is_mitigated());
@@ -111,14 +111,14 @@ fn judge_unused_addresses(state: &State, achievements: &Achievements, out: &mut 
         }
         // An advertised localhost is correct if Docker forwards a published port from there.
         let is_forwarded =
-            achievements.has_begun_work(client) || working_paths.contains(&(client.host, episode.involved.server));
+            successes.has_begun_work(client) || working_paths.contains(&(client.host, episode.involved.server));
         keeps_asking || (!is_forwarded && wants_broker(client, episode, state))
     });
     out.resolve(&[&NEVER_CONNECTS], |episode, _| {
         episode
             .component
             .client()
-            .is_some_and(|client| achievements.has_begun_work(client))
+            .is_some_and(|client| successes.has_begun_work(client))
     });
 }
 
@@ -165,12 +165,12 @@ impl Origin {
 }
 
 /// The progress of each origin that has a client.
-fn progress_by_origin(state: &State, achievements: &Achievements) -> HashMap<Origin, HostProgress> {
+fn progress_by_origin(state: &State, successes: &ClientSuccesses) -> HashMap<Origin, HostProgress> {
     let mut by_origin: HashMap<Origin, HostProgress> = HashMap::default();
     for key in state.client_keys() {
-        let is_at_work = achievements.has_begun_work(key);
+        let is_at_work = successes.has_begun_work(key);
         let mut exit_frame = None;
-        if !is_at_work && achievements.has_exited_without_result(key) {
+        if !is_at_work && successes.has_exited_without_result(key) {
             let last_frames = state
                 .connections_of(key)
                 .filter_map(|connection| state.last_frame_of(connection));

@@ -27,7 +27,7 @@ use kraft_state::net::{TcpEvent, TlsSession};
 use kraft_state::thresholds::REPEATED;
 
 use crate::checks::context::{Context, EventContext};
-use crate::checks::giving_up::Achievements;
+use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::wait::is_timed;
 use crate::{Detail, Recorder, Rule, any_of};
 
@@ -124,14 +124,14 @@ pub(super) fn on_event(context: &EventContext, violation: Option<FindingId>, out
 }
 
 /// Adds the missing responses, and judges the episodes by what else the capture shows.
-pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
     setup::at_end(state, out);
     step::at_end(out);
     path::at_end(state, out);
     churn::at_end(out);
     closed::at_end(state, out);
-    relevance::at_end(state, achievements, out);
-    addresses::at_end(state, achievements, out);
+    relevance::at_end(state, successes, out);
+    addresses::at_end(state, successes, out);
     silent::at_end(state, out);
     unanswered::at_end(state, out);
     unidentified::at_end(state, out);

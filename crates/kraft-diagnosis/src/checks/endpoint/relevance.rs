@@ -16,7 +16,7 @@ use super::step::{
 use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED};
 use super::unidentified::is_assumed;
 use crate::checks::context::is_like_node;
-use crate::checks::giving_up::Achievements;
+use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::{Circumstance, Component, Episode, Failure, Persistence, Recorder, Rule};
 
@@ -35,13 +35,13 @@ static OF_ANY_SERVER: [&Rule; 10] = [
 ];
 
 /// Drops the endpoints that may not be Kafka's, and judges the others by what else their hosts have reached.
-pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
     drop_one_way(state, out);
     end_shared_outages(out);
 
     out.revise(&OF_ANY_SERVER, |episode, _| match episode.component {
         Component::Endpoint { client_host, server } if episode.is_open() => {
-            judge_open(episode, client_host, server, achievements.is_served(client_host), state)
+            judge_open(episode, client_host, server, successes.is_served(client_host), state)
         }
         Component::Endpoint { client_host, server } => is_kafka(client_host, server, state),
         _ => true,
@@ -71,7 +71,7 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
         &ENCRYPTED_UNANSWERED,
     ];
     out.qualify(&of_setup, Circumstance::GaveUp, |episode, _| {
-        episode.is_open() && is_conclusive(episode, state) && achievements.has_given_up(episode)
+        episode.is_open() && is_conclusive(episode, state) && successes.has_given_up(episode)
     });
 }
 

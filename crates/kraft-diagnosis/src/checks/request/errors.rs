@@ -16,7 +16,7 @@ use kraft_state::{State, UNKNOWN_TOPIC, is_regular_api};
 use super::unexplained::{self, error_failure};
 use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
 use crate::checks::context::{Context, is_node};
-use crate::checks::giving_up::Achievements;
+use crate::checks::giving_up::ClientSuccesses;
 use crate::{
     Circumstance, Component, Detail, Engine, Episode, Failure, Finding, Location, OpenEpisode, PeerReaction,
     Persistence, Recorder, any_of, rules,
@@ -288,7 +288,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
 }
 
 /// Judges retriable errors by what their clients have done since.
-pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
     unexplained::add_words(
         &[&REQUESTS_REJECTED, &REQUESTS_RETRIED, &irreversible::IRREVERSIBLE_ERROR],
         state,
@@ -323,7 +323,7 @@ pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recor
         if has_group_moved_since(episode, state) {
             episode.add_circumstance(Circumstance::Redirected);
         }
-        if episode.is_open() && achievements.has_given_up(episode) {
+        if episode.is_open() && successes.has_given_up(episode) {
             episode.add_circumstance(Circumstance::GaveUp);
         }
         true

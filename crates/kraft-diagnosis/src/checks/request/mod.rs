@@ -18,7 +18,7 @@ use kraft_state::State;
 
 use crate::checks::context::Context;
 use crate::checks::controller;
-use crate::checks::giving_up::Achievements;
+use crate::checks::giving_up::ClientSuccesses;
 use crate::{Recorder, Rule};
 
 /// The rules of each file.
@@ -48,10 +48,10 @@ pub(super) fn on_message(context: &Context, timeout: Option<FindingId>, out: &mu
 }
 
 /// Judges the errors by what their clients have done since, and adds the notes about clients.
-pub(super) fn at_end(state: &State, achievements: &Achievements, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
     sasl::at_end(state, out);
     topics::at_end(out);
-    errors::at_end(state, achievements, out);
+    errors::at_end(state, successes, out);
     misdirected::at_end(state, out);
     versions::at_end(state, out);
 }
