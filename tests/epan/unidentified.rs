@@ -70,7 +70,7 @@ fn encrypted_exchange(writer: &mut CaptureWriter, port: u16, protocol: Option<&s
 
 #[test]
 fn a_dns_server_that_does_not_respond_is_named() {
-    let words = "10.82.0.14 failed to resolve controller-1.kafka.prod.svc.cluster.local (12 times in 66 s): the DNS server 10.82.0.254 was not seen responding";
+    let words = "10.82.0.14 failed to resolve controller-1.kafka.prod.svc.cluster.local (12 times in 66 s): the DNS server 10.82.0.254 has no response in the capture";
     assert_notes(&report_of(&recorded("dns-blocked")), Verdict::NoKafka, &[words]);
     let first_queries = &frames_in(&recorded("dns-blocked"))[..2];
     assert_notes(&report_of(&pcap(first_queries)), Verdict::NoKafka, &[]);

@@ -293,7 +293,7 @@ fn controller_unreachable(context: &EventContext, kind: ServerKind, since: Times
         say!("Check that the server has this address, and that no firewall blocks this port")
     } else if !context.known_server().is_up {
         say!(
-            "Check whether it is down, or listening only on localhost. {address}",
+            "Is it down, or are its listeners bound to localhost? {address}",
             address = CHECK_ADDRESS
         )
     } else if context

@@ -290,7 +290,7 @@ pub(super) fn is_at_client_hello(failure: &Failure) -> bool {
 
 fn describe_lookup(host: Argument, name: Name, resolver: Name, result: DnsKind) -> Sentence {
     let reason = match result {
-        DnsKind::Query => "was not seen responding",
+        DnsKind::Query => "has no response in the capture",
         DnsKind::NxDomain => "says that the name does not exist",
         DnsKind::NoAddress => "has no address for it",
         _ => "responds with an error",
