@@ -5,7 +5,7 @@ use std::ffi::c_int;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu, Queue, QueuedInput, QueuedPayload};
-use kraft_protocol::bytes::{ExpertInfo, Tape, TapeEvent};
+use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::decode::avro::AvroDecoder;
 use kraft_protocol::util::ConnectionId;
@@ -18,7 +18,7 @@ use super::frames::{Fingerprints, FrameNumbers};
 use super::object_list::ObjectList;
 use super::panics::{catch_panic, panic_for_test};
 use super::proto_tree::TextBuffer;
-use super::registry::{INTERNAL_ERROR, RegisteredExpert, registry};
+use super::registry::{INTERNAL_ERROR, RegisteredExpert, keep_worst};
 use super::sys;
 
 /// The state of the open capture file, and the result of the last dissection.
@@ -153,9 +153,11 @@ impl Plugin {
                 QueuedInput::Payload(payload) => self.run_payload(payload, &queue.segment_of(payload)),
                 QueuedInput::FrameEnd(at, capture_start) => {
                     self.analysis.on_frame(*at, *capture_start);
-                    for finding in self.analysis.engine.log.items_in(at.frame) {
-                        keep_worse(finding.rule, &mut self.worst_queued_expert);
-                    }
+                    let findings = self.analysis.engine.log.items_in(at.frame);
+                    keep_worst(
+                        findings.iter().map(|finding| &finding.rule.info),
+                        &mut self.worst_queued_expert,
+                    );
                 }
             });
         }
@@ -187,24 +189,15 @@ impl Plugin {
             };
             self.dissect(&pdu, Pass::First);
             catch_panic(|| self.tap(&pdu, true));
-            self.keep_worst_expert(&pdu);
-            self.batch_counts.messages += 1;
-        }
-    }
-
-    /// Updates `worst_queued_expert` with the expert items that painting the last PDU would add.
-    fn keep_worst_expert(&mut self, pdu: &Pdu) {
-        let worst = &mut self.worst_queued_expert;
-        let Some(dissection) = &self.dissection else {
-            return keep_worse(&INTERNAL_ERROR, worst);
-        };
-        for finding in self.analysis.annotate(dissection, pdu, &self.tape).findings() {
-            keep_worse(finding.rule, worst);
-        }
-        for event in self.tape.faults() {
-            if let TapeEvent::Fault { fault, .. } = event {
-                keep_worse(fault.expert_info(), worst);
+            let worst = &mut self.worst_queued_expert;
+            match &self.dissection {
+                Some(dissection) => {
+                    let annotated = self.analysis.annotate(dissection, &pdu, &self.tape);
+                    keep_worst(annotated.expert_infos(), worst);
+                }
+                None => keep_worst([&INTERNAL_ERROR], worst),
             }
+            self.batch_counts.messages += 1;
         }
     }
 
@@ -213,13 +206,6 @@ impl Plugin {
     #[inline(never)]
     fn boxed() -> Box<Plugin> {
         Box::default()
-    }
-}
-
-fn keep_worse(info: &ExpertInfo, worst: &mut Option<RegisteredExpert>) {
-    let expert = registry().and_then(|registry| registry.expert(info));
-    if expert.map(RegisteredExpert::severity) > worst.map(RegisteredExpert::severity) {
-        *worst = expert;
     }
 }
 

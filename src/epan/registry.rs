@@ -233,6 +233,16 @@ impl Registry {
     }
 }
 
+/// Replaces `worst` with the most severe of these expert items, if that is more severe.
+pub(crate) fn keep_worst(infos: impl IntoIterator<Item = &'static ExpertInfo>, worst: &mut Option<RegisteredExpert>) {
+    for info in infos {
+        let expert = registry().and_then(|registry| registry.expert(info));
+        if expert.map(RegisteredExpert::severity) > worst.map(RegisteredExpert::severity) {
+            *worst = expert;
+        }
+    }
+}
+
 /// The indexes in [`schema::FIELDS`] of a field and of all fields that can occur inside it.
 fn subtree_range(id: FieldId, field: &FieldSpec) -> Range<usize> {
     let first = field_index(id);

@@ -10,7 +10,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use kraft_protocol::bytes::{BatchDefect, Fault, Severity, TapeEvent};
+use kraft_protocol::bytes::{BatchDefect, Fault, LocatedFault, Severity};
 use kraft_protocol::schema::{APIS, METADATA_RECORDS};
 use kraft_protocol::util::Direction;
 use serde_json::Value;
@@ -137,14 +137,10 @@ fn compare(expected: &Value, dissected: &DissectedPdu) -> Result<(), String> {
     if expected["direction"] != direction {
         return Err(format!("decoded as a {direction}"));
     }
-    let is_serious = |event: &&TapeEvent| match event {
+    let is_serious = |located: &LocatedFault| match located.fault {
         // The base offsets are random. Kafka's classes read such batches, although a broker would reject them.
-        TapeEvent::Fault {
-            fault: Fault::InvalidBatch(BatchDefect::BaseOffset | BatchDefect::Overlap),
-            ..
-        } => false,
-        TapeEvent::Fault { fault, .. } => fault.expert_info().severity > Severity::Note,
-        _ => false,
+        Fault::InvalidBatch(BatchDefect::BaseOffset | BatchDefect::Overlap) => false,
+        fault => fault.expert_info().severity > Severity::Note,
     };
     if let Some(fault) = dissected.tape.faults().find(is_serious) {
         return Err(format!("unexpected fault: {fault:?}"));

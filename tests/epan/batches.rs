@@ -97,3 +97,17 @@ fn a_steady_connection_fills_bounded_batches() {
     let file = tshark().write("full-batches.pcap", &writer.finish());
     expect_test::expect!["[1997, 4]"].assert_eq(&format!("{:?}", compare(&file, &[])));
 }
+
+/// The status bar shows it, although nobody has asked for expert items. `.ci/window.py` tests this with batches.
+#[test]
+fn a_load_without_batches_has_the_highest_severity() {
+    for (capture, expected) in [
+        ("captures/faults/problem-duplicate-id.pcap", "Errors so far: yes"),
+        ("captures/healthy/v4-kafka-3.9.pcap", "Errors so far: no"),
+    ] {
+        let file = tshark().readable_copy(capture.as_ref());
+        let arguments = ["--log-level", "info", "-n", "-2", "-R", "frame", "-r", &file];
+        let (_, log) = tshark().output_under(&["env"], &arguments);
+        assert!(log.contains(expected), "{capture}: {log}");
+    }
+}

@@ -2,7 +2,7 @@
 //! Wireshark's protocol tree and the messages of the library share.
 
 use kraft_diagnosis::{Evidence, ExpertItem};
-use kraft_protocol::bytes::{FieldNode, FieldValue, Tape, payload};
+use kraft_protocol::bytes::{ExpertInfo, FieldNode, FieldValue, Tape, payload};
 use kraft_protocol::decode::records::{RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID, sasl};
 use kraft_protocol::schema::FilterValue::{Bytes, Duration, Frame, Int, Present, Text, Uuid};
@@ -103,6 +103,12 @@ impl<'a> AnnotatedPdu<'a> {
         self.dissection
             .id
             .map_or(&[], |id| self.analysis.engine.log.items_of(id))
+    }
+
+    /// The kinds of the PDU's faults and findings.
+    pub fn expert_infos(&self) -> impl Iterator<Item = &'static ExpertInfo> {
+        let faults = self.tape.faults().map(|located| located.fault.expert_info());
+        faults.chain(self.findings().iter().map(|finding| &finding.rule.info))
     }
 
     /// Writes the text of one of the findings.

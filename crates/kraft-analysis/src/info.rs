@@ -1,7 +1,7 @@
 //! Writes the text of Wireshark's Info column.
 
 use kraft_diagnosis::ExpertItem;
-use kraft_protocol::bytes::{Fault, Severity, StructView, Tape, TapeEvent};
+use kraft_protocol::bytes::{Fault, Severity, StructView, Tape};
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
 use kraft_protocol::summary::{self, SentRecords, SummaryContext};
 use kraft_protocol::util::Direction;
@@ -127,8 +127,7 @@ fn direction_name(direction: Direction) -> &'static str {
 }
 
 fn has_fault(tape: &Tape, predicate: impl Fn(&Fault) -> bool) -> bool {
-    tape.faults()
-        .any(|event| matches!(event, TapeEvent::Fault { fault, .. } if predicate(fault)))
+    tape.faults().any(|located| predicate(&located.fault))
 }
 
 /// Lowercases the first letter of a sentence, unless it starts an acronym or a name such as `NOT_CONTROLLER`.

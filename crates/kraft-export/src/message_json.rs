@@ -8,7 +8,7 @@ use std::io::{self, Write};
 
 use data_encoding::BASE64;
 use kraft_analysis::{Analysis, Dissection, Pdu, topic_ids};
-use kraft_protocol::bytes::{ExpertGroup, FieldId, FieldNode, FieldValue, Severity, Tape, TapeEvent, payload};
+use kraft_protocol::bytes::{ExpertGroup, FieldId, FieldNode, FieldValue, LocatedFault, Severity, Tape, payload};
 use kraft_protocol::object_tree::{field_name, spec_of};
 use kraft_protocol::schema::error_codes::ErrorCode;
 use kraft_protocol::schema::subject::{self, subject_of};
@@ -244,11 +244,8 @@ impl<W: Write> MessageExport<W> {
 
 /// Whether a message or one of its batches is invalid, or could not be decoded to its end.
 fn is_damaged(dissection: &Dissection, tape: &Tape) -> bool {
-    let hides_fields = |event: &TapeEvent| {
-        let TapeEvent::Fault { fault, .. } = event else {
-            return false;
-        };
-        let info = fault.expert_info();
+    let hides_fields = |located: LocatedFault| {
+        let info = located.fault.expert_info();
         let is_undecoded = info.group == ExpertGroup::Undecoded && info.severity >= Severity::Warn;
         is_undecoded || info.group == ExpertGroup::Malformed || info.name == "invalid_batch"
     };
@@ -313,15 +310,13 @@ impl MessageLine<'_> {
 
     fn faults(&self) -> Vec<FaultJson> {
         let mut faults = Vec::new();
-        for event in self.tape.faults() {
-            if let TapeEvent::Fault { field, fault, .. } = *event {
-                let info = fault.expert_info();
-                faults.push(FaultJson {
-                    severity: info.severity.max(Severity::Note),
-                    rule: info.name,
-                    text: format!("{}: {fault}", field_name(field, spec_of(field))),
-                });
-            }
+        for LocatedFault { field, fault, .. } in self.tape.faults() {
+            let info = fault.expert_info();
+            faults.push(FaultJson {
+                severity: info.severity.max(Severity::Note),
+                rule: info.name,
+                text: format!("{}: {fault}", field_name(field, spec_of(field))),
+            });
         }
         faults
     }

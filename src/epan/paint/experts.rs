@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use kraft_diagnosis::ExpertItem;
-use kraft_protocol::bytes::{ByteRange, ExpertInfo, FieldNode, LocatedFault, TapeEvent};
+use kraft_protocol::bytes::{ByteRange, ExpertInfo, FieldNode, LocatedFault};
 use kraft_protocol::schema::{self, FieldSpec};
 
 use super::painter::{ITEMS_PER_FAULT, Painter, TreeLevel};
@@ -47,16 +47,6 @@ impl<'p> Painter<'p> {
         }
     }
 
-    /// Adds the faults of the tape without the tree around them.
-    pub(super) fn add_all_faults(&mut self) {
-        for event in self.pdu.tape.faults() {
-            if let TapeEvent::Fault { field, at, len, fault } = *event {
-                let range = ByteRange { at, len };
-                self.add_fault(LocatedFault { field, range, fault }, &self.root_level());
-            }
-        }
-    }
-
     /// Adds a fault to the item of its field, or to its bytes if there is no such item.
     pub(super) fn add_fault(&mut self, located: LocatedFault, level: &TreeLevel<'p>) {
         let LocatedFault { field, range, fault } = located;
@@ -76,18 +66,9 @@ impl<'p> Painter<'p> {
         }
     }
 
-    /// The expert item to add, if its text is needed. Otherwise, it is remembered if it is the most severe so far.
-    pub(super) fn needed_expert(&mut self, info: &ExpertInfo) -> Option<RegisteredExpert> {
-        let expert = self.packet.registry.expert(info)?;
-        if self.packet.needs_experts != 0 || expert.hf().is_referenced() {
-            return Some(expert);
-        }
-        let highest_severity = self
-            .worst_skipped_expert
-            .map_or(self.packet.severity, RegisteredExpert::severity);
-        if expert.severity() > highest_severity {
-            self.worst_skipped_expert = Some(expert);
-        }
-        None
+    /// The expert item to add, if its text is needed.
+    pub(super) fn needed_expert(&self, info: &ExpertInfo) -> Option<RegisteredExpert> {
+        let expert = self.packet.registry.expert(info);
+        expert.filter(|expert| self.packet.needs_experts != 0 || expert.hf().is_referenced())
     }
 }

@@ -11,7 +11,7 @@ use crate::epan::demand::warn_in_tshark;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::plugin::PaintState;
 use crate::epan::proto_tree::{Item, Packet};
-use crate::epan::registry::INTERNAL_ERROR;
+use crate::epan::registry::{INTERNAL_ERROR, keep_worst};
 
 /// The start of the label of a protocol item.
 pub(super) const PROTOCOL_LABEL: &str = "Apache Kafka (KRaft), ";
@@ -38,7 +38,6 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
         needs_all_nodes: false,
         findings: pdu.findings(),
         attached_findings: SmallVec::new(),
-        worst_skipped_expert: None,
         avro: state.avro.as_mut(),
         json_items: &mut state.json_items,
         text: &mut state.text,
@@ -51,11 +50,21 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
     if packet.needs_fields != 0 {
         add_fields(&mut painter);
     } else {
-        painter.add_all_faults();
+        for fault in pdu.tape.faults() {
+            painter.add_fault(fault, &painter.root_level());
+        }
     }
     painter.add_remaining_findings();
-    // Wireshark always shows the highest severity.
-    if let Some(expert) = painter.worst_skipped_expert {
+    if packet.needs_experts == 0 {
+        raise_severity(packet, pdu);
+    }
+}
+
+/// Wireshark shows the highest severity in the file, even if it needs no expert items.
+fn raise_severity(packet: &Packet, pdu: &AnnotatedPdu) {
+    let mut worst = None;
+    keep_worst(pdu.expert_infos(), &mut worst);
+    if let Some(expert) = worst.filter(|expert| expert.severity() > packet.severity) {
         packet.add_severity(expert);
     }
 }

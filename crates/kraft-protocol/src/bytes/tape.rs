@@ -391,10 +391,17 @@ impl Tape {
         self.events.get(self.body_start..).unwrap_or_default()
     }
 
-    /// Iterates over the [`TapeEvent::Fault`] events. Most messages have none, and then nothing is searched.
-    pub fn faults(&self) -> impl Iterator<Item = &TapeEvent> {
+    /// Iterates over the faults. Most messages have none, and then nothing is searched.
+    pub fn faults(&self) -> impl Iterator<Item = LocatedFault> {
         let events: &[TapeEvent] = if self.fault_count > 0 { &self.events } else { &[] };
-        events.iter().filter(|event| matches!(event, TapeEvent::Fault { .. }))
+        events.iter().filter_map(|event| match *event {
+            TapeEvent::Fault { field, at, len, fault } => Some(LocatedFault {
+                field,
+                range: ByteRange { at, len },
+                fault,
+            }),
+            _ => None,
+        })
     }
 
     /// The first fault for which `is_wanted` holds, outside of the nodes of the fields for which `is_skipped` holds.

@@ -1,7 +1,7 @@
 //! Searches batches for faults. Only one batch at a time is on the tape, so there may be any number of them.
 
 use super::decoder::BatchDecoder;
-use crate::bytes::{Fault, Tape, TapeEvent};
+use crate::bytes::{Fault, Tape};
 use crate::schema::header;
 
 /// The size of a sample in bytes on the wire. A bug shows in the first batches, and checking the records of all would take
@@ -56,10 +56,7 @@ impl BatchDecoder<'_, '_> {
 /// The first fault on a tape for which Kafka or a consumer rejects the batch. The content of a control record does not
 /// count: it may be newer than the schema.
 fn first_rejected_fault(tape: &Tape) -> Option<Fault> {
-    tape.faults().find_map(|event| match *event {
-        TapeEvent::Fault { field, fault, .. } if header::is_record_structure(field.message) && fault.is_rejected() => {
-            Some(fault)
-        }
-        _ => None,
-    })
+    tape.faults()
+        .find(|located| header::is_record_structure(located.field.message) && located.fault.is_rejected())
+        .map(|located| located.fault)
 }
