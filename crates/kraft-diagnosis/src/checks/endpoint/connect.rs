@@ -239,7 +239,7 @@ fn controller(context: &EventContext, episode: &Episode) -> Option<Finding> {
     let remedy = if is_certain {
         "Check whether this controller was running at the time"
     } else {
-        "Is it down, or listening only on localhost? Check its address in controller.quorum.* or advertised.listeners"
+        "Is it down, or is listeners set to localhost? Check its address in controller.quorum.* or advertised.listeners"
     };
     Some(CONNECTION_REFUSED.says(cause, remedy))
 }
