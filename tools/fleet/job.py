@@ -28,7 +28,8 @@ FILE_COLUMNS = {"file": "string not null", "host": "string not null", "error": "
                 "not_read": "array<struct<reason: string, text: string, remedy: string, count: long>>"}
 CAPTURE_COLUMNS = {"start": "timestamp", "end": "timestamp", "frames": "long", "messages": "long"}
 PROBLEM_COLUMNS = {"rule": "string", "severity": "string", "certainty": "string", "text": "string",
-                   "cause": "struct<text: string, certainty: string>", "remedy": "string", "who": "array<string>", "count": "long",
+                   "cause": "struct<text: string, statement: string, certainty: string>",
+                   "remedy": "string", "who": "array<string>", "count": "long",
                    "first_frame": "long", "last_frame": "long", "first_time": "timestamp", "last_time": "timestamp", "filter": "string"}
 SCHEMA = ", ".join(f"`{name}` {kind}" for name, kind in (FILE_COLUMNS | CAPTURE_COLUMNS | PROBLEM_COLUMNS).items())
 
