@@ -160,7 +160,7 @@ extern "C" fn kraft_table_show(table: u32) {
     }
 }
 
-/// Resets a table, and clears its rows at once, because no packet may match its filter.
+/// Resets a table, and clears its rows at once, in case no packet matches its filter.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_reset(table: u32) {
     with_plugin(|plugin| {

@@ -18,7 +18,7 @@ fn place_of(problem: &Diagnosed, state: &State) -> [Option<Entity>; 2] {
     [server.map(Entity::UnavailableServer), node.map(Entity::UnreachableNode)]
 }
 
-/// The id of the node that cannot reach another one in an outage. The other node is its follower or its controller.
+/// The id of the node that cannot reach another one in an outage. The other node is its leader or its controller.
 fn cut_off_node(problem: &Diagnosed, state: &State) -> Option<i32> {
     let client = problem.episode.involved.client.or(problem.component.client())?;
     let is_application = client.id.is_some() && state.role_of(client) == ClientRole::Application;

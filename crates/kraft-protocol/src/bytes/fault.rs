@@ -317,7 +317,7 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 30] = [
         Malformed,
         "Array count exceeds the bytes left",
     ),
-    ExpertInfo::new("varint_too_long", Error, Malformed, "Varint is longer than five bytes"),
+    ExpertInfo::new("varint_too_long", Error, Malformed, "Varint has too many bytes"),
     ExpertInfo::new(
         "null_not_allowed",
         Error,

@@ -194,9 +194,6 @@ const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 const XERIAL_HEADER_LEN: usize = 16;
 
 fn decompress_snappy(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
-    if XERIAL_MAGIC.starts_with(input) {
-        return Err(DecompressOutcome::Corrupt);
-    }
     if !input.starts_with(XERIAL_MAGIC) {
         return decompress_snappy_block(input, output);
     }

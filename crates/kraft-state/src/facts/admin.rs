@@ -3,7 +3,7 @@
 use foldhash::HashSet;
 use kraft_protocol::bytes::{FieldValue, FoundValue, StructView};
 use kraft_protocol::schema::messages::*;
-use kraft_protocol::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, ValueNames};
+use kraft_protocol::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, PATTERN_TYPES, RESOURCE_TYPES, enum_name};
 use kraft_protocol::util::{Name, NameKind, NameTable};
 use kraft_protocol::views::{
     AclEntry, AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, AnyMessage, Body,
@@ -449,7 +449,7 @@ fn kind_of_resource(type_name: Option<&str>) -> NameKind {
 
 /// Interns the name of a config resource. The default of all brokers has no name.
 fn intern_resource(resource_type: i8, name: Option<&[u8]>, names: &NameTable) -> Option<Name> {
-    let kind = kind_of_resource(ValueNames::Enumeration(CONFIG_RESOURCES).name_of(resource_type.into()));
+    let kind = kind_of_resource(enum_name(CONFIG_RESOURCES, resource_type));
     let name = name.filter(|name| !name.is_empty())?;
     Some(names.intern(kind, name))
 }
@@ -469,7 +469,7 @@ fn config_subject(
 
 /// The new state of a config. Only IncrementalAlterConfigs has an `operation`.
 fn config_change(operation: Option<i8>, found: FoundValue, names: &NameTable) -> ChangeValue {
-    let operation = operation.and_then(|code| ValueNames::Enumeration(CONFIG_OPERATIONS).name_of(code.into()));
+    let operation = operation.and_then(|code| enum_name(CONFIG_OPERATIONS, code));
     match (operation, found.value, found.text()) {
         (Some("DELETE"), ..) | (_, FieldValue::Null, _) => ChangeValue::Deleted,
         (Some("APPEND" | "SUBTRACT"), ..) => ChangeValue::Edited,
@@ -494,12 +494,12 @@ fn read_acl(acl: AclEntry, names: &NameTable) -> Option<ChangeSubject> {
 
     let resource_type = acl.resource_type()?;
     let pattern = acl.pattern_type().map(i64::from);
-    let is_prefixed = pattern.and_then(|code| ValueNames::Enumeration(PATTERN_TYPES).name_of(code)) == Some("PREFIXED");
+    let is_prefixed = pattern.and_then(|code| enum_name(PATTERN_TYPES, code)) == Some("PREFIXED");
     let resource = acl.resource_name()?;
     let kind = if is_prefixed || resource == ANY {
         NameKind::Keyword
     } else {
-        kind_of_resource(ValueNames::Enumeration(RESOURCE_TYPES).name_of(resource_type.into()))
+        kind_of_resource(enum_name(RESOURCE_TYPES, resource_type))
     };
     let host = acl.host().filter(|host| *host != ANY);
     Some(ChangeSubject::Acl(Acl {

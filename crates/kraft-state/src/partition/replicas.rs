@@ -36,8 +36,8 @@ pub(crate) struct IsrReport {
     source: IsrSource,
     pub(crate) at: PduRef,
     server: Endpoint,
-    /// Whether Metadata or AlterPartition responses have reported ISRs in this cluster. The changes in the metadata log
-    /// alone do not say which replicas a partition should have.
+    /// Whether this is a Metadata or AlterPartition response, or such a response has listed several replicas before.
+    /// The metadata log's changes alone do not say which replicas a partition should have.
     pub(crate) knows_replicas: bool,
 }
 

@@ -49,7 +49,7 @@ pub(super) fn on_close(context: &EventContext, out: &mut Recorder) {
     }
 }
 
-/// Whether a client resets a connection, or closes it while a response is arriving or overdue. Canceling a long poll
+/// Whether a client resets a connection, or closes it while a response is arriving or pending. Canceling a long poll
 /// does not count, because every consumer does that when it exits.
 fn is_cut_off(context: &EventContext, connection: &Connection) -> bool {
     let Some(request) = context.pending_request() else {

@@ -9,8 +9,7 @@ use kraft_state::raft::lost_leader;
 use kraft_state::thresholds::{BRIEF, PATIENCE, VOTER_SILENCE};
 use kraft_state::{ClusterKey, LeaderlessPeriod, LostLeader, Quorum, State, may_be_peer_name};
 
-use super::context::self_addressed_node;
-use super::context::{QuorumContext, quorum_of, quorum_state_of};
+use super::context::{QuorumContext, quorum_of, quorum_state_of, self_addressed_node};
 use crate::checks::context::is_like_node;
 use crate::checks::endpoint::step::CANNOT_CONNECT;
 use crate::checks::endpoint::unidentified::NAME_UNRESOLVED;
