@@ -357,6 +357,15 @@ fn assert_same_as_with_report(capture: &Path, options: &[&str]) {
     }
 }
 
+/// Frame 13 has an error, followed by an item of lower severity.
+#[test]
+fn the_expert_column_has_the_highest_severity_of_a_message() {
+    let file = tshark().readable_copy("captures/faults/broker-has-controller-id.pcap".as_ref());
+    let arguments = ["-r", &file, "-o", r#"gui.column.format:"Expert","%a""#];
+    let (printed, _) = tshark().output_under(&["env"], &arguments);
+    assert_eq!(printed.lines().nth(12).map(str::trim), Some("Error"));
+}
+
 /// Records are only decoded if something needs them, so each way to ask for their faults has to be recognized.
 #[test]
 fn each_kind_of_filter_and_column_finds_the_faults_of_records() {

@@ -200,11 +200,11 @@ determine_needs(kraft_pdu *pdu)
         pdu->columns = pinfo->cinfo;
     pdu->has_subdissectors = tree && kraft_has_subdissectors();
     determine_visibility(pdu);
-    pdu->needs_all_faults = needs_expert_fields || has_expert_column;
-    pdu->needs_experts = pdu->is_visible || pdu->needs_all_faults || are_experts_tapped();
+    pdu->needs_experts = pdu->is_visible || needs_expert_fields || are_experts_tapped();
     pdu->json = tree ? kraft_json_if_needed(pdu->is_visible) : NULL;
     pdu->needs_payloads = pdu->has_subdissectors || pdu->json
-        || (kraft_prefs.has_schema_folder && (pdu->needs_experts || (tree && kraft_is_avro_referenced())));
+        || (kraft_prefs.has_schema_folder
+            && (pdu->needs_experts || has_expert_column || (tree && kraft_is_avro_referenced())));
     pdu->needs_builtin_fields = tree && are_builtin_fields_needed();
     pdu->needs_fields = pdu->is_visible || pdu->needs_payloads || pdu->needs_builtin_fields
         || (tree && (is_protocol_referenced(proto_kraft) || !PTREE_DATA(tree)->fake_protocols));
@@ -212,7 +212,12 @@ determine_needs(kraft_pdu *pdu)
     pdu->needs_label = pdu->is_visible
         || (pdu->needs_fields && ref_type_of(proto_kraft) > HF_REF_TYPE_INDIRECT);
     pdu->needs_protocol_item = pdu->needs_label || pdu->has_subdissectors || (tree && is_tree_read(tree));
-    pdu->severity = expert_get_highest_severity();
+    pdu->needs_all_faults = needs_expert_fields || has_expert_column;
+    /*
+     * Wireshark's main window shows the highest severity in the file. A column shows the highest severity of each
+     * packet.
+     */
+    pdu->severity = has_expert_column ? 0 : expert_get_highest_severity();
 }
 
 /*

@@ -11,6 +11,7 @@ use smallvec::{SmallVec, smallvec};
 use super::painter::{ITEMS_PER_FAULT, Painter};
 use super::values::{escape_label, write_text_start};
 use crate::epan::proto_tree::{Item, MAX_LABEL_LEN};
+use crate::epan::registry::keep_worst;
 
 /// Reading this many values takes about as long as adding one item.
 const VALUES_PER_ITEM: usize = 16;
@@ -70,6 +71,7 @@ impl Painter<'_> {
 
     /// Adds the note that says why a key or value is not decoded.
     pub(super) fn add_avro_problem(&mut self, parent: Item, payload: ByteRange, problem: &AvroProblem) {
+        keep_worst([problem.expert_info()], &mut self.worst_own_expert);
         if let Some(expert) = self.needed_expert(problem.expert_info()) {
             self.item_count += ITEMS_PER_FAULT;
             parent.add_expert_at(expert, payload, |out| {

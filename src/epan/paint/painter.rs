@@ -10,6 +10,7 @@ use super::generated::GeneratedItems;
 use crate::epan::demand::is_tshark_without_printed_fields;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::proto_tree::{Item, Packet};
+use crate::epan::registry::RegisteredExpert;
 
 /// From this number of items on, nothing more is shown.
 pub(super) const MAX_ITEMS: u32 = 900_000;
@@ -64,6 +65,8 @@ pub(super) struct Painter<'p> {
     pub(super) findings: &'p [ExpertItem],
     /// The indexes of the findings that were attached to an item.
     pub(super) attached_findings: SmallVec<[usize; 8]>,
+    /// The most severe expert item that only painting finds, such as a missing Avro schema.
+    pub(super) worst_own_expert: Option<RegisteredExpert>,
 
     // The parts of the `PaintState`.
     pub(super) avro: Option<&'p mut AvroDecoder>,

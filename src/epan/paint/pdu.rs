@@ -38,6 +38,7 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
         needs_all_nodes: false,
         findings: pdu.findings(),
         attached_findings: SmallVec::new(),
+        worst_own_expert: None,
         avro: state.avro.as_mut(),
         json_items: &mut state.json_items,
         text: &mut state.text,
@@ -56,16 +57,17 @@ pub(in crate::epan) fn paint(packet: &Packet, pdu: &AnnotatedPdu, frames: &Frame
     }
     painter.add_remaining_findings();
     if packet.needs_experts == 0 {
-        raise_severity(packet, pdu);
+        add_highest_severity(&painter);
     }
 }
 
-/// Wireshark shows the highest severity in the file, even if it needs no expert items.
-fn raise_severity(packet: &Packet, pdu: &AnnotatedPdu) {
-    let mut worst = None;
-    keep_worst(pdu.expert_infos(), &mut worst);
-    if let Some(expert) = worst.filter(|expert| expert.severity() > packet.severity) {
-        packet.add_severity(expert);
+/// Adds only the most severe expert item, for the status bar and the Expert column. Without a tree, that column shows
+/// the last item that was added.
+fn add_highest_severity(painter: &Painter) {
+    let mut worst = painter.worst_own_expert;
+    keep_worst(painter.pdu.expert_infos(), &mut worst);
+    if let Some(expert) = worst.filter(|expert| expert.severity() > painter.packet.severity) {
+        painter.packet.add_severity(expert);
     }
 }
 

@@ -12,6 +12,7 @@ use super::painter::{Painter, TreeLevel};
 use super::payloads::{PayloadRole, needs_schema_ids};
 use super::values;
 use crate::epan::proto_tree::Item;
+use crate::epan::registry::keep_worst;
 
 /// Wireshark gives up on a packet with a million items (preference `gui.max_tree_items`). From this number of items on,
 /// nodes are shown without their content, so that there is a line for each record of a large cluster.
@@ -36,6 +37,7 @@ impl<'p> Painter<'p> {
                 range: ByteRange::WHOLE_PDU,
                 fault: Fault::TooManyValues { limit: self.item_count },
             };
+            keep_worst([truncation.fault.expert_info()], &mut self.worst_own_expert);
             self.add_fault(truncation, &self.root_level());
         }
     }
