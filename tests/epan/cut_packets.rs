@@ -155,7 +155,9 @@ fn compare_captured_prefix(cut: &[Item], whole: &[Item], captured: u32) -> Resul
     for (i, item) in raw.iter().enumerate() {
         let matches_full = whole_raw.get(i).is_some_and(|whole| {
             let is_cut = whole.at + whole.len > captured && item.at + item.len <= captured;
-            let len = if is_cut { whole.len } else { item.len };
+            // Only the request says whether the header of its response has more than the four bytes of the correlation id.
+            let lacks_request = item.filter == "kraft.header" && item.len == 4 && !is_known(cut);
+            let len = if is_cut || lacks_request { whole.len } else { item.len };
             // Undecoded bytes may contain a secret, so they have no value.
             let show = if item.show.is_empty() { &whole.show } else { &item.show };
             Item {
