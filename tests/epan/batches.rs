@@ -98,7 +98,8 @@ fn a_steady_connection_fills_bounded_batches() {
     expect_test::expect!["[1997, 4]"].assert_eq(&format!("{:?}", compare(&file, &[])));
 }
 
-/// The status bar shows it, although nobody has asked for expert items. `.ci/window.py` tests this with batches.
+/// The status bar shows the highest severity, even if nobody asks for expert items.
+/// `.ci/window.py` tests this with batches.
 #[test]
 fn a_load_without_batches_has_the_highest_severity() {
     for (capture, expected) in [
