@@ -3,7 +3,7 @@
 //! The input is the decoded message, and not its [`Facts`](super::message::Facts). Those exist only in the first pass,
 //! but Wireshark fills a table in a later pass when the user opens it or changes its filter.
 
-use hashlink::LinkedHashMap;
+use foldhash::HashMap;
 use kraft_protocol::bytes::{FoundValue, StructView};
 use kraft_protocol::decode::Codec;
 use kraft_protocol::decode::records::batch_checksums;
@@ -164,24 +164,25 @@ fn count_errors(api: i16, response: &ResponseErrors, names: &NameTable) -> Vec<C
     if response.errors.is_empty() {
         return Vec::new();
     }
-    let mut distinct = LinkedHashMap::<_, CountedError>::new();
+    let mut distinct = Vec::<CountedError>::new();
+    let mut indexes = HashMap::default();
     for error in &response.errors {
         let resource = resource_of(api, error, names);
         let code = error.code as i16;
-        if let Some(known) = distinct.get_mut(&(code, resource)) {
+        let index = *indexes.entry((code, resource)).or_insert(distinct.len());
+        if let Some(known) = distinct.get_mut(index) {
             known.partition = known.partition.filter(|partition| Some(*partition) == error.partition);
             continue;
         }
         let message = error.message.filter(|message| !message.is_empty());
-        let counted = CountedError {
+        distinct.push(CountedError {
             code,
             resource,
             partition: error.partition,
             message: message.map(|message| names.intern(NameKind::ServerMessage, truncate_name(message))),
-        };
-        distinct.insert((code, resource), counted);
+        });
     }
-    distinct.values().copied().collect()
+    distinct
 }
 
 /// The topic or the group of an error. `FindCoordinator` and the APIs for configs have one field for all kinds of names.
