@@ -164,11 +164,13 @@ fn count_errors(api: i16, response: &ResponseErrors, names: &NameTable) -> Vec<C
     if response.errors.is_empty() {
         return Vec::new();
     }
+    // A `LinkedHashMap` would allocate for each error, and a response can have tens of thousands.
     let mut distinct = Vec::<CountedError>::new();
     let mut indexes = HashMap::default();
     for error in &response.errors {
         let resource = resource_of(api, error, names);
         let code = error.code as i16;
+        // A new error gets the index at which it is pushed below.
         let index = *indexes.entry((code, resource)).or_insert(distinct.len());
         if let Some(known) = distinct.get_mut(index) {
             known.partition = known.partition.filter(|partition| Some(*partition) == error.partition);
