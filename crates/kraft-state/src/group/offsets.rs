@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use foldhash::HashMap;
 use kraft_protocol::util::{ConnectionId, Name, Timestamp};
 
-use super::{ConsumerGroup, GroupProgress, consumer_lag};
+use super::{ConsumerGroup, GroupMember, GroupProgress, consumer_lag};
 use crate::State;
-use crate::facts::TopicPartition;
+use crate::facts::{ClientKey, TopicPartition};
 use crate::thresholds::{MONITORING_INTERVAL, STALE};
 
 /// The numbers of `kafka-consumer-groups.sh --describe` for one partition. Each is `None` if it is unknown or outdated.
@@ -99,40 +100,44 @@ impl State {
     /// only 0 if it is known in all, because that says that the group has caught up.
     pub fn lag_of(&self, group: Name) -> Option<i64> {
         let group = self.groups.all.get(&group)?;
-        let offsets_in = self.offsets_of(group);
-        let lags = group
-            .partitions
-            .all()
-            .iter()
-            .filter_map(|(target, _)| offsets_in(target).lag());
+        let members = group.members.by_client();
+        let partitions = group.partitions.all().iter();
+        let lags = partitions.filter_map(|(target, progress)| self.offsets_in(group, &members, target, progress).lag());
         let sum = lags.reduce(i64::saturating_add)?;
-        if sum > 0
-            || self
-                .partitions_of(group)
-                .all(|target| offsets_in(target).lag().is_some())
-        {
-            Some(sum)
-        } else {
-            None
+        if sum > 0 {
+            return Some(sum);
         }
+
+        let offsets_in = self.offsets_of(group);
+        let is_known_in_all = self
+            .partitions_of(group)
+            .all(|target| offsets_in(target).lag().is_some());
+        is_known_in_all.then_some(sum)
     }
 
-    /// A function that returns the offsets of a group in a partition. They are unknown if its topic mixes two clusters.
+    /// A function that returns the offsets of a group in a partition.
     pub fn offsets_of(&self, group: &ConsumerGroup) -> impl Fn(TopicPartition) -> CurrentOffsets {
         let members = group.members.by_client();
         let no_progress = GroupProgress::default();
         move |target| {
-            if self.names.namespaces().is_mixed(target.topic) {
-                return CurrentOffsets::default();
-            }
             let progress = group.partitions.all().get(&target).unwrap_or(&no_progress);
-            CurrentOffsets::new(
-                target,
-                progress,
-                self.is_commit_current(group, progress, &members),
-                self,
-            )
+            self.offsets_in(group, &members, target, progress)
         }
+    }
+
+    /// The offsets of a group in a partition. They are unknown if its topic mixes two clusters.
+    fn offsets_in(
+        &self,
+        group: &ConsumerGroup,
+        members: &HashMap<ClientKey, &GroupMember>,
+        target: TopicPartition,
+        progress: &GroupProgress,
+    ) -> CurrentOffsets {
+        if self.names.namespaces().is_mixed(target.topic) {
+            return CurrentOffsets::default();
+        }
+        let is_commit_current = self.is_commit_current(group, progress, members);
+        CurrentOffsets::new(target, progress, is_commit_current, self)
     }
 
     /// The partitions that a group has used or was assigned, followed by all partitions of the topics that it has used
