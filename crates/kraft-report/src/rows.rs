@@ -479,6 +479,10 @@ impl TableSection {
 
     /// Converts the rows to the form that a [`Report`](super::Report) has.
     pub(crate) fn into_rows(self) -> Vec<Cells> {
+        // In the report of a small capture, most sections are empty, and their keys would take half of the time.
+        if self.rows.is_empty() {
+            return Vec::new();
+        }
         let keys = self.keys();
         self.rows.into_iter().map(|cells| Cells::new(&keys, cells)).collect()
     }
