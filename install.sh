@@ -31,11 +31,13 @@ readonly SHARED_FILES=(
 
 usage() {
     cat <<'END'
-Usage: ./install.sh [--no-plugin | --test | --package | --uninstall | --help]
+Usage: ./install.sh [--no-plugin | --test [--checked [NAME]...] | --package | --uninstall | --help]
 
   (no option)   build and install the plugin, its Wireshark profile and the command kraftshark, then diagnose an example
   --no-plugin   install only kraftshark, which needs no Wireshark. That also happens if no Wireshark 4.0 or newer is available
   --test        run the quick tests with the same build, which is made first if needed; it is not installed
+    --checked   for contributors: also run the slow tests, in a second build with overflow checks. Exhaustive tests and those
+                in a browser only run if they are named. A NAME is any part of a test's name
   --package     build a Debian package for this machine's version of Wireshark; the package is not installed
   --uninstall   remove the plugin, the profile and the command
   --help        show this help
@@ -230,6 +232,19 @@ remove_profiles() {
     done < <(profile_folders)
 }
 
+# --- Tests -----------------------------------------------------------------------------------------------------------
+
+# The arguments of both functions are those of `cargo test`.
+build_tests() {
+    step "Building the tests (some minutes at first)"
+    run_cargo "The tests cannot be built" test --no-run "$@"
+}
+
+run_tests() {
+    step "[after $SECONDS s] Running the tests, with the plugin in tshark"
+    run_cargo "Tests failed (to run one again: ./install.sh --test --checked NAME)" test --no-fail-fast "$@"
+}
+
 # --- The options -----------------------------------------------------------------------------------------------------
 
 # Prints the tree of a BrokerRegistration request, which shows that tshark uses the plugin.
@@ -347,6 +362,35 @@ To remove it, run: sudo ./install.sh --uninstall"
     [[ -n $found ]] || say "Neither the plugin nor the command is installed."
 }
 
+run_quick_tests() {
+    local options=(--release --target-dir target --config "$UNOPTIMIZED_TESTS" --test '*')
+    export KRAFT_SWEEP=quick
+    provide "${TO_BUILD[@]}" "${TO_TEST[@]}"
+    build_tests "${options[@]}"
+    run_tests "${options[@]}"
+    say "Left out: the slow tests, most captures in the long sweeps, unit tests, doctests and overflow checks."
+    say "To add them, run .ci/run test, which makes a second build."
+    step "The tests passed in $(duration "$SECONDS")"
+}
+
+# The arguments are parts of the names of tests. With KRAFT_SWEEP=all, the sweeps take all inputs, and the exhaustive tests run.
+run_checked_tests() {
+    local options=(--profile checked --target-dir target --config "$UNOPTIMIZED_TESTS") filters=("$@") name
+    if (($# == 0)); then
+        filters=(--skip=browser::)
+        [[ ${KRAFT_SWEEP:-} == all ]] || filters+=(--skip=exhaustive::)
+    fi
+    provide "${TO_BUILD[@]}" "${TO_TEST[@]}" "${TO_MEASURE[@]}"
+    build_tests "${options[@]}"
+    # Cargo would pass if a name is misspelled.
+    run_cargo "The tests cannot be listed" test "${options[@]}" --tests --quiet -- --list >"$scratch/tests"
+    for name; do
+        [[ $name == -* ]] || grep -q "$name.*: test$" "$scratch/tests" || die "No test has $name in its name."
+    done
+    run_tests "${options[@]}" -- --include-ignored "${filters[@]}"
+    step "The tests passed in $(duration "$SECONDS")"
+}
+
 main() {
     case $* in
     '')
@@ -357,7 +401,8 @@ main() {
         choose_destination
         install_command
         ;;
-    --test) tools/test --release ;;
+    --test) run_quick_tests ;;
+    '--test --checked' | '--test --checked '*) run_checked_tests "${@:3}" ;;
     --package) packaging/package ;;
     --uninstall) uninstall ;;
     --help | -h) usage ;;

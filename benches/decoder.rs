@@ -3,16 +3,6 @@
 //! `cargo bench --no-default-features --features bench --bench decoder` runs all benchmarks. To run some of them, add a
 //! part of their name (`-- tape`). `docs/performance.md` describes the groups and the results.
 
-#[allow(dead_code, reason = "tests use more of this module")]
-#[path = "../tests/support/batches.rs"]
-mod batches;
-#[path = "../tests/support/fetch_responses.rs"]
-mod fetch_responses;
-#[path = "../tests/support/registration.rs"]
-mod registration;
-#[path = "../tests/support/work.rs"]
-mod work;
-
 use std::hint::black_box;
 use std::time::Duration;
 
@@ -27,9 +17,10 @@ use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, Timestamp};
 use kraft_state::State;
 use kraft_state::net::Side;
-use registration::{REQUEST_BYTES, REQUEST_HEADER, RESPONSE_BYTES, RESPONSE_HEADER, VERSION};
+use kraft_testing::registration::{REQUEST_BYTES, REQUEST_HEADER, RESPONSE_BYTES, RESPONSE_HEADER, VERSION};
+use kraft_testing::work::{RegistrationLoad, decode_fetch_response, decode_registration};
+use kraft_testing::{fetch_responses, registration};
 use rustix::time::{ClockId, clock_gettime};
-use work::{RegistrationLoad, decode_fetch_response, decode_registration};
 
 type Criterion = criterion::Criterion<CpuTime>;
 type Group<'c> = criterion::BenchmarkGroup<'c, CpuTime>;

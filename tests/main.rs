@@ -1,25 +1,15 @@
-//! The integration tests of the root package, in one program: it is linked once, and the tests share the PDUs of each capture.
+//! The tests that start a program, or test the documentation or the source. All others are in the crate that they test.
 //!
-//! The folders are named for the code that they test. Only `epan`, `packaging`, and parts of `cost` and `docs` need Wireshark and clang.
-//! `cargo test --no-default-features --features cli` runs the rest.
+//! They are one program: it is linked once, and the tests share their runs of tshark. Only `epan`, `packaging`, and parts of
+//! `cost` and `docs` need Wireshark and clang. `cargo test --no-default-features --features cli` runs the rest.
 
-mod analysis;
 mod bin;
-mod bytes;
-mod checks;
+mod browser;
 mod cost;
-mod decode;
-mod diagnosis;
 mod docs;
 #[cfg(feature = "plugin")]
 mod epan;
-mod export;
-mod net;
-mod offline;
+mod harness;
 #[cfg(feature = "plugin")]
 mod packaging;
-mod report;
 mod source;
-mod state;
-mod summary;
-mod support;

@@ -50,7 +50,7 @@ each_version() {
 
 version='' # the Wireshark version being tested
 log=''     # the file for the output of its commands
-reason=''  # why it failed or was skipped
+reason=''  # why it failed
 
 say() { printf '%s  %-4s %s\n' "$(date +%H:%M:%S)" "$version" "$*"; }
 
@@ -171,11 +171,11 @@ make_root() {
     provide_there "Wireshark and build tools" "${PACKAGES[@]}" "$cargo"
 }
 
-# Prepares the chroot of a version, with a copy of the checkout. Sets `root`, and `may_skip` if Debian is the problem.
+# Prepares the chroot of a version, with a copy of the checkout. Sets `root`.
 settle() {
     root=$folder/$1
-    make_root "$@" || { may_skip=yes && return 1; }
-    has_wireshark || { may_skip=yes && fail_with "$1 has Wireshark $(version_of tshark --version)"; } || return
+    make_root "$@" || return
+    has_wireshark || fail_with "$1 has Wireshark $(version_of tshark --version)" || return
     attempt "removing files of an interrupted run" clear_root || return
     attempt "copying the checkout" copy_checkout "$root$SOURCE" || return
     attempt "copying cargo's settings" copy_cargo_settings "$root$HOME_THERE/cargo"
@@ -203,15 +203,27 @@ is_wanted() { [[ $1 == "$version" || $1 == "$version".* ]]; }
 
 has_wireshark() { is_wanted "$(version_of tshark --version)" && is_wanted "$(version_of pkg-config --modversion wireshark)"; }
 
-# Copies the working tree to an empty folder. The build output is kept in a folder beside it. All files get new times:
-# cargo only compares these, and would take what it has built from another checkout if that was later.
+# Makes a folder a copy of the working tree. The build output is kept in a folder beside it. Cargo only compares times, so a file
+# gets the current time if its content has changed, and otherwise keeps its time.
 copy_checkout() {
-    rm -rf -- "$1"
-    mkdir -p "$1" "$1/../target"
-    ln -s ../target "$1/target"
-    git -c safe.directory="$PWD" ls-files -z --cached --others --exclude-standard |
-        while IFS= read -r -d '' file; do [[ ! -e $file && ! -L $file ]] || printf '%s\0' "$file"; done |
-        tar --create --null --no-recursion --files-from=- | tar --extract --touch --no-same-owner --directory="$1"
+    local copy=$1 file
+    local -A is_in_checkout=()
+    git -c safe.directory="$PWD" ls-files -z --cached --others --exclude-standard >"$folder/checkout-files" || return
+    while IFS= read -r -d '' file; do
+        if [[ -f $file ]]; then is_in_checkout[$file]=yes; fi
+    done <"$folder/checkout-files"
+
+    mkdir -p "$copy" "$copy/../target" || return
+    while IFS= read -r -d '' file; do
+        [[ ${is_in_checkout[$file]:-} ]] || rm -- "$copy/$file" || return
+    done < <(find "$copy" -mindepth 1 ! -type d -printf '%P\0')
+    find "$copy" -mindepth 1 -type d -empty -delete
+
+    for file in "${!is_in_checkout[@]}"; do
+        cmp --silent -- "$file" "$copy/$file" || install -D -- "$file" "$copy/$file" || return
+        chmod --reference="$file" -- "$copy/$file" || return
+    done
+    ln -s ../target "$copy/target"
 }
 
 # This machine's cargo settings, such as the registry.

@@ -22,6 +22,9 @@ die() {
     exit 1
 }
 
+# A number of seconds as `3 min 9 s`.
+duration() { echo "$(($1 / 60)) min $(($1 % 60)) s"; }
+
 # --- Wireshark's folders ---------------------------------------------------------------------------------------------
 
 # `plugin_folder Personal` is for one user, and `plugin_folder Global` for all users.
@@ -36,6 +39,10 @@ package_of() { { dpkg-query --search -- "$1" 2>/dev/null || true; } | sed -n '1s
 
 # --- Cargo -----------------------------------------------------------------------------------------------------------
 
+# A value for `cargo --config`, with which the test programs take much less time to build.
+# shellcheck disable=SC2034 # for the scripts that source this file
+readonly UNOPTIMIZED_TESTS='build.rustc-wrapper="tools/rustc-for-tests"'
+
 # With sudo, cargo runs as the user who called it, so that root does not own files in that user's checkout.
 builder=()
 if ((EUID == 0)) && [[ ${SUDO_USER:-root} != root && $SUDO_USER == "$(stat -c %U .)" ]]; then
@@ -46,17 +53,22 @@ as_builder() { "${builder[@]}" "$@"; }
 # shellcheck disable=SC2016 # the inner shell expands it: HOME is the builder's
 cargo_home() { as_builder sh -c 'echo "${CARGO_HOME:-$HOME/.cargo}"'; }
 
-# Runs cargo with the given arguments. If it fails, stops with the given message.
-run_cargo() {
-    local message=$1 locked arguments name settings=()
-    shift
-    arguments=$*
-    say "\$ cargo --locked ${arguments/--skip=*/--skip=...}"
+# Runs a command as the builder, with the cargo that `provide` has found in PATH: `with_cargo [VARIABLE=VALUE]... COMMAND...`
+with_cargo() {
+    local name settings=()
     # sudo clears the environment.
     for name in KRAFT_SWEEP UPDATE_EXPECT CARGO_INCREMENTAL; do
         if [[ -v $name ]]; then settings+=("$name=${!name}"); fi
     done
-    as_builder env PATH="${cargo%/*}:$PATH" "${settings[@]}" "$cargo" --locked "$@" && return
+    as_builder env PATH="${cargo%/*}:$PATH" "${settings[@]}" "$@"
+}
+
+# Runs cargo with the given arguments. If it fails, stops with the given message.
+run_cargo() {
+    local message=$1 locked
+    shift
+    say "\$ cargo --locked $*"
+    with_cargo "$cargo" --locked "$@" && return
     locked=$(as_builder find target/ -name '.cargo-*lock' ! -writable -print -quit 2>/dev/null) || true
     [[ -z $locked ]] || die "You cannot write to $PWD/$locked. A previous run as root may have created it.
 Remove the build output (sudo rm -rf ${PWD@Q}/target), then try again."

@@ -1,9 +1,6 @@
-//! Repeats some work a given number of times, so that callgrind can count instructions (`cargo test cost`).
+//! Repeats some work a given number of times, so that callgrind can count instructions (`tests/cost/decoder.rs`).
 //!
 //! `kraft-work WORK TIMES REQUEST RESPONSE FETCHED LOG`: the last four arguments are files with one message each.
-
-#[path = "../../tests/support/work.rs"]
-mod work;
 
 use std::hint::black_box;
 use std::ops::Range;
@@ -12,7 +9,7 @@ use std::{env, fs};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::Direction;
-use work::{RegistrationLoad, decode_fetch_response, decode_registration};
+use kraft_testing::work::{RegistrationLoad, decode_fetch_response, decode_registration};
 
 /// The number of connections that carry the request/response pairs.
 const CONNECTIONS: usize = 10;

@@ -1,6 +1,6 @@
-//! See `kraft_fuzz::avro`.
+//! See `kraft_testing::fuzz::avro`.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {
-    kraft_fuzz::avro::run(input);
+    kraft_testing::fuzz::avro::run(input);
 });

@@ -1,6 +1,6 @@
-//! See `kraft_fuzz::batches`.
+//! See `kraft_testing::fuzz::batches`.
 #![no_main]
 
-use kraft_fuzz::invariants::should_render;
+use kraft_testing::fuzz::invariants::should_render;
 
-libfuzzer_sys::fuzz_target!(|input: &[u8]| kraft_fuzz::batches::run(input, should_render(input)));
+libfuzzer_sys::fuzz_target!(|input: &[u8]| kraft_testing::fuzz::batches::run(input, should_render(input)));

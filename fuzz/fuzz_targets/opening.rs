@@ -1,4 +1,4 @@
-//! See `kraft_fuzz::opening`.
+//! See `kraft_testing::fuzz::opening`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|input: &[u8]| kraft_fuzz::opening::run(input));
+libfuzzer_sys::fuzz_target!(|input: &[u8]| kraft_testing::fuzz::opening::run(input));

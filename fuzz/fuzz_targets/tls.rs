@@ -1,4 +1,4 @@
-//! See `kraft_fuzz::tls`.
+//! See `kraft_testing::fuzz::tls`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|input: &[u8]| kraft_fuzz::tls::run(input));
+libfuzzer_sys::fuzz_target!(|input: &[u8]| kraft_testing::fuzz::tls::run(input));

@@ -8,8 +8,9 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use kraft::{Report, Verdict};
+use kraft_testing::files::empty_folder;
 
-use crate::support::command::{Outcome, read_line, send_signal, wait_for};
+use crate::harness::command::{Outcome, read_line, send_signal, wait_for};
 
 const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/faults/problem-duplicate-id.pcap");
 const HEALTHY_CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/runs/checkout-2.pcapng");
@@ -26,8 +27,7 @@ struct Sandbox {
 
 impl Sandbox {
     fn new(name: &str) -> Sandbox {
-        let programs = Path::new(env!("CARGO_TARGET_TMPDIR")).join("record").join(name);
-        let _ = fs::remove_dir_all(&programs);
+        let programs = empty_folder(&format!("record-{name}"));
         fs::create_dir_all(programs.join("a b")).expect("the test directory should be writable");
         Sandbox {
             dir: programs.join("a b"),

@@ -6,7 +6,7 @@ use std::process::Child;
 
 use kraft::Report;
 
-use crate::support::command::{Outcome, read_line, run, send_signal, start, wait_for};
+use crate::harness::command::{Outcome, read_line, run, send_signal, start, wait_for};
 
 const WITH_PROBLEM: &str = "captures/faults/problem-duplicate-id.pcap";
 

@@ -5,12 +5,12 @@ use std::path::Path;
 
 use data_encoding::HEXLOWER;
 use kraft::{DecodedKind, Decoder, Reader, Validity};
+use kraft_testing::batches::{batch, batch_with_payload, keyed_record, record};
+use kraft_testing::captured::captured_pdus;
+use kraft_testing::samples::{REQUEST, RESPONSE, request_tree, response_tree};
+use kraft_testing::wire::{from_hex, with_size_prefix};
 
-use crate::support::batches::{batch, batch_with_payload, keyed_record, record};
-use crate::support::captured::captured_pdus;
-use crate::support::command::{Outcome, start, wait_for};
-use crate::support::floods::with_size_prefix;
-use crate::support::samples::{REQUEST, RESPONSE, bytes, request_tree, response_tree};
+use crate::harness::command::{Outcome, start, wait_for};
 
 /// An ApiVersions request whose client id looks like hex in the text column of a dump.
 const SMALL: &str = "0000000e 0012 0000 00000007 0004 63616665";
@@ -30,13 +30,13 @@ fn rules(decoded: &kraft::Decoded) -> Vec<&str> {
 
 /// A Produce v3 request without a client id.
 fn produce(batch: &[u8]) -> Vec<u8> {
-    let start = bytes("0000 0003 00000001 ffff ffff 0001 00000bb8 00000001 000174 00000001 00000000");
-    with_size_prefix([start, with_size_prefix(batch.to_vec())].concat())
+    let start = from_hex("0000 0003 00000001 ffff ffff 0001 00000bb8 00000001 000174 00000001 00000000");
+    with_size_prefix([start, with_size_prefix(batch)].concat())
 }
 
 #[test]
 fn both_sample_messages_give_the_object_tree_of_the_specification_page() {
-    let decoded = kraft::decode(&[bytes(REQUEST), bytes(RESPONSE)].concat());
+    let decoded = kraft::decode(&[from_hex(REQUEST), from_hex(RESPONSE)].concat());
     let trees: Vec<String> = decoded.messages.iter().map(ToString::to_string).collect();
     assert_eq!(trees, [request_tree(), response_tree()]);
 }
@@ -49,7 +49,7 @@ fn the_samples_of_the_specification_print_its_trees() {
     assert_eq!((response.status, response.stdout), (0, response_tree()));
     assert_eq!(run(&AS_RESPONSE, REQUEST).stdout, request_tree());
     let both = format!("{}\nAt 0x004f of the input:\n{}", request_tree(), response_tree());
-    assert_eq!(run(&[REQUEST, "-"], bytes(RESPONSE)).stdout, both);
+    assert_eq!(run(&[REQUEST, "-"], from_hex(RESPONSE)).stdout, both);
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn all_forms_of_input_give_the_same_tree() {
     for form in forms {
         assert_eq!(run(&[], &form), expected, "{form}");
     }
-    assert_eq!(run(&[], bytes(SMALL)), expected);
+    assert_eq!(run(&[], from_hex(SMALL)), expected);
     assert_eq!(run(&SMALL.split(' ').collect::<Vec<_>>(), ""), expected);
     let utf16 = format!("\u{feff}{SMALL}")
         .encode_utf16()
@@ -199,7 +199,7 @@ fn input_that_cannot_be_decoded_is_an_error_with_a_remedy() {
 
 #[test]
 fn the_exit_status_tells_malformed_from_unchecked() {
-    let malformed = run(&[], with_size_prefix(bytes(REQUEST)[4..0x28].to_vec()));
+    let malformed = run(&[], with_size_prefix(&from_hex(REQUEST)[4..0x28]));
     assert_eq!(malformed.status, 1);
     assert!(malformed.stdout.contains("Host string = \"\""), "{malformed:?}");
     assert!(
@@ -210,12 +210,12 @@ fn the_exit_status_tells_malformed_from_unchecked() {
     let alone = run(&[RESPONSE], "");
     assert!(alone.status == 1 && alone.stdout.contains("--api NAME"), "{alone:?}");
     assert_eq!(run(&[&REQUEST.replace("003e0004", "003e0020")], "").status, 3);
-    assert_eq!(run(&["--size-prefix"], &bytes(REQUEST)[4..]).status, 1);
+    assert_eq!(run(&["--size-prefix"], &from_hex(REQUEST)[4..]).status, 1);
 }
 
 #[test]
 fn without_size_prefixes_offsets_count_from_the_header() {
-    let decoded = kraft::decode(&[&bytes(REQUEST)[4..], &bytes(RESPONSE)[4..]].concat());
+    let decoded = kraft::decode(&[&from_hex(REQUEST)[4..], &from_hex(RESPONSE)[4..]].concat());
     assert!(decoded.is_valid(), "{decoded}");
     assert_eq!(
         decoded.messages[0].field("BrokerId").map(|field| field.offset),
@@ -227,11 +227,11 @@ fn without_size_prefixes_offsets_count_from_the_header() {
 
 #[test]
 fn a_wrong_size_or_correlation_id_is_malformed() {
-    let counts_itself = kraft::decode(&bytes(&REQUEST.replace("0000004b", "0000004f")));
+    let counts_itself = kraft::decode(&from_hex(&REQUEST.replace("0000004b", "0000004f")));
     assert_eq!(rules(&counts_itself), ["missing_bytes"]);
-    let little_endian = kraft::decode(&bytes(&REQUEST.replace("0000004b", "4b000000")));
+    let little_endian = kraft::decode(&from_hex(&REQUEST.replace("0000004b", "4b000000")));
     assert_eq!(rules(&little_endian), ["frame_length"]);
-    let other_id = kraft::decode(&[bytes(SMALL), bytes(RESPONSE)].concat());
+    let other_id = kraft::decode(&[from_hex(SMALL), from_hex(RESPONSE)].concat());
     assert_eq!(rules(&other_id), ["unknown_correlation_id"]);
 }
 
@@ -255,9 +255,9 @@ fn batches_are_checked_and_decompressed() {
 
 #[test]
 fn passwords_are_hidden_wherever_the_input_is_cut_or_its_size_is_wrong() {
-    let token = with_size_prefix(b"\0al\0hunter2hunter2".to_vec());
-    let authenticate = with_size_prefix([bytes("0024 0001 00000002 0001 61"), token.clone()].concat());
-    let handshake = bytes("00000012 0011 0000 00000001 0001 61 0005 504c41494e");
+    let token = with_size_prefix(b"\0al\0hunter2hunter2");
+    let authenticate = with_size_prefix([from_hex("0024 0001 00000002 0001 61"), token.clone()].concat());
+    let handshake = from_hex("00000012 0011 0000 00000001 0001 61 0005 504c41494e");
     let old_style = [handshake, token.clone()].concat();
     assert_eq!(kraft::decode(&old_style).messages[1].kind, DecodedKind::SaslToken);
 
@@ -284,7 +284,7 @@ fn no_part_of_a_message_is_valid() {
         .size_prefix(true)
         .response_to("62", 4)
         .expect("the API exists");
-    for whole in [bytes(REQUEST), bytes(RESPONSE)] {
+    for whole in [from_hex(REQUEST), from_hex(RESPONSE)] {
         for length in 0..whole.len() {
             assert_eq!(decoder.decode(&whole[..length]).validity, Validity::Malformed);
             assert_eq!(kraft::decode(&whole[..length]).validity, Validity::Malformed);
@@ -332,7 +332,7 @@ fn real_exchanges_are_valid_with_and_without_size_prefixes() {
 
 #[test]
 fn the_json_has_the_documented_keys() {
-    let outcome = run(&["--json"], with_size_prefix(bytes(REQUEST)[4..0x28].to_vec()));
+    let outcome = run(&["--json"], with_size_prefix(&from_hex(REQUEST)[4..0x28]));
     let json: serde_json::Value = serde_json::from_str(&outcome.stdout).expect("the output is JSON");
     assert_eq!(json["validity"], "malformed");
     let message = &json["messages"][0];

@@ -1,7 +1,16 @@
 //! Tests of the command `kraftshark`.
 
+mod avro;
+mod baseline;
 #[cfg(target_os = "linux")]
 mod capture;
+mod clients;
 mod command;
 mod decode;
+mod extract;
+mod messages;
 mod questions;
+mod records;
+mod scope;
+mod tls;
+mod violations;

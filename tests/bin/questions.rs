@@ -3,10 +3,10 @@
 use std::io::{BufRead, BufReader, Write};
 
 use expect_test::expect;
+use kraft_testing::recordings::read_capture;
 use serde_json::Value;
 
-use crate::support::command::{run, start, with_timeout};
-use crate::support::recordings::read_capture;
+use crate::harness::command::{run, start, with_timeout};
 
 const LATE_NAME: &str = "captures/questions/late-name.pcap";
 

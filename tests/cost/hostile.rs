@@ -1,119 +1,23 @@
-//! Tests the bounds on hostile captures in `kraftshark` and in the library: instructions and memory must stay
-//! proportional to the size of the capture, whatever it contains. An algorithm that is quadratic in the number of
-//! elements exceeds the instruction bound many times over.
+//! Tests that the instructions of `kraftshark` for a hostile capture stay proportional to its size, whatever it contains.
+//! An algorithm that is quadratic in the number of elements exceeds the bound many times over.
 
+use std::fs;
 use std::process::{Command, Output};
-use std::{fs, io};
 
-use kraft::{ReadStep, Reader};
-
-use crate::support::batches::{batch, keyed_record, varint};
-use crate::support::capture_writer::CaptureWriter;
-use crate::support::corpus::sample;
-use crate::support::crowds;
-use crate::support::floods::{self, FLOODS};
-use crate::support::frames::frames_in;
-use crate::support::instructions::{
-    INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, NO_VALGRIND, TempFolder, instructions_in,
-};
-use crate::support::recordings::report_of_written;
-use crate::support::worst_cases::{
-    ALL, EMPTY_DEFLATE_BLOCKS, GROWING, OVERLONG_ZSTD_BLOCKS, RECORDS, SIZE, TrafficWriter,
+use kraft_testing::corpus::sample;
+use kraft_testing::floods;
+use kraft_testing::floods::FLOODS;
+use kraft_testing::worst_cases::{
+    ALL, EMPTY_DEFLATE_BLOCKS, GROWING, OVERLONG_ZSTD_BLOCKS, RECORDS, SIZE, TrafficWriter, payload_of,
 };
 
-/// The memory that the library may need for a capture of [`SIZE`], in bytes.
-const MAX_MEMORY: u64 = 64 << 20;
-
-#[test]
-fn no_hostile_capture_exceeds_the_memory_bound() {
-    for worst in ALL.iter().chain(RECORDS) {
-        let capture = TrafficWriter::capture(worst.write);
-        assert_within_memory_bound(worst.description, || {
-            let report = Reader::new().stream("", &capture[..]).verify().report();
-            assert!(report.expect("it is a capture").capture.frames > 0);
-        });
-    }
-}
-
-/// The limits for a large broker let all of these partitions into the state.
-#[test]
-fn as_many_partitions_as_fit_do_not_exceed_the_memory_bound() {
-    for step in [crowds::offset_fetch("g", "t", 62_000), crowds::fetch("t", 21_000)] {
-        let mut capture = CaptureWriter::new();
-        crowds::run_job(&mut capture, 0, "k", &[step]);
-        assert_within_memory_bound("partitions", || assert!(report_of_written(capture).not_read.is_empty()));
-    }
-}
-
-#[test]
-fn no_hostile_records_exceed_the_memory_bound_of_the_export_or_of_decode() {
-    for worst in RECORDS {
-        let capture = TrafficWriter::capture(worst.write);
-        assert_within_memory_bound(worst.description, || {
-            assert_eq!(export(Reader::new().stream("", &capture[..])), 0);
-        });
-        let payload = payload_of(&capture);
-        assert_within_memory_bound(worst.description, || {
-            assert_eq!(kraft::decode(&payload).messages[0].api, Some("Fetch"));
-        });
-    }
-}
-
-#[test]
-fn avro_with_many_values_is_printed_within_the_memory_bound() {
-    const SCHEMA: &str =
-        r#"{"type":"array","items":{"type":"record","name":"P","fields":[{"name":"x","type":"int"}]}}"#;
-    const ELEMENTS: usize = 120_000;
-    let folder = TempFolder::new();
-    fs::write(folder.0.join("2.avsc"), SCHEMA).expect("the folder is writable");
-    let datum = [&[0, 0, 0, 0, 2][..], &varint(ELEMENTS as i32), &[0; ELEMENTS + 1]].concat();
-    let records = batch(1_000_000, 0, &[keyed_record(&datum, &datum)]);
-    let capture = TrafficWriter::capture(|traffic| traffic.consume("t", 1, &records));
-    assert_within_memory_bound("Avro", || {
-        let mut reader = Reader::new()
-            .stream("", &capture[..])
-            .schemas(&folder.0)
-            .start_records();
-        let reader = reader.as_mut().expect("it is a capture");
-        while reader.step() != ReadStep::End {}
-        let mut line = Vec::new();
-        reader.write_records(&mut line).expect("memory can be written");
-        assert_eq!(
-            String::from_utf8_lossy(&line).matches(r#"{"x":0}"#).count(),
-            2 * ELEMENTS
-        );
-    });
-}
-
-/// Exports the records as the command does, and returns their number.
-fn export(reader: Reader) -> u64 {
-    let mut reader = reader.start_records().expect("it is a capture");
-    let mut count = 0;
-    loop {
-        let step = reader.step();
-        count += reader.write_records(&mut io::sink()).expect("a sink takes everything");
-        if step == ReadStep::End {
-            return count;
-        }
-    }
-}
-
-/// The TCP payload of all frames of a [`TrafficWriter`].
-fn payload_of(capture: &[u8]) -> Vec<u8> {
-    const HEADERS: usize = 14 + 20 + 20;
-    let frames = frames_in(capture);
-    let payloads = frames.iter().map(|(_, frame)| &frame[HEADERS..]);
-    payloads.collect::<Vec<_>>().concat()
-}
-
-fn assert_within_memory_bound(what: &str, work: impl FnOnce()) {
-    let peak = allocation_counter::measure(work).bytes_max;
-    println!("{peak:9} bytes: {what}");
-    assert!(peak < MAX_MEMORY, "{what}: {peak} bytes");
-}
+use crate::harness::instructions::{
+    INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, instructions_in, require_instruction_counter,
+};
 
 /// Each message has a budget in proportion to its size, so a tenth of the capture shows the cost of a byte.
 #[test]
+#[ignore = "slow"]
 fn no_hostile_records_exceed_the_instruction_bound() {
     for worst in RECORDS {
         let capture = TrafficWriter::capture_of_size(SIZE / 10, worst.write);
@@ -129,6 +33,7 @@ fn no_hostile_records_exceed_the_instruction_bound() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_hostile_capture_exceeds_the_instruction_bound() {
     for worst in sample(ALL.iter().collect(), 1) {
         let capture = TrafficWriter::capture(worst.write);
@@ -136,18 +41,8 @@ fn no_hostile_capture_exceeds_the_instruction_bound() {
     }
 }
 
-/// The floods need their full size: in a shorter message, the decoder rejects their counts at once.
 #[test]
-#[ignore = "reads messages of 100 MiB under valgrind; .ci/run all runs it"]
-fn no_flood_exceeds_the_instruction_bound() {
-    /// The decoder stops at its limit of events, long before the end of such a message.
-    const MAX_PER_BYTE: u64 = 200;
-    for flood in sample(FLOODS.iter().collect(), 0) {
-        assert_within_instruction_bound(flood.description, &flood.capture(floods::SIZE), MAX_PER_BYTE);
-    }
-}
-
-#[test]
+#[ignore = "slow"]
 fn the_codecs_do_little_work_for_blocks_without_output() {
     const MAX_PER_BYTE: u64 = 1000;
     for worst in [OVERLONG_ZSTD_BLOCKS, EMPTY_DEFLATE_BLOCKS] {
@@ -156,6 +51,7 @@ fn the_codecs_do_little_work_for_blocks_without_output() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn four_times_the_traffic_takes_at_most_four_times_the_instructions() {
     /// Sorting and search trees add a little.
     const MAX_FACTOR: f64 = 4.4;
@@ -191,8 +87,9 @@ fn count_instructions(what: &str, capture: &[u8]) -> u64 {
 
 /// Runs `kraftshark` with an option or a subcommand on an input, under valgrind.
 fn instructions_of(argument: &str, input: &[u8]) -> (u64, Output) {
-    let folder = TempFolder::new();
-    let path = folder.0.join("hostile");
+    require_instruction_counter();
+    let folder = tempfile::tempdir().expect("the temporary folder should be writable");
+    let path = folder.path().join("hostile");
     fs::write(&path, input).expect("the folder is writable");
 
     let [valgrind, options @ ..] = INSTRUCTION_COUNTER;
@@ -201,8 +98,24 @@ fn instructions_of(argument: &str, input: &[u8]) -> (u64, Output) {
         .args([env!("CARGO_BIN_EXE_kraftshark"), argument])
         .arg(&path)
         .output()
-        .expect(NO_VALGRIND);
+        .expect("valgrind should start");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(matches!(output.status.code(), Some(0 | 1 | 3)), "{stderr}");
     (instructions_in(&stderr), output)
+}
+
+/// These tests take minutes, so they belong to `.ci/run sweeps`.
+mod exhaustive {
+    use super::*;
+
+    /// The floods need their full size: in a shorter message, the decoder rejects their counts at once.
+    #[test]
+    #[ignore = "slow"]
+    fn no_flood_exceeds_the_instruction_bound() {
+        /// The decoder stops at its limit of events, long before the end of such a message.
+        const MAX_PER_BYTE: u64 = 200;
+        for flood in sample(FLOODS.iter().collect(), 0) {
+            assert_within_instruction_bound(flood.description, &flood.capture(floods::SIZE), MAX_PER_BYTE);
+        }
+    }
 }

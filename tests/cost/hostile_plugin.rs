@@ -1,14 +1,16 @@
 //! Tests the bounds on hostile captures in a real tshark, with all tables open, in one pass and in two.
 //!
-//! The captures are those of `support/worst_cases.rs`. The first one fills the engine with problems, which take
+//! The captures are those of `kraft_testing::worst_cases`. The first one fills the engine with problems, which take
 //! much memory, so the default sample includes it.
 
+use kraft_testing::corpus::sample;
+use kraft_testing::worst_cases::{ALL, FULL_LAST_FRAME, RECORDS, SIZE, TREES, TrafficWriter};
 use serde_json::json;
 
-use crate::support::corpus::sample;
-use crate::support::instructions::{INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, instructions_in, require_valgrind};
-use crate::support::tshark::{Tshark, statistics, tshark};
-use crate::support::worst_cases::{ALL, FULL_LAST_FRAME, RECORDS, SIZE, TREES, TrafficWriter};
+use crate::harness::instructions::{
+    INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, instructions_in, require_instruction_counter,
+};
+use crate::harness::tshark::{Tshark, statistics, tshark};
 
 /// The memory that the plugin may add to that of tshark for a capture of [`SIZE`], in KiB.
 const MAX_MEMORY: u64 = 64 << 10;
@@ -27,6 +29,7 @@ const READERS_OF_RECORDS: [[&str; 2]; 5] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn no_hostile_capture_exceeds_the_memory_bound() {
     let without_plugin = Tshark::with_plugin("bare", &[]);
     for worst in sample(ALL.iter().collect(), 0) {
@@ -51,6 +54,7 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_hostile_records_exceed_the_memory_bound_under_a_filter_or_in_an_export() {
     for worst in RECORDS {
         let capture = TrafficWriter::capture(worst.write);
@@ -71,45 +75,11 @@ fn no_hostile_records_exceed_the_memory_bound_under_a_filter_or_in_an_export() {
     }
 }
 
-#[test]
-#[ignore = "tshark needs minutes for these under valgrind; .ci/run all runs it"]
-fn no_hostile_records_exceed_the_instruction_bound_under_a_filter_or_in_an_export() {
-    require_valgrind();
-    for worst in RECORDS {
-        let file = tshark().write(
-            "hostile-records-instructions.pcap",
-            &TrafficWriter::capture(worst.write),
-        );
-        for options in READERS_OF_RECORDS {
-            let arguments = [&["-n", "-q", "-r", &file], &options[..]].concat();
-            let instructions = instructions_in(&tshark().output_under(&INSTRUCTION_COUNTER, &arguments).1);
-            println!("{instructions:12} instructions: {} {options:?}", worst.description);
-            assert!(
-                instructions < MAX_INSTRUCTIONS,
-                "{} {options:?}: {instructions}",
-                worst.description
-            );
-        }
-    }
-}
-
-#[test]
-#[ignore = "prints millions of lines; .ci/run all runs it"]
-fn no_printed_tree_exceeds_the_memory_bound() {
-    for worst in TREES {
-        let file = tshark().write("hostile-tree-memory.pcap", &TrafficWriter::capture(worst.write));
-        let baseline = baseline_memory(tshark(), &["-n", "-r", &file, "-c", "1"]);
-        let added = tshark()
-            .peak_memory(&["-n", "-V", "-r", &file])
-            .saturating_sub(baseline);
-        assert!(added < MAX_MEMORY, "{}: {} MB", worst.description, added >> 10);
-    }
-}
-
 /// The bound fails if the rows are drawn after each message of the last frame, instead of once after the frame.
 #[test]
+#[ignore = "slow"]
 fn a_table_in_the_gui_draws_its_rows_once() {
-    require_valgrind();
+    require_instruction_counter();
     let file = tshark().write("last-frame.pcap", &TrafficWriter::capture(FULL_LAST_FRAME.write));
     let requests = [
         ("load", json!({"file": file})),
@@ -124,47 +94,6 @@ fn a_table_in_the_gui_draws_its_rows_once() {
     );
     let instructions = instructions_in(&stderr);
     assert!(instructions < MAX_INSTRUCTIONS, "{instructions} instructions");
-}
-
-#[test]
-#[ignore = "tshark needs minutes for these under valgrind; .ci/run all runs it"]
-fn no_hostile_capture_exceeds_the_instruction_bound() {
-    require_valgrind();
-    for worst in ALL {
-        let file = tshark().write("hostile-instructions.pcap", &TrafficWriter::capture(worst.write));
-        let (_, stderr) = with_all_tables("-2n", &file, |arguments| {
-            tshark().output_under(&INSTRUCTION_COUNTER, arguments)
-        });
-        let instructions = instructions_in(&stderr);
-        println!("{instructions:12} instructions: {}", worst.description);
-        assert!(
-            instructions < 2 * MAX_INSTRUCTIONS,
-            "{}: {instructions} instructions",
-            worst.description
-        );
-    }
-}
-
-#[test]
-#[ignore = "tshark needs minutes for these under valgrind; .ci/run all runs it"]
-fn no_printed_tree_exceeds_the_instruction_bound() {
-    require_valgrind();
-    for worst in TREES {
-        let file = tshark().write("hostile-tree-instructions.pcap", &TrafficWriter::capture(worst.write));
-        let (tree, stderr) = tshark().output_under(&INSTRUCTION_COUNTER, &["-n", "-V", "-r", &file]);
-        let lines = tree.lines().count() as u64;
-        let instructions = instructions_in(&stderr);
-        println!(
-            "{instructions:12} instructions for {lines} lines: {}",
-            worst.description
-        );
-        let bound = MAX_INSTRUCTIONS + MAX_INSTRUCTIONS_PER_LINE * lines;
-        assert!(
-            instructions < bound,
-            "{}: {instructions} instructions for {lines} lines",
-            worst.description
-        );
-    }
 }
 
 /// The peak memory to subtract from that of another run, in KiB: the larger of two measurements.
@@ -183,4 +112,85 @@ fn with_all_tables<T>(passes: &str, file: &str, run: impl FnOnce(&[&str]) -> T) 
     let mut arguments = vec![passes, "-q", "-r", file];
     arguments.extend(statistics.iter().map(String::as_str));
     run(&arguments)
+}
+
+/// These tests take minutes, so they belong to `.ci/run sweeps`.
+mod exhaustive {
+    use super::*;
+
+    #[test]
+    #[ignore = "slow"]
+    fn no_hostile_records_exceed_the_instruction_bound_under_a_filter_or_in_an_export() {
+        require_instruction_counter();
+        for worst in RECORDS {
+            let file = tshark().write(
+                "hostile-records-instructions.pcap",
+                &TrafficWriter::capture(worst.write),
+            );
+            for options in READERS_OF_RECORDS {
+                let arguments = [&["-n", "-q", "-r", &file], &options[..]].concat();
+                let instructions = instructions_in(&tshark().output_under(&INSTRUCTION_COUNTER, &arguments).1);
+                println!("{instructions:12} instructions: {} {options:?}", worst.description);
+                assert!(
+                    instructions < MAX_INSTRUCTIONS,
+                    "{} {options:?}: {instructions}",
+                    worst.description
+                );
+            }
+        }
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn no_printed_tree_exceeds_the_memory_bound() {
+        for worst in TREES {
+            let file = tshark().write("hostile-tree-memory.pcap", &TrafficWriter::capture(worst.write));
+            let baseline = baseline_memory(tshark(), &["-n", "-r", &file, "-c", "1"]);
+            let added = tshark()
+                .peak_memory(&["-n", "-V", "-r", &file])
+                .saturating_sub(baseline);
+            assert!(added < MAX_MEMORY, "{}: {} MB", worst.description, added >> 10);
+        }
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn no_hostile_capture_exceeds_the_instruction_bound() {
+        require_instruction_counter();
+        for worst in ALL {
+            let file = tshark().write("hostile-instructions.pcap", &TrafficWriter::capture(worst.write));
+            let (_, stderr) = with_all_tables("-2n", &file, |arguments| {
+                tshark().output_under(&INSTRUCTION_COUNTER, arguments)
+            });
+            let instructions = instructions_in(&stderr);
+            println!("{instructions:12} instructions: {}", worst.description);
+            assert!(
+                instructions < 2 * MAX_INSTRUCTIONS,
+                "{}: {instructions} instructions",
+                worst.description
+            );
+        }
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn no_printed_tree_exceeds_the_instruction_bound() {
+        require_instruction_counter();
+        for worst in TREES {
+            let file = tshark().write("hostile-tree-instructions.pcap", &TrafficWriter::capture(worst.write));
+            let (tree, stderr) = tshark().output_under(&INSTRUCTION_COUNTER, &["-n", "-V", "-r", &file]);
+            let lines = tree.lines().count() as u64;
+            let instructions = instructions_in(&stderr);
+            println!(
+                "{instructions:12} instructions for {lines} lines: {}",
+                worst.description
+            );
+            let bound = MAX_INSTRUCTIONS + MAX_INSTRUCTIONS_PER_LINE * lines;
+            assert!(
+                instructions < bound,
+                "{}: {instructions} instructions for {lines} lines",
+                worst.description
+            );
+        }
+    }
 }

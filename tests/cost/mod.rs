@@ -4,6 +4,5 @@ mod decoder;
 mod hostile;
 #[cfg(feature = "plugin")]
 mod hostile_plugin;
-mod memory;
 #[cfg(feature = "plugin")]
 mod plugin;

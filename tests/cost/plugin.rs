@@ -1,13 +1,13 @@
 //! Tests the number of instructions that the plugin needs in a real tshark.
 
+use kraft_testing::batches::{batch_with_payload, record};
+use kraft_testing::bombs::gzip;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::{produce, registration};
+
 use crate::docs::pages::install_profile;
-use crate::support::batches::{batch_with_payload, record};
-use crate::support::bombs::gzip;
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::instructions::{Valgrind, compare};
-use crate::support::produce;
-use crate::support::registration;
-use crate::support::tshark::{minor_version, tshark};
+use crate::harness::instructions::{Valgrind, compare};
+use crate::harness::tshark::{minor_version, tshark};
 
 /// One instruction count.
 struct Measurement {
@@ -63,6 +63,7 @@ const EXCHANGES: u64 = 500;
 const PDUS: u64 = 2 * EXCHANGES;
 
 #[test]
+#[ignore = "slow"]
 fn the_plugin_needs_no_more_instructions() {
     let valgrind = Valgrind::require();
     let capture = tshark().write("cost.pcap", &capture());
@@ -89,6 +90,7 @@ fn the_plugin_needs_no_more_instructions() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn neither_the_profile_nor_a_filter_on_topics_and_brokers_decompresses_records() {
     const GZIP: i16 = 1;
     /// The size of the decompressed record, in KiB.

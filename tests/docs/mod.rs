@@ -4,5 +4,4 @@ mod example;
 #[cfg(feature = "plugin")]
 pub mod pages;
 mod readme;
-mod rules;
-pub mod testing_page;
+mod testing_page;

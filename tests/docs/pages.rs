@@ -1,7 +1,7 @@
 //! Tests the README and the pages in `docs`: the output of every command, every generated table, links and pictures. Also tests
 //! the Wireshark profile.
 //!
-//! `UPDATE_EXPECT=1 cargo test docs` updates outputs and tables. Review the changes before you commit them.
+//! `UPDATE_EXPECT=1 cargo test -- --include-ignored docs` updates outputs and tables. Review the changes before you commit them.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -11,9 +11,10 @@ use std::{env, fs, iter};
 
 use kraft_diagnosis::checks::{all_rules, expert_rules};
 use kraft_protocol::schema::{self, FilterSpec, FilterType, MessageSpec, Versions, header};
+use kraft_testing::expert_items::{filter, other_expert_items};
+use kraft_testing::files::in_repository;
 
-use super::rules::{filter, other_expert_items};
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 /// The title of the dissector's protocol tree.
 const PROTOCOL_NAME: &str = "Apache Kafka (KRaft)";
@@ -25,6 +26,7 @@ const MAX_PICTURE_BYTES: u64 = 150_000;
 // Pages.
 
 #[test]
+#[ignore = "slow"]
 fn the_pages_show_real_output() {
     let should_update = env::var_os("UPDATE_EXPECT").is_some();
     assert!(
@@ -60,7 +62,11 @@ fn the_pages_show_real_output() {
 
 /// Returns the Markdown files in the repository root and in `docs`.
 fn pages() -> Vec<PathBuf> {
-    let folders = [root(), root().join("docs"), root().join("docs/reference")];
+    let folders = [
+        in_repository(""),
+        in_repository("docs"),
+        in_repository("docs/reference"),
+    ];
     let files = folders.iter().flat_map(|folder| files(folder));
     files
         .filter(|path| path.extension().is_some_and(|e| e == "md"))
@@ -68,6 +74,7 @@ fn pages() -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn links_in_the_pages_work() {
     let mut missing = Vec::new();
     for page in pages() {
@@ -105,6 +112,7 @@ fn has_anchor(page: &str, anchor: &str) -> bool {
 
 /// Covers commands with a placeholder file, and inline options such as `-d tcp.port==29093,kraft`.
 #[test]
+#[ignore = "slow"]
 fn tshark_accepts_each_command_and_option_in_the_text() {
     let capture = readable("captures/faults/problem-duplicate-id.pcap");
     let mut arguments_found = BTreeSet::new();
@@ -137,8 +145,9 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
 
 /// The rows of the page have the form `| [question](capture) | filter |`.
 #[test]
+#[ignore = "slow"]
 fn each_example_filter_matches_in_its_linked_capture() {
-    let page = read(&root().join("docs/wireshark.md"));
+    let page = read(&in_repository("docs/wireshark.md"));
     let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| [")?.strip_suffix("` |")?.split_once(") | `"));
@@ -153,9 +162,10 @@ fn each_example_filter_matches_in_its_linked_capture() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pictures_are_small_and_described() {
     let text: String = pages().iter().map(|page| read(page)).collect();
-    for picture in files(&root().join("docs/images")) {
+    for picture in files(&in_repository("docs/images")) {
         let name = picture.file_name().expect("a picture has a name").to_string_lossy();
         let size = fs::metadata(&picture).expect("a picture can be looked at").len();
         assert!(text.contains(&format!("](images/{name})")), "no page shows {name}");
@@ -250,7 +260,7 @@ fn printed(command: &str) -> String {
 
 /// Copies a file or folder of the repository to the directory of the commands.
 fn copy_for_commands(path: &str) {
-    let source = root().join(path);
+    let source = in_repository(path);
     if source.is_dir() {
         for entry in fs::read_dir(source).expect("the folder can be listed") {
             let name = entry.expect("the folder can be listed").file_name();
@@ -267,7 +277,7 @@ fn copy_for_commands(path: &str) {
 }
 
 fn readable(capture: &str) -> String {
-    tshark().readable_copy(&root().join(capture))
+    tshark().readable_copy(&in_repository(capture))
 }
 
 // Generated tables.
@@ -464,6 +474,7 @@ const PROFILE_CAPTURES: [&str; 6] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn the_profile_has_columns_for_client_topic_and_response_time() {
     let text = in_profile(
         "faults/problem-old-broker.pcap",
@@ -493,6 +504,7 @@ fn the_profile_has_columns_for_client_topic_and_response_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_hidden_columns_of_the_profile_have_ports_broker_and_group() {
     let with_all_columns = |capture, filter| in_profile(capture, &["-o", "gui.column.hidden:", "-Y", filter, "-Ttabs"]);
     let text = with_all_columns("faults/problem-old-broker.pcap", "frame.number == 107");
@@ -506,6 +518,7 @@ fn the_hidden_columns_of_the_profile_have_ports_broker_and_group() {
 
 /// Each column needs an explicit width in the profile, because Wireshark's default truncates its contents.
 #[test]
+#[ignore = "slow"]
 fn the_profile_leaves_room_for_the_info_column() {
     const SCREEN_WIDTH: u32 = 1440;
     /// What remains beside whole IPv4 addresses, Protocol and Length: about 80 characters.
@@ -534,6 +547,7 @@ fn the_profile_leaves_room_for_the_info_column() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_coloring_rule_of_the_profile_colors_something() {
     let rules = read(&profile().join("colorfilters"));
     let rules: BTreeSet<&str> = rules
@@ -550,6 +564,7 @@ fn each_coloring_rule_of_the_profile_colors_something() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_malformed_message_is_red_without_the_diagnosis() {
     let options = [
         "--color",
@@ -566,6 +581,7 @@ fn a_malformed_message_is_red_without_the_diagnosis() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_error_codes_of_a_healthy_cluster_are_not_red() {
     let options = [
         "-2",
@@ -581,6 +597,7 @@ fn the_error_codes_of_a_healthy_cluster_are_not_red() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_filter_button_and_each_graph_of_the_profile_finds_something() {
     let lines = ["dfilter_buttons", "io_graphs"]
         .map(|file| read(&profile().join(file)))
@@ -618,7 +635,7 @@ fn unescaped(value: &str) -> String {
 }
 
 fn profile() -> PathBuf {
-    root().join("packaging/profile/KRaft")
+    in_repository("packaging/profile/KRaft")
 }
 
 /// Lets tshark find the profile KRaft.
@@ -645,12 +662,6 @@ fn in_profile(capture: &str, arguments: &[&str]) -> String {
     )
 }
 
-// Files.
-
-fn root() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-}
-
 fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
@@ -673,6 +684,7 @@ fn rule_names() -> BTreeSet<&'static str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_reference_of_the_rules_has_the_expert_filters_that_wireshark_has() {
     let rules = expert_rules().map(|rule| &rule.info);
     let documented: BTreeSet<String> = rules.chain(other_expert_items()).map(filter).collect();
@@ -682,6 +694,7 @@ fn the_reference_of_the_rules_has_the_expert_filters_that_wireshark_has() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_two_findings_have_names_that_differ_by_a_letter() {
     let mut owners = std::collections::BTreeMap::new();
     for name in rule_names() {

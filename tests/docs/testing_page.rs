@@ -1,10 +1,12 @@
 //! Runs the examples in the guide to testing. A script stands in for dumpcap, which needs privileges.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-use crate::support::command::{Outcome, wait_for};
+use kraft_testing::files::empty_folder;
+
+use crate::harness::command::{Outcome, wait_for};
 
 const PAGE: &str = include_str!("../../docs/testing.md");
 
@@ -14,13 +16,6 @@ fn example(language: &str) -> &'static str {
         .rsplit_once(&format!("```{language}\n"))
         .expect("the page has the example");
     rest.split_once("```").expect("the example ends").0
-}
-
-pub fn empty_folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("testing-page").join(name);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).expect("the test directory should be writable");
-    folder
 }
 
 /// Runs a program in `folder`, with that folder and kraftshark in the PATH.

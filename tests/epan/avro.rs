@@ -6,13 +6,14 @@ use std::path::Path;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use kraft_testing::avro::{bytes, long, prefixed, record};
+use kraft_testing::batches::{self, batch, batch_with_payload};
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::produce;
 use serde_json::{Value as Json, json};
 
-use crate::support::avro::{bytes, long, prefixed, record};
-use crate::support::batches::{self, batch, batch_with_payload};
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::tshark::tshark;
-use crate::support::{pdml, produce};
+use crate::harness::pdml;
+use crate::harness::tshark::tshark;
 
 /// Writes schemas to a folder, and returns the preference that names it.
 fn preference(folder: &str, files: &[(String, Vec<u8>)]) -> String {

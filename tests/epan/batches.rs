@@ -1,9 +1,10 @@
 //! Tests that the analysis has the same results in batches. The first of two passes is batched, unless it has a read filter.
 
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{every_capture, in_parallel, sample, sample_if_quick};
-use crate::support::produce;
-use crate::support::tshark::tshark;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::corpus::{every_capture, in_parallel, sample, sample_if_quick};
+use kraft_testing::produce;
+
+use crate::harness::tshark::tshark;
 
 /// Returns the Info, the trees with their expert items, and the report. The numbers are those of the batched messages and
 /// of their batches.

@@ -1,19 +1,20 @@
 //! Tests that each byte of TCP payload is read or reported, by both hosts and by both the report and the export of records.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use End::{Client, Server};
 use kraft::{NotRead, NotReadReason, Reader, Verdict};
 use kraft_state::ByteAccount;
+use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
+use kraft_testing::captured::first_pass;
+use kraft_testing::corpus::{all_captures, in_parallel, regression_captures};
+use kraft_testing::produce;
+use serde_json::{Value, json};
 
 use super::report::read;
-use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::captured::first_pass;
-use crate::support::corpus::{all_captures, in_parallel, regression_captures};
-use crate::support::produce;
-use crate::support::tshark::tshark;
+use crate::harness::tshark::{FileRequests, tshark};
 
 fn account_of(capture: impl AsRef<Path>) -> ByteAccount {
     let (_, analysis) = first_pass(Reader::new().file(capture));
@@ -27,17 +28,27 @@ struct UsedNumbers {
     fin: i64,
 }
 
-/// The TCP payload of a capture in bytes, according to Wireshark's relative sequence numbers.
-fn payload_bytes(capture: &Path) -> u64 {
-    let file = tshark().readable_copy(capture);
-    let options = "-n -Tfields -Eoccurrence=l -etcp.stream -etcp.srcport -etcp.seq -etcp.len -etcp.flags.str";
-    let mut arguments = vec!["-r", &file, "-Y", "tcp.flags.reset == 0 && !icmp && !icmpv6"];
-    arguments.extend(options.split(' '));
-    let segments = tshark().run(&arguments);
+/// The fields from which [`payload_bytes`] computes its result.
+const SEGMENT_FIELDS: [&str; 5] = ["tcp.stream", "tcp.srcport", "tcp.seq", "tcp.len", "tcp.flags.str"];
 
+/// Asks sharkd for the [`SEGMENT_FIELDS`] of each TCP segment in a capture.
+fn request_segments(capture: &Path) -> FileRequests {
+    let mut query = json!({"filter": "tcp.flags.reset == 0 && !icmp && !icmpv6"});
+    for (column, field) in SEGMENT_FIELDS.iter().enumerate() {
+        // In a tunnel, the last occurrence is the inner one.
+        query[format!("column{column}")] = format!("{field}:-1").into();
+    }
+    FileRequests {
+        file: tshark().readable_copy(capture),
+        requests: vec![("frames", query)],
+    }
+}
+
+/// The TCP payload of a capture in bytes, according to Wireshark's relative sequence numbers.
+fn payload_bytes(segments: &Value) -> u64 {
     let mut sides = BTreeMap::new();
-    for line in segments.lines() {
-        let fields: Vec<&str> = line.split('\t').collect();
+    for segment in segments.as_array().expect("the result is a list of frames") {
+        let fields = [0, 1, 2, 3, 4].map(|column| segment["c"][column].as_str().expect("a cell is text"));
         let number = |index: usize| i64::from(fields[index].parse::<u32>().expect("a number") as i32);
         let fin = i64::from(fields[4].contains('F'));
         let start = number(2) + i64::from(fields[4].contains('S'));
@@ -58,12 +69,18 @@ fn payload_bytes(capture: &Path) -> u64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_categories_add_up_to_the_payload_of_each_capture() {
-    in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
+    let captures = [all_captures(), regression_captures()].concat();
+    let requests = Vec::from_iter(captures.iter().map(|capture| request_segments(capture)));
+    let results = tshark().sharkd_on_files(&requests);
+    let payloads = results.iter().map(|results| payload_bytes(&results[0]));
+    let payloads: BTreeMap<&Path, u64> = captures.iter().map(PathBuf::as_path).zip(payloads).collect();
+    in_parallel(&captures, |capture| {
         let account = account_of(capture);
         let unread: u64 = account.unread.values().map(|unread| unread.bytes).sum();
         let sum = account.decoded + account.copies + account.cut_off + account.aborted + account.foreign + unread;
-        assert_eq!(sum, payload_bytes(capture), "{capture:?}");
+        assert_eq!(sum, payloads[capture], "{capture:?}");
     });
 }
 

@@ -5,14 +5,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use kraft::{Report, Verdict};
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::corpus::name;
+use kraft_testing::frames::{Frame, pcap_with_link_type};
+use kraft_testing::registration::{request, response};
 use pcap_file::DataLink;
 
 use super::report::read;
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::name;
-use crate::support::frames::{Frame, pcap_with_link_type};
-use crate::support::registration::{request, response};
-use crate::support::tshark::{statistics, tshark};
+use crate::harness::tshark::{statistics, tshark};
 
 /// The options for one pass and for two.
 const PASSES: [&str; 2] = ["-n", "-2n"];
@@ -76,6 +76,7 @@ fn an_export_below_tls_has_all_tls_records() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_export_of_each_layer_has_each_message_once() {
     // The ports of brokers, of controllers, of nobody, and of EtherNet/IP, which has a gate.
     const PORTS: [u16; 4] = [9092, 9093, 29_092, 44_818];

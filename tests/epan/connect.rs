@@ -4,12 +4,13 @@ use data_encoding::HEXLOWER;
 use kraft_protocol::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
 use kraft_protocol::schema::{APIS, FieldSpec, FieldType, header};
 use kraft_protocol::util::Direction;
+use kraft_testing::batches::{batch, batch_with_payload, keyed_record};
+use kraft_testing::bombs::Framing;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::encoder::encode_message;
+use kraft_testing::wire::with_size_prefix;
 
-use crate::support::batches::{batch, batch_with_payload, keyed_record};
-use crate::support::bombs::Framing;
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::encoder::encode_message;
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 const SECRET: &str = "hunter2";
 
@@ -159,7 +160,7 @@ fn message_set(codec: u8, key: &[u8], value: &[u8]) -> Vec<u8> {
     [
         &[0; 8][..],
         &with_size_prefix(
-            &[
+            [
                 &[0, 0, 0, 0, 0, codec][..],
                 &with_size_prefix(key),
                 &with_size_prefix(value),
@@ -168,10 +169,6 @@ fn message_set(codec: u8, key: &[u8], value: &[u8]) -> Vec<u8> {
         ),
     ]
     .concat()
-}
-
-fn with_size_prefix(bytes: &[u8]) -> Vec<u8> {
-    [&(bytes.len() as u32).to_be_bytes()[..], bytes].concat()
 }
 
 /// Encodes a request and its response without size prefixes. Whichever has a records field contains `records`.

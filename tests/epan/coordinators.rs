@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 /// Brokers replicate the three topics, and a consumer reads them. Fetch has only their ids.
 const CAPTURE: &str = "captures/records/coordinators.pcap";

@@ -2,13 +2,13 @@
 //! Wireshark's own TCP analysis.
 
 use kraft::{NotReadReason, Report, Verdict};
+use kraft_testing::accidents::{substance, through_nat, twice};
+use kraft_testing::capture_writer::End;
+use kraft_testing::corpus::bundled;
+use kraft_testing::frames::{frames, pcap};
 
 use super::report::read;
-use crate::support::accidents::{substance, through_nat, twice};
-use crate::support::capture_writer::End;
-use crate::support::corpus::bundled;
-use crate::support::frames::{frames, pcap};
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 fn report_with(file: &str, options: &[&str]) -> Report {
     read(&[&["-r", file, "-z", "kraft,json"], options].concat())

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use kraft::{Entry, Report};
+use kraft_testing::corpus::{every_capture, in_parallel, name, sample};
+use kraft_testing::recordings::filtered_frames;
 
-use crate::support::corpus::{every_capture, in_parallel, name, sample};
-use crate::support::recordings::filtered_frames;
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 /// All entries of a report, including those that are folded under others.
 fn all_entries(report: &Report) -> Vec<&Entry> {
@@ -99,12 +99,14 @@ fn assert_counts_agree(capture: &Path) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_count_is_what_its_filter_finds_and_what_its_text_says() {
     let checked = in_parallel(&sample(every_capture(), 0), assert_counts_agree);
     assert!(checked.iter().sum::<usize>() > 10);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cause_that_is_only_proven_at_the_second_attempt_counts_the_first_one_too() {
     let capture = Path::new("captures/faults/problem-duplicate-id.pcap");
     let entry = &report_of(capture).problems[0];
@@ -113,6 +115,7 @@ fn a_cause_that_is_only_proven_at_the_second_attempt_counts_the_first_one_too() 
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_state_has_no_count_and_its_filter_shows_the_component() {
     let capture = Path::new("captures/faults/report-poison-pill.pcap");
     let entry = &report_of(capture).problems[0];

@@ -6,11 +6,11 @@ use std::process::Command;
 use std::sync::LazyLock;
 
 use kraft_protocol::schema::{FIELDS, FieldType};
+use kraft_testing::corpus::{captures, in_parallel, is_well_formed, name, sample};
 
-use crate::support::corpus::{captures, in_parallel, is_well_formed, name, sample};
-use crate::support::pdml::{self, Item, Pdus};
-use crate::support::tshark::tshark;
-use crate::support::tshark_output::two_pass_output;
+use crate::harness::pdml::{self, Item, Pdus};
+use crate::harness::tshark::tshark;
+use crate::harness::tshark_output::two_pass_output;
 
 /// This capture is truncated to every snap length. Each of the others is truncated to only one.
 const CUT_TO_ALL_LENGTHS: &str = "v4-kafka-3.9.pcap";
@@ -21,6 +21,7 @@ const OUT_OF_ORDER: [&str; 2] = ["tcp-out-of-order.pcap", "tcp-overlap.pcap"];
 
 /// Missing bytes alone do not make a PDU malformed, and the captured items match those of the full capture.
 #[test]
+#[ignore = "slow"]
 fn truncated_packets_are_not_reported_as_malformed() {
     let is_eligible =
         |path: &PathBuf| is_well_formed(path) && !is_client_capture(path) && !OUT_OF_ORDER.contains(&name(path));

@@ -10,13 +10,13 @@ use kraft_analysis::Dissection;
 use kraft_protocol::bytes::{FieldId, FieldValue, TapeEvent};
 use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS};
 use kraft_protocol::util::Direction;
+use kraft_testing::corpus::bundled;
+use kraft_testing::damage::damaged;
+use kraft_testing::dissection::{DissectedPdu, pdus_of};
+use kraft_testing::random::Random;
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
-use crate::support::corpus::bundled;
-use crate::support::damage::damaged;
-use crate::support::dissection::{DissectedPdu, pdus_of};
-use crate::support::random::Random;
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 const CODEC_FIELDS: [FieldId; 2] = [
     BATCHES.id_of("RecordBatch.Compression"),
@@ -42,6 +42,7 @@ struct Exchange<'a> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mutated_batches_of_every_codec_do_not_trigger_dissector_bugs() {
     let mutated = env::var("KRAFT_MUTATED").map_or(DEFAULT_MUTATIONS, |count| {
         count.parse().expect("the value should be a number")

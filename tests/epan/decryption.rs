@@ -4,14 +4,14 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use kraft::{ExtractTarget, Narrowing, Reader};
+use kraft_testing::capture_writer::with_ports_mapped;
+use kraft_testing::corpus::{files, in_parallel, list_folder, name};
+use kraft_testing::frames::pcap;
+use kraft_testing::recordings::{grid_frames, read_capture};
+use kraft_testing::tls_twin::{TlsTwin, TwinOptions};
 use serde_json::Value;
 
-use crate::support::capture_writer::with_ports_mapped;
-use crate::support::corpus::{files, in_parallel, list_folder, name};
-use crate::support::frames::pcap;
-use crate::support::recordings::{grid_frames, read_capture};
-use crate::support::tls_twin::{TlsTwin, TwinOptions};
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 /// The frame, the header and the body of each message in the lines of an export.
 fn messages_in(lines: &str) -> HashSet<String> {

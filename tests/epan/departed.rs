@@ -1,10 +1,10 @@
 //! Tests that the plugin keeps the departed clients that `kraftshark` would evict.
 
 use kraft::{Report, Verdict};
+use kraft_testing::capture_writer::CaptureWriter;
+use kraft_testing::crowds::{produce, run_job};
 
-use crate::support::capture_writer::CaptureWriter;
-use crate::support::crowds::{produce, run_job};
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 #[test]
 fn the_second_pass_has_a_row_for_each_departed_client() {

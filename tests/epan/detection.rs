@@ -2,7 +2,6 @@
 //! SASL. Other protocols are not affected. After lost framing, decoding resumes as soon as possible.
 
 use std::collections::BTreeMap;
-
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -10,13 +9,14 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use End::{Client, Server};
+use kraft_testing::capture_writer::{CaptureWriter, Connection, End, concat_captures, with_ports_mapped};
+use kraft_testing::captured::{CapturedPdu, captured_pdus};
+use kraft_testing::corpus::{all_captures, bundled, name};
+use kraft_testing::wire::with_size_prefix;
 use serde_json::Value;
 
-use crate::support::capture_writer::{CaptureWriter, Connection, End, concat_captures, with_ports_mapped};
-use crate::support::captured::{CapturedPdu, captured_pdus};
-use crate::support::corpus::{all_captures, bundled, name};
-use crate::support::pdml::{self, Item};
-use crate::support::tshark::tshark;
+use crate::harness::pdml::{self, Item};
+use crate::harness::tshark::tshark;
 
 /// The port of the controllers in all captures.
 const CONTROLLER_PORT: u16 = 9093;
@@ -38,6 +38,7 @@ const NOTE: u32 = 0x0040_0000;
 // Any port.
 
 #[test]
+#[ignore = "slow"]
 fn the_port_of_the_server_does_not_matter() {
     for port in [BROKER_PORT, UNASSIGNED_PORT, 29_093, 1024] {
         let remapped = on_server_port(&mixed_capture(), port);
@@ -49,6 +50,7 @@ fn the_port_of_the_server_does_not_matter() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_port_of_the_client_does_not_matter() {
     for (server, client) in [
         (CONTROLLER_PORT, BROKER_PORT),
@@ -66,6 +68,7 @@ fn the_port_of_the_client_does_not_matter() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ports_of_other_protocols_are_left_alone() {
     let file = format!("server-{ENIP}.pcap");
     let remapped = on_server_port(&read("seg-split-points.pcap"), ENIP);
@@ -76,6 +79,7 @@ fn ports_of_other_protocols_are_left_alone() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_link_does_not_matter() {
     for file in ["link-ipv6.pcap", "link-vlan.pcap", "link-null.pcap", "link-sll2.pcap"] {
         let capture = read(file);
@@ -88,6 +92,7 @@ fn the_link_does_not_matter() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn real_brokers_are_found_on_any_port() {
     let capture = concat_captures(&["v4-kafka-3.9.pcap", "sasl-kafka-4.4.pcap"].map(read));
     let remapped = on_server_port(&capture, UNASSIGNED_PORT);
@@ -122,6 +127,7 @@ fn on_server_port(capture: &[u8], port: u16) -> Vec<u8> {
 // Ports configured by the user.
 
 #[test]
+#[ignore = "slow"]
 fn decode_as_works_on_the_port_of_either_end() {
     let (client, capture) = one_connection();
     let expected = dissect("told.pcap", &capture, &[]);
@@ -138,6 +144,7 @@ fn decode_as_works_on_the_port_of_either_end() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_list_of_ports_may_hold_both_ends() {
     let (client, capture) = one_connection();
     let expected = dissect("both.pcap", &capture, &[]);
@@ -152,6 +159,7 @@ fn a_list_of_ports_may_hold_both_ends() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_heuristics_an_odd_port_is_left_alone() {
     let (_, capture) = one_connection();
     let odd = on_server_port(&capture, UNASSIGNED_PORT);
@@ -168,6 +176,7 @@ fn one_connection() -> (u16, Vec<u8>) {
 // Captures that begin midstream.
 
 #[test]
+#[ignore = "slow"]
 fn a_response_does_not_open_a_connection_on_an_odd_port() {
     let mut writer = CaptureWriter::new();
     let mut lone = Connection::midstream(EPHEMERAL, UNASSIGNED_PORT);
@@ -178,6 +187,7 @@ fn a_response_does_not_open_a_connection_on_an_odd_port() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn connections_older_than_the_capture_are_found_at_their_first_request() {
     let mut writer = CaptureWriter::new();
     let mut connection = Connection::midstream(EPHEMERAL, UNASSIGNED_PORT);
@@ -207,6 +217,7 @@ fn connections_older_than_the_capture_are_found_at_their_first_request() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn connections_older_than_the_capture_are_shown_on_known_ports() {
     let mut writer = CaptureWriter::new();
     let mut connection = Connection::midstream(EPHEMERAL, CONTROLLER_PORT);
@@ -238,11 +249,13 @@ fn connections_older_than_the_capture_are_shown_on_known_ports() {
 const IMPLAUSIBLE: [u32; 5] = [u32::MAX, 0x8000_0000, (100 << 20) + 1, 0x7fff_ffff, 0x4745_5420];
 
 #[test]
+#[ignore = "slow"]
 fn implausible_lengths_do_not_stall_reassembly() {
     assert_implausible_lengths_are_survived(&IMPLAUSIBLE, "implausible.pcap", &[]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_maximum_message_size_is_configurable() {
     assert_implausible_lengths_are_survived(&[1001, 5000], "limited.pcap", &["-o", "kraft.max_message_size:1000"]);
 }
@@ -318,6 +331,7 @@ fn assert_expert_item_is_under_length(pdml: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stray_bytes_are_shown_until_the_next_message() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, CONTROLLER_PORT);
@@ -339,6 +353,7 @@ fn stray_bytes_are_shown_until_the_next_message() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_segment_loses_the_messages_that_it_touches() {
     let Holes {
         capture,
@@ -420,6 +435,7 @@ fn send_with_hole(
 }
 
 #[test]
+#[ignore = "slow"]
 fn retransmissions_are_shown_once() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, UNASSIGNED_PORT);
@@ -440,6 +456,7 @@ fn retransmissions_are_shown_once() {
 
 /// By default, Wireshark drops the new bytes of a segment that begins with retransmitted ones.
 #[test]
+#[ignore = "slow"]
 fn overlapping_segments_are_read_when_tcp_puts_them_in_order() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, UNASSIGNED_PORT);
@@ -471,6 +488,7 @@ fn valid_and_broken_connections() -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_pass_shows_the_same_damaged_connections_as_two() {
     let capture = valid_and_broken_connections();
     let mut two = dissect("passes.pcap", &capture, &[]).trees;
@@ -485,6 +503,7 @@ fn one_pass_shows_the_same_damaged_connections_as_two() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn filters_do_not_change_what_is_shown() {
     let capture = valid_and_broken_connections();
     let all = dissect("filters.pcap", &capture, &[]).unnumbered();
@@ -513,6 +532,7 @@ fn filters_do_not_change_what_is_shown() {
 // Version negotiation and SASL.
 
 #[test]
+#[ignore = "slow"]
 fn a_rejected_api_versions_request_gets_a_v0_response() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, UNASSIGNED_PORT);
@@ -548,6 +568,7 @@ fn worst_severity(pdml: &str) -> u32 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sasl_does_not_disturb_pairing() {
     let capture = bundled("sasl-kafka-4.4.pcap");
     let text = pdml_of("sasl.pcap", &read("sasl-kafka-4.4.pcap"), &[]);
@@ -585,6 +606,7 @@ fn sasl_handshake_v0(writer: &mut CaptureWriter, connection: &mut Connection) ->
 
 /// Without its analysis of sequence numbers, Wireshark passes retransmissions on.
 #[test]
+#[ignore = "slow"]
 fn a_retransmitted_sasl_token_stays_secret() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, UNASSIGNED_PORT);
@@ -606,6 +628,7 @@ fn a_retransmitted_sasl_token_stays_secret() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn raw_sasl_tokens_are_not_read_as_kafka() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, UNASSIGNED_PORT);
@@ -655,6 +678,7 @@ fn encrypted() -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn decrypted_registrations_match_the_broker_log() {
     for capture in encrypted() {
         let log = fs::read(capture.with_extension("log.json")).expect("a log beside the capture");
@@ -740,6 +764,7 @@ fn rows(file: &str, filter: &str, fields: &[&str]) -> Vec<Vec<String>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn encrypted_brokers_are_found_on_any_port() {
     for capture in encrypted() {
         let bytes = fs::read(&capture).expect("the capture should exist");
@@ -974,14 +999,10 @@ fn api_versions(version: i16, id: i32) -> Vec<u8> {
         3..5 => &[0, 4, b'j', b'v', b'm', 2, b'1', 0],
         _ => &[0, 4, b'j', b'v', b'm', 2, b'1', 0, 0xff, 0xff, 0xff, 0xff, 0],
     };
-    with_size_prefix(&[&header, body].concat())
+    with_size_prefix([&header, body].concat())
 }
 
 /// Encodes an ApiVersions v0 response with UNSUPPORTED_VERSION that offers ApiVersions v0 to v3.
 fn unsupported_version_response(id: i32) -> Vec<u8> {
-    with_size_prefix(&[&id.to_be_bytes()[..], &[0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 3]].concat())
-}
-
-fn with_size_prefix(body: &[u8]) -> Vec<u8> {
-    [&(body.len() as u32).to_be_bytes()[..], body].concat()
+    with_size_prefix([&id.to_be_bytes()[..], &[0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 3]].concat())
 }

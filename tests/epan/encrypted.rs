@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use kraft::{NotReadReason, Report, Verdict};
+use kraft_testing::capture_writer::CaptureWriter;
+use kraft_testing::encrypted::failed_authentication;
 
-use crate::support::capture_writer::CaptureWriter;
-use crate::support::encrypted::failed_authentication;
-use crate::support::tshark::tshark;
-use crate::support::tshark_output::json_of;
+use crate::harness::tshark::tshark;
+use crate::harness::tshark_output::json_of;
 
 fn report(json: &str) -> Report {
     Report::from_json(json.as_bytes()).expect("the output should be a JSON report")

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use etherparse::PacketBuilder;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::produce;
+use kraft_testing::wire::{from_hex, with_size_prefix};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::floods::{from_hex, with_size_prefix};
-use crate::support::produce;
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 /// The maximum number of TCP NOP options. Each adds an item to the protocol tree.
 const PADDING: [u8; 40] = [1; 40];
@@ -23,6 +23,7 @@ const MAX_ITEM_LIMIT: usize = 1000;
 /// Makes each item of the dissector fail in turn. Earlier items are still shown, tshark continues, and all other frames
 /// are unchanged, including the response to the failed request.
 #[test]
+#[ignore = "slow"]
 fn every_item_of_a_pdu_fails_once() {
     let file = tshark().write("swept.pcap", &requests());
     let baseline = printed_frames(&file, 1_000_000).expect("a million items are enough");
@@ -113,6 +114,7 @@ fn frames(text: &str) -> Vec<String> {
 const MAY_PANIC: [&str; 2] = ["env", "KRAFT_TEST_PANIC=1"];
 
 #[test]
+#[ignore = "slow"]
 fn a_panic_affects_only_one_message() {
     let printed_frames = |client: &str| {
         let file = tshark().write("panic.pcap", &requests_of(client));
@@ -135,6 +137,7 @@ fn a_panic_affects_only_one_message() {
 
 /// A message on which the plugin panics still counts as Kafka in filters and in the packet list.
 #[test]
+#[ignore = "slow"]
 fn a_panic_leaves_a_kafka_message() {
     for client in ["panic at once...", "panic in dissect", "panic in paint.."] {
         let file = tshark().write("panic.pcap", &requests_of(client));
@@ -147,6 +150,7 @@ fn a_panic_leaves_a_kafka_message() {
 
 /// Each function that gets the bytes of such a segment panics: the heuristic, the gates, framing and decoding.
 #[test]
+#[ignore = "slow"]
 fn a_panic_while_a_segment_is_classified_does_not_abort_tshark() {
     let mut writer = CaptureWriter::new();
     for (client_port, client) in [(40_001, "panic everywhere"), (40_002, "k2")] {
@@ -166,6 +170,7 @@ fn a_panic_while_a_segment_is_classified_does_not_abort_tshark() {
 
 /// The other messages in the frame are still paired, also in later passes.
 #[test]
+#[ignore = "slow"]
 fn a_panic_does_not_affect_other_messages_in_its_frame() {
     // Prints the correlation IDs and the request/response links of each frame.
     let links = |panic: &str, panicking_id: u32| {

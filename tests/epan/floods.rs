@@ -3,17 +3,19 @@
 use std::time::Duration;
 
 use etherparse::PacketBuilder;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::floods::{BEFORE_LISTENERS_V4, FLOODS, SIZE, flood};
+use kraft_testing::wire::with_size_prefix;
 use pcap_file::pcap::{PcapPacket, PcapWriter};
 
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::floods::{BEFORE_LISTENERS_V4, FLOODS, SIZE, flood, with_size_prefix};
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 /// The maximum TCP payload of a packet.
 const SEGMENT_LEN: usize = 60_000;
 
 /// epan also reports a dissector bug if a dissector adds too many items.
 #[test]
+#[ignore = "slow"]
 fn messages_full_of_values_do_not_trigger_dissector_bugs() {
     let mut file = PcapWriter::new(Vec::new()).expect("writing to a Vec cannot fail");
     for (number, case) in FLOODS.iter().enumerate() {
@@ -46,6 +48,7 @@ fn messages_full_of_values_do_not_trigger_dissector_bugs() {
 
 /// The message spans about 1600 segments, and nearly all of its bytes are tree items.
 #[test]
+#[ignore = "slow"]
 fn a_message_of_100_mib_is_reassembled_and_shown() {
     let payload = flood(BEFORE_LISTENERS_V4, "01 01 0000 0000 02 00 00 01 00", SIZE);
     let mut writer = CaptureWriter::new();

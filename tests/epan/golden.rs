@@ -13,13 +13,14 @@ use expect_test::expect_file;
 use kraft::Style;
 use kraft_analysis::Analysis;
 use kraft_report::{EVENTS_TAP, Tap};
+use kraft_testing::corpus::{all_captures, in_parallel, name, sample_if_quick};
+use kraft_testing::files::in_repository;
 
 use super::report::tshark_report;
 use super::text::table_of;
-use crate::support::corpus::{all_captures, in_parallel, name, sample_if_quick};
-use crate::support::marks::{fields_without_marks, starts_with_mark};
-use crate::support::tshark::tshark;
-use crate::support::tshark_output::totals;
+use crate::harness::marks::{fields_without_marks, starts_with_mark};
+use crate::harness::tshark::tshark;
+use crate::harness::tshark_output::totals;
 
 /// Captures whose overview and packet list are golden, too: healthy brokers and controllers, clients, and problems of each kind.
 const IN_DETAIL: [&str; 10] = [
@@ -137,7 +138,7 @@ fn packet_list(capture: &Path) -> String {
 
 #[test]
 fn messages_and_records_have_their_golden_trees() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/trees");
+    let folder = in_repository("tests/trees");
     let mut trees = Trees::default();
     for capture in ["all-4.4.pcap", "old-3.9.pcap"] {
         for tree in printed_trees(capture) {
@@ -159,9 +160,7 @@ fn messages_and_records_have_their_golden_trees() {
 
 /// Returns the trees of all messages in a capture that was generated with Kafka's own classes.
 fn printed_trees(capture: &str) -> Vec<String> {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("captures/kafka")
-        .join(capture);
+    let file = in_repository("captures/kafka").join(capture);
     let printed = tshark().run(&["-2", "-r", &tshark().readable_copy(&file), "-Y", "kraft", "-O", "kraft"]);
     let printed: String = printed
         .lines()

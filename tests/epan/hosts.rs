@@ -5,19 +5,19 @@ use std::path::Path;
 use std::time::Duration;
 
 use kraft::{NotReadReason, Report, Verdict};
+use kraft_testing::batches::{METADATA_TOPIC, batch_with_payload};
+use kraft_testing::bombs;
+use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
+use kraft_testing::corpus::{all_captures, in_parallel, name, regression_captures};
+use kraft_testing::encapsulation::{ENCAPSULATIONS, fragments, vxlan};
+use kraft_testing::frames::{frames, pcap, replace_frames};
+use kraft_testing::registration::{request, response};
+use kraft_testing::secrets_capture::SecretsCapture;
+use kraft_testing::worst_cases::TrafficWriter;
 
 use super::report::read;
-use crate::support::batches::{METADATA_TOPIC, batch_with_payload};
-use crate::support::bombs;
-use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
-use crate::support::encapsulation::{ENCAPSULATIONS, fragments, vxlan};
-use crate::support::frames::{frames, pcap, replace_frames};
-use crate::support::registration::{request, response};
-use crate::support::secrets_capture::SecretsCapture;
-use crate::support::tshark::tshark;
-use crate::support::tshark_output::json_of;
-use crate::support::worst_cases::TrafficWriter;
+use crate::harness::tshark::tshark;
+use crate::harness::tshark_output::json_of;
 
 /// Captures in which the offline reader finds more messages, because tshark drops those with gaps, overlaps or reordered
 /// segments. It reports that under *Not read*, and finds the same problems.
@@ -39,6 +39,7 @@ fn json(report: &Report) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn both_hosts_give_the_same_report() {
     let compared = in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
         let offline = kraft::report(capture).expect("the bundled capture should be readable");

@@ -5,14 +5,16 @@ use std::fs;
 use std::path::Path;
 
 use expect_test::expect;
-use kraft::{Entry, Report};
-use serde_json::json;
+use kraft::Report;
+use kraft_testing::capture_writer::{syn_destination_ports, with_broker_on_port};
+use kraft_testing::corpus::{all_captures, bundled, in_parallel, name};
+use kraft_testing::files::in_repository;
+use kraft_testing::recordings::alarms;
+use serde_json::{Value, json};
 
 use super::report::read;
-use super::tables::window_columns;
-use crate::support::capture_writer::{syn_destination_ports, with_broker_on_port};
-use crate::support::corpus::{all_captures, bundled, in_parallel, name};
-use crate::support::tshark::{Tshark, tshark};
+use super::tables::{columns_in_window, window_request};
+use crate::harness::tshark::{FileRequests, Tshark, tshark};
 
 /// The default port of brokers.
 const BROKER_PORT: u16 = 9092;
@@ -41,39 +43,35 @@ fn assert_only_guessed_port_differs(on_9092: &(String, String), on_other: &(Stri
 }
 
 #[test]
+#[ignore = "slow"]
 fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
     let mut captures: Vec<_> = all_captures()
         .into_iter()
         .filter(|path| name(path).starts_with("client"))
         .collect();
     captures.extend([CLIENTS, "plaintext-to-tls-broker.pcap"].map(bundled));
-    let reports = in_parallel(&captures, |path| {
+    let outcomes = in_parallel(&captures, |path| {
         let capture = fs::read(path).expect("the capture should exist");
         // The first port like 9092 or 9192.
         let recorded = syn_destination_ports(&capture)
             .find(|port| port % 100 == 92)
             .expect("a client connects");
+        let mut reported_files = Vec::new();
         let [on_9092, on_other] = [BROKER_PORT, UNASSIGNED_PORT].map(|port| {
             let file = tshark().write(
                 &format!("{port}-{}", name(path)),
                 &with_broker_on_port(&capture, recorded, port),
             );
             let report = read(&["-r", &file, "-z", "kraft,json"]);
-            let events: Vec<&str> = report.events.iter().map(|event| &*event.text).collect();
-            assert_eq!(
-                window_columns(&file, "events")["Description"],
-                events,
-                "{file}: window and tshark"
-            );
-            assert_window_marks_the_entries(&file, &report);
             let mut verdict = Vec::new();
             report
                 .write_verdict(kraft::Style::PLAIN, &mut verdict)
                 .expect("a vector can be written");
-            let report = String::from_utf8_lossy(&verdict).into_owned() + &events.join("\n");
+            let text = String::from_utf8_lossy(&verdict).into_owned() + &event_texts(&report).join("\n");
             // Run without taps, as when a user applies a filter from the report.
             let packets = tshark().run(&["-n", "-r", &file, "-Y", "kraft", "-T", "fields", "-e", "frame.number"]);
-            (without_ports(&report, [recorded, port]), packets)
+            reported_files.push((file, report));
+            (without_ports(&text, [recorded, port]), packets)
         });
         if name(path) == "clients-tls-to-plaintext.pcap" {
             assert_only_guessed_port_differs(&on_9092, &on_other);
@@ -85,9 +83,10 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
                 name(path)
             );
         }
-        on_9092.0
+        (on_9092.0, reported_files)
     });
-    let different: BTreeSet<_> = reports.into_iter().collect();
+    let (different, reported_files): (BTreeSet<_>, Vec<_>) = outcomes.into_iter().unzip();
+    assert_window_agrees(&reported_files.concat());
     assert!(
         different.len() > 25,
         "each problem should have a distinct report: {different:#?}"
@@ -105,24 +104,39 @@ fn first_entry<'a>(report: &'a str, kind: &str) -> Vec<&'a str> {
     entry
 }
 
-/// Asserts that the last frame in the proof of each problem and warning has its sentences in sharkd, which reads a file as the GUI does.
-fn assert_window_marks_the_entries(file: &str, report: &Report) {
-    let entries: Vec<&Entry> = report.problems.iter().chain(&report.warnings).collect();
-    let beyond = format!(
-        "kraft.problem > {} or kraft.warning > {}",
-        report.problems.len(),
-        report.warnings.len()
-    );
-    let mut requests = vec![("load", json!({"file": file})), ("frames", json!({"filter": beyond}))];
-    for entry in &entries {
-        requests.push((
-            "frame",
-            json!({"frame": entry.proof.last().map(|item| item.frame), "proto": true}),
-        ));
+fn event_texts(report: &Report) -> Vec<&str> {
+    report.events.iter().map(|event| &*event.text).collect()
+}
+
+/// Compares tshark's report of each file with sharkd, which reads a file as the GUI does.
+fn assert_window_agrees(reported_files: &[(String, Report)]) {
+    let mut files = Vec::new();
+    for (file, report) in reported_files {
+        let beyond = format!(
+            "kraft.problem > {} or kraft.warning > {}",
+            report.problems.len(),
+            report.warnings.len()
+        );
+        let mut requests = vec![window_request("events"), ("frames", json!({"filter": beyond}))];
+        for entry in alarms(report) {
+            let last_frame = entry.proof.last().map(|item| item.frame);
+            requests.push(("frame", json!({"frame": last_frame, "proto": true})));
+        }
+        let file = file.clone();
+        files.push(FileRequests { file, requests });
     }
-    let (results, _) = tshark().sharkd_results(&[], &requests);
-    assert_eq!(results[1], json!([]), "{file}: the window has more entries");
-    for (entry, frame) in entries.iter().zip(&results[2..]) {
+
+    for ((file, report), results) in reported_files.iter().zip(tshark().sharkd_on_files(&files)) {
+        let events = &columns_in_window(&results[0])["Description"];
+        assert_eq!(*events, event_texts(report), "{file}: window and tshark");
+        assert_eq!(results[1], json!([]), "{file}: the window has more entries");
+        assert_frames_mark_the_entries(file, report, &results[2..]);
+    }
+}
+
+/// Asserts that the last frame in the proof of each problem and warning has its sentences. `frames` has their trees.
+fn assert_frames_mark_the_entries(file: &str, report: &Report, frames: &[Value]) {
+    for (entry, frame) in alarms(report).zip(frames) {
         let mut sentences = Vec::new();
         for mark in frame["tree"].as_array().expect("a frame has a tree") {
             let filters = mark["n"]
@@ -153,6 +167,7 @@ fn without_ports(text: &str, ports: [u16; 2]) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_plugin_decodes_all_messages_on_port_9092() {
     let file = tshark().readable_copy(&bundled(CLIENTS));
     for arguments in [
@@ -171,6 +186,7 @@ fn the_plugin_decodes_all_messages_on_port_9092() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_password_on_port_9092_is_not_shown() {
     let capture = fs::read("captures/healthy/sasl-kafka-4.4.pcap").expect("the capture should exist");
     let file = tshark().write("sasl-on-9092.pcap", &with_broker_on_port(&capture, 9093, BROKER_PORT));
@@ -188,6 +204,7 @@ fn a_password_on_port_9092_is_not_shown() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn decode_as_gives_port_9092_back() {
     let shown = |tshark: &Tshark, arguments: &[&str]| {
         let on_port = [
@@ -235,6 +252,7 @@ fn legacy_names() -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_page_lists_the_old_filter_names_that_work() {
     let registered = tshark().run(&["-G", "fields"]);
     let names: BTreeSet<&str> = registered
@@ -261,6 +279,7 @@ fn the_page_lists_the_old_filter_names_that_work() {
 
 /// A name only has values while it is referenced, so each one is the only filter of its run.
 #[test]
+#[ignore = "slow"]
 fn each_old_filter_name_works_alone_and_in_one_pass_on_real_clients() {
     let file = tshark().readable_copy(&bundled(CLIENTS));
     let names = Vec::from_iter(legacy_names());
@@ -300,6 +319,7 @@ fn each_old_filter_name_works_alone_and_in_one_pass_on_real_clients() {
 
 /// Users have filters and columns that were written for the built-in dissector.
 #[test]
+#[ignore = "slow"]
 fn old_filter_names_find_our_messages_with_the_same_values() {
     let without_plugin = Tshark::with_plugin("absent-names", b"");
     let capture = bundled("produce-ids-65536.pcap");
@@ -364,6 +384,7 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_alias_finds_the_same_frames_as_the_name_that_it_stands_for() {
     let file = tshark().readable_copy(Path::new("captures/records/shop.pcap"));
     for (alias, filter) in [
@@ -389,6 +410,7 @@ fn an_alias_finds_the_same_frames_as_the_name_that_it_stands_for() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_old_name_that_stays_empty_gives_one_warning() {
     let file = tshark().readable_copy(&bundled(CLIENTS));
     let warnings = |options: &[&str]| tshark().output(&[&["-r", &file], options].concat()).1;
@@ -410,6 +432,7 @@ fn an_old_name_that_stays_empty_gives_one_warning() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
     let file = tshark().readable_copy(&bundled(CLIENTS));
     // Avoid `-T fields`, which makes Wireshark 4.0 build the whole tree.
@@ -420,15 +443,16 @@ fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
     let partitions = count("kraft.response_to and kraft.api_key == 1 and kraft.partition.high_watermark");
     assert!(count("kraft.lag") == partitions && partitions > 100, "{partitions}");
     // In LeaveGroup, each member has its own error.
-    let file = tshark().readable_copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka/all-4.4.pcap"));
+    let file = tshark().readable_copy(&in_repository("captures/kafka/all-4.4.pcap"));
     let count = |filter| frames(tshark(), &file, &["-Y", filter]).len();
     assert!(count("kraft.member.error_code !== 0") > 0);
     assert_eq!(count("kraft.member.error_code !== 0 and not kraft.error"), 0);
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_partition_ids_are_added_only_if_the_field_is_referenced() {
-    let file = tshark().readable_copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka/all-4.4.pcap"));
+    let file = tshark().readable_copy(&in_repository("captures/kafka/all-4.4.pcap"));
     let fetches = |arguments: &[&str]| tshark().run(&[&["-r", &file, "-Y", "kraft.api_key == 1"], arguments].concat());
     let requested = fetches(&["-T", "fields", "-e", "kraft.partition_id"]);
     let requested = requested.split([',', '\n']).filter(|value| !value.is_empty()).count();

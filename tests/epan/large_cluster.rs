@@ -1,14 +1,15 @@
 //! Tests that the messages of a large healthy cluster are decoded completely: 100,000 partitions change their leader, as
 //! after a broker failure, and a client requests the metadata of all of them.
 
-use crate::support::batches::{METADATA_TOPIC, batch, feature_level, fetch_response, metadata_record, record};
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::tshark::tshark;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use kafka_protocol::messages::{BrokerId, FetchRequest, MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
+use kraft_testing::batches::{METADATA_TOPIC, batch, feature_level, fetch_response, metadata_record, record};
+use kraft_testing::capture_writer::{CaptureWriter, End};
+
+use crate::harness::tshark::tshark;
 
 const PARTITIONS: i32 = 100_000;
 const PARTITIONS_PER_BATCH: i32 = 1_000;

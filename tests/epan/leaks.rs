@@ -9,12 +9,13 @@ use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft_protocol::bytes::{FieldValue, TapeEvent};
 use kraft_protocol::schema;
 use kraft_protocol::schema::values::ValueNames;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::corpus::{captures, name};
+use kraft_testing::dissection::{DissectedPdu, pdus_of};
+use kraft_testing::wire::{from_hex, with_size_prefix};
 
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{captures, name};
-use crate::support::dissection::{DissectedPdu, pdus_of};
-use crate::support::instructions::require_valgrind;
-use crate::support::tshark::{statistics, tshark};
+use crate::harness::instructions::require_valgrind;
+use crate::harness::tshark::{statistics, tshark};
 
 /// Only the leak report is used, so valgrind does not need to track undefined values.
 const VALGRIND: &[&str] = &[
@@ -37,6 +38,7 @@ const LOWER_LAYER_ITEMS: std::ops::Range<usize> = 105..130;
 const STRIDE: usize = 3;
 
 #[test]
+#[ignore = "slow"]
 fn no_memory_leaks_whichever_item_fails() {
     require_valgrind();
     let exchanges = exchanges();
@@ -170,12 +172,12 @@ fn sweep_capture(exchanges: &[Exchange]) -> Vec<u8> {
     writer.send(
         &mut line,
         End::Client,
-        &with_size_prefix(&hex("0003000c 00000001 0001 6b 00 00 00 00 00")),
+        &with_size_prefix(from_hex("0003000c 00000001 0001 6b 00 00 00 00 00")),
     );
     writer.send(
         &mut line,
         End::Server,
-        &with_size_prefix(&topic_names_response(exchanges)),
+        &with_size_prefix(topic_names_response(exchanges)),
     );
     for (number, exchange) in exchanges.iter().enumerate() {
         let mut line = writer.open(10_001 + number as u16, 9093);
@@ -231,7 +233,7 @@ fn topic_names_response(exchanges: &[Exchange]) -> Vec<u8> {
                 .with_name(Some(name))
                 .with_topic_id(uuid::Uuid::from_slice(id).expect("16 bytes"))
         });
-    let mut bytes = hex("00000001 00");
+    let mut bytes = from_hex("00000001 00");
     MetadataResponse::default()
         .with_topics(topics.collect())
         .encode(&mut bytes, 12)
@@ -244,7 +246,7 @@ const FILLER_CORRELATION_ID: &str = "7ffffff0";
 
 /// Encodes a CreateTopics request with `replicas` replicas, each of which is one item, followed by a Metadata request.
 fn filler_request(replicas: usize) -> Vec<u8> {
-    let head = hex("00130000 7ffffff1 0001 6b 00000001 0001 74 00000001 0001 00000001 00000000");
+    let head = from_hex("00130000 7ffffff1 0001 6b 00000001 0001 74 00000001 0001 00000001 00000000");
     let create = [
         &head[..],
         &(replicas as u32).to_be_bytes(),
@@ -254,18 +256,18 @@ fn filler_request(replicas: usize) -> Vec<u8> {
     .concat();
     [
         with_size_prefix(&create),
-        with_size_prefix(&hex(&format!("00030000 {FILLER_CORRELATION_ID} 0001 6b 00000000"))),
+        with_size_prefix(from_hex(&format!("00030000 {FILLER_CORRELATION_ID} 0001 6b 00000000"))),
     ]
     .concat()
 }
 
 /// Encodes the response to the filler's Metadata request, with `replicas` replicas.
 fn filler_response(replicas: usize) -> Vec<u8> {
-    let head = hex(&format!(
+    let head = from_hex(&format!(
         "{FILLER_CORRELATION_ID} 00000000 00000001 0000 0001 74 00000001 0000 00000000 00000000"
     ));
     with_size_prefix(
-        &[
+        [
             &head[..],
             &(replicas as u32).to_be_bytes(),
             &vec![0; 4 * replicas],
@@ -275,19 +277,10 @@ fn filler_response(replicas: usize) -> Vec<u8> {
     )
 }
 
-fn hex(text: &str) -> Vec<u8> {
-    data_encoding::HEXLOWER
-        .decode(text.replace(' ', "").as_bytes())
-        .expect("bytes in hex")
-}
-
-fn with_size_prefix(body: &[u8]) -> Vec<u8> {
-    [&(body.len() as u32).to_be_bytes()[..], body].concat()
-}
-
 /// With `-M`, tshark resets its session after a number of packets. However often it does, only the one-time allocations
 /// remain.
 #[test]
+#[ignore = "slow"]
 fn closing_a_capture_frees_its_state() {
     require_valgrind();
     let capture = captures()

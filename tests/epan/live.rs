@@ -8,11 +8,11 @@ use std::thread;
 use etherparse::icmpv4::DestUnreachableHeader;
 use etherparse::{Icmpv4Type, PacketBuilder};
 use kraft::{NotReadReason, Report, Verdict};
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::frames::{ETHERNET_HEADER_LEN, frames, frames_in, pcap};
+use kraft_testing::produce_v3::{request, response};
 
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::frames::{ETHERNET_HEADER_LEN, frames, frames_in, pcap};
-use crate::support::produce_v3::{request, response};
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 const SHOP: &str = "captures/records/shop.pcap";
 

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::corpus::{all_captures, in_parallel, name, sample, sample_if_quick};
+use kraft_testing::produce;
+use kraft_testing::recordings::filtered_frames;
 use serde_json::json;
 
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{all_captures, in_parallel, name, sample, sample_if_quick};
-use crate::support::produce;
-use crate::support::recordings::filtered_frames;
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 const DUPLICATE_ID: &str = "captures/faults/problem-duplicate-id.pcap";
 /// A consumer is stuck. No single message shows that, so the first pass has no expert item for it.

@@ -7,13 +7,13 @@ use std::path::Path;
 use kraft_export::Message;
 use kraft_protocol::object_tree::Value;
 use kraft_protocol::util::text::rfc4122;
+use kraft_testing::captured::as_pdu;
+use kraft_testing::corpus::{in_parallel, name};
+use kraft_testing::dissection::{DissectedCapture, dissect_capture};
 
 use super::tshark::{UNFRAMED, comparable_captures, hex, two_pass_pdus};
-use crate::support::captured::as_pdu;
-use crate::support::corpus::{in_parallel, name};
-use crate::support::dissection::{DissectedCapture, dissect_capture};
-use crate::support::pdml::{self, Item, Pdus};
-use crate::support::tshark::tshark;
+use crate::harness::pdml::{self, Item, Pdus};
+use crate::harness::tshark::tshark;
 
 /// The tree has all values of these fields only if a filter or column references them.
 const ON_DEMAND_FIELDS: [&str; 4] = [
@@ -26,6 +26,7 @@ const ON_DEMAND_FIELDS: [&str; 4] = [
 const SECOND_PASS_FIELDS: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];
 
 #[test]
+#[ignore = "slow"]
 fn messages_have_the_fields_of_the_protocol_tree() {
     in_parallel(&comparable_captures(), |capture| {
         // The shared trees are those of a second pass, so the messages are, too.
@@ -43,6 +44,7 @@ fn messages_have_the_fields_of_the_protocol_tree() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn first_pass_messages_have_the_on_demand_fields() {
     // Every message of every API, and real clusters.
     for capture in [
@@ -60,6 +62,7 @@ fn first_pass_messages_have_the_on_demand_fields() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unlisted_fields_have_the_values_of_tshark() {
     const MARKS: [&str; 3] = ["kraft.request", "kraft.response", "kraft.malformed"];
     for capture in [
@@ -103,6 +106,7 @@ fn unlisted_fields_have_the_values_of_tshark() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn messages_know_every_name_of_the_plugin() {
     let message = messages("faults/errors-v4.pcap")
         .next()

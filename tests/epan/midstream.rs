@@ -4,12 +4,12 @@ use std::path::Path;
 
 use End::{Client, Server};
 use kraft::{Report, Verdict};
+use kraft_testing::capture_writer::{CaptureWriter, Connection, End};
+use kraft_testing::produce::{request, response};
 use pcap_file::pcap::{PcapPacket, PcapReader, PcapWriter};
 
 use super::report::{read, tshark_report};
-use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::produce::{request, response};
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 const VERSION: i16 = 9;
 const CLIENT_PORT: u16 = 51_515;

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::payloads::{produce_capture, produce_values};
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 const SHOP: &str = "captures/records/shop.pcap";
 

@@ -1,8 +1,9 @@
 //! Tests that no text from the wire can control a terminal, forge a line or reverse one.
 
-use crate::support::batches;
-use crate::support::tshark::{statistics, tshark};
-use crate::support::uniform_names::capture;
+use kraft_testing::batches;
+use kraft_testing::uniform_names::capture;
+
+use crate::harness::tshark::{statistics, tshark};
 
 /// A name with control characters, and one with Unicode separators and bidi marks. The first is not a valid SASL user name.
 const NAMES: [&str; 2] = [

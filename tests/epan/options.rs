@@ -2,21 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use kraft_diagnosis::checks::expert_rules;
+use kraft_testing::batches::{batch, batch_with_payload, control_batch, record};
+use kraft_testing::bombs::gzip;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::corpus::{all_captures, bundled, every_capture, in_parallel, name, regression_captures, sample};
+use kraft_testing::secret_configs::{PASSWORD, SIZE, alter_configs};
+use kraft_testing::{produce, registration};
 use roxmltree::Node;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::decode::secrets::{PASSWORD, SIZE, alter_configs};
-use crate::support::batches::{batch, batch_with_payload, control_batch, record};
-use crate::support::bombs::gzip;
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{all_captures, bundled, every_capture, in_parallel, name, regression_captures, sample};
-use crate::support::pdml::{Pdus, for_each_packet, frame_number};
-use crate::support::tshark::tshark;
-use crate::support::tshark_output::two_pass_output;
-use crate::support::{produce, registration};
+use crate::harness::pdml::{Pdus, for_each_packet, frame_number};
+use crate::harness::tshark::{FileRequests, tshark};
+use crate::harness::tshark_output::two_pass_output;
 
 /// The fields whose value is the number of a frame.
 const LINKS: [&str; 6] = [
@@ -56,6 +56,7 @@ const NOT_IN_FIRST_PASS: &str = "the first pass did not see these bytes";
 const ARBITRARY_HALF: &str = "tcp.seq_raw & 2";
 
 #[test]
+#[ignore = "slow"]
 fn a_disabled_protocol_diagnoses_no_dns_and_says_why() {
     let file = tshark().readable_copy(&bundled("dns-blocked.pcap"));
     let report = |option| tshark().run(&["-q", "-r", &file, option, "kraft", "-z", "kraft,report"]);
@@ -70,6 +71,7 @@ fn a_disabled_protocol_diagnoses_no_dns_and_says_why() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_read_filter_does_not_change_the_frames_that_it_keeps() {
     let cases: [(&str, &[&str]); 4] = [
         ("sasl-kafka-4.4.pcap", &["tcp.dstport == 9093", "kraft.response_to"]),
@@ -83,6 +85,7 @@ fn a_read_filter_does_not_change_the_frames_that_it_keeps() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_read_filter_changes_no_frame_of_any_capture() {
     let captures = sample(sample(every_capture(), 1), 0);
     in_parallel(&captures, |capture| {
@@ -91,6 +94,7 @@ fn a_read_filter_changes_no_frame_of_any_capture() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_read_filter_may_drop_any_segments_of_a_message() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9093);
@@ -110,6 +114,7 @@ fn a_read_filter_may_drop_any_segments_of_a_message() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_read_filter_does_not_change_the_frame_numbers_of_a_problem() {
     let file = tshark().readable_copy(&bundled("problem-old-broker.pcap"));
     let first_frame = |filter: &str| {
@@ -124,6 +129,7 @@ fn a_read_filter_does_not_change_the_frame_numbers_of_a_problem() {
 
 /// A script passes other bytes in the second pass than in the first, as a confused reassembly would.
 #[test]
+#[ignore = "slow"]
 fn bytes_that_the_first_pass_has_not_seen_are_not_decoded() {
     let script = r#"
         local swap = Proto("swap", "Swap")
@@ -153,6 +159,7 @@ fn bytes_that_the_first_pass_has_not_seen_are_not_decoded() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_second_pass_only_adds_what_comes_from_later_frames() {
     // In some frames of these captures, the name of a topic id comes from a later frame, and changes labels all over the tree.
     const LATE_TOPIC_NAMES: [&str; 5] = [
@@ -194,6 +201,7 @@ const ALIASES: [&str; 3] = ["kraft.request", "kraft.response", "kraft.topic_name
 
 /// Checks each expert item in the smallest capture that has it, and the other fields of these captures once.
 #[test]
+#[ignore = "slow"]
 fn a_filter_finds_exactly_the_frames_whose_tree_has_its_name() {
     let mut captures = [all_captures(), sample(sample(regression_captures(), 0), 0)].concat();
     captures.sort_by_key(|capture| fs::metadata(capture).expect("the capture exists").len());
@@ -212,11 +220,14 @@ fn a_filter_finds_exactly_the_frames_whose_tree_has_its_name() {
     }
     assert!(checked.len() > 500, "only {} names were found", checked.len());
 
-    let captures: Vec<PathBuf> = checks.keys().cloned().collect();
-    in_parallel(&captures, |capture| assert_filters_find(capture, &checks[capture]));
+    let requests = Vec::from_iter(checks.iter().map(|(capture, frames)| request_filters(capture, frames)));
+    for ((capture, frames), results) in checks.iter().zip(tshark().sharkd_on_files(&requests)) {
+        assert_filters_find(capture, frames, &results);
+    }
 }
 
 #[test]
+#[ignore = "slow"]
 fn skipped_analysis_changes_neither_the_packet_list_nor_printed_fields() {
     let mut captures = sample(sample(all_captures(), 3), 0);
     captures.push(bundled("healthy-clients.pcap"));
@@ -234,6 +245,7 @@ fn skipped_analysis_changes_neither_the_packet_list_nor_printed_fields() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_the_analysis_a_tree_only_lacks_its_results() {
     let findings: BTreeSet<String> = expert_rules()
         .map(|rule| format!("kraft.expert.{}", rule.name))
@@ -262,6 +274,7 @@ fn without_the_analysis_a_tree_only_lacks_its_results() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_records_and_the_baseline_do_not_depend_on_the_analysis() {
     let file = tshark().readable_copy(Path::new("captures/records/shop.pcap"));
     for export in ["kraft,records", "kraft,baseline"] {
@@ -271,6 +284,7 @@ fn the_records_and_the_baseline_do_not_depend_on_the_analysis() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_report_table_and_export_says_that_the_analysis_is_off() {
     let file = tshark().readable_copy(&bundled("problem-duplicate-id.pcap"));
     let output = |options: &[&str]| tshark().output(&[&["-o", ANALYSIS_OFF, "-r", &file], options].concat());
@@ -313,6 +327,7 @@ fn each_report_table_and_export_says_that_the_analysis_is_off() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_single_field_turns_on_the_analysis_that_it_needs() {
     let mut captures = all_captures();
     captures.sort_by_key(|capture| fs::metadata(capture).expect("the capture exists").len());
@@ -336,6 +351,7 @@ fn a_single_field_turns_on_the_analysis_that_it_needs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bytes_outside_of_messages_keep_their_protocol_in_the_list_of_layers() {
     assert_same_as_with_report(
         &bundled("tcp-lost-segment.pcap"),
@@ -359,6 +375,7 @@ fn assert_same_as_with_report(capture: &Path, options: &[&str]) {
 
 /// Frame 13 has an error, followed by an item of lower severity.
 #[test]
+#[ignore = "slow"]
 fn the_expert_column_has_the_highest_severity_of_a_message() {
     let file = tshark().readable_copy("captures/faults/broker-has-controller-id.pcap".as_ref());
     let arguments = ["-r", &file, "-o", r#"gui.column.format:"Expert","%a""#];
@@ -368,6 +385,7 @@ fn the_expert_column_has_the_highest_severity_of_a_message() {
 
 /// Records are only decoded if something needs them, so each way to ask for their faults has to be recognized.
 #[test]
+#[ignore = "slow"]
 fn each_kind_of_filter_and_column_finds_the_faults_of_records() {
     let file = tshark().write("faulty-records.pcap", &faulty_records());
     let custom_column = r#"gui.column.format:"No.","%m","CRC","%Cus:kraft.expert.wrong_crc""#;
@@ -481,16 +499,18 @@ fn add_aliases(pdus: &Pdus, frames: &mut FramesByName) {
     }
 }
 
-/// Applies each name as a filter of its own. sharkd can do that without starting again for each.
-fn assert_filters_find(capture: &Path, expected: &FramesByName) {
-    let mut requests = vec![("load", json!({"file": tshark().readable_copy(capture)}))];
-    requests.extend(
-        expected
-            .keys()
-            .map(|name| ("frames", json!({"filter": name, "column0": "0"}))),
-    );
-    let (results, _) = tshark().sharkd_results(&[], &requests);
-    for ((name, frames), result) in expected.iter().zip(&results[1..]) {
+/// Asks sharkd to apply each name as a filter of its own.
+fn request_filters(capture: &Path, names: &FramesByName) -> FileRequests {
+    let request = |name| ("frames", json!({"filter": name, "column0": "0"}));
+    FileRequests {
+        file: tshark().readable_copy(capture),
+        requests: names.keys().map(request).collect(),
+    }
+}
+
+/// Compares the results of [`request_filters`] with the expected frames.
+fn assert_filters_find(capture: &Path, expected: &FramesByName, results: &[Value]) {
+    for ((name, frames), result) in expected.iter().zip(results) {
         let rows = result.as_array().expect("the result is a list of frames");
         let found: BTreeSet<u32> = rows
             .iter()
@@ -606,6 +626,7 @@ fn trees(file: &str, options: &[&str]) -> Vec<Tree> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_a_single_pass_warns_of_a_topic_id_without_a_name() {
     let file = tshark().readable_copy(std::path::Path::new("captures/questions/late-name.pcap"));
     for (options, in_one_pass, in_two) in [

@@ -5,12 +5,12 @@ use std::path::Path;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, RequestHeader};
 use kafka_protocol::protocol::{Encodable, StrBytes};
+use kraft_testing::batches::{batch, batch_with_payload, keyed_record, record};
+use kraft_testing::bombs::Framing;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::produce;
 
-use crate::support::batches::{batch, batch_with_payload, keyed_record, record};
-use crate::support::bombs::Framing;
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::produce;
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 /// Two records in each of the topics text, json, avro (schema 1), proto (2), jsonschema (3) and guid (the id is in a header).
 const FORMATS: &str = "captures/healthy/payload-formats.pcap";

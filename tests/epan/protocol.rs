@@ -2,15 +2,15 @@
 
 use std::path::PathBuf;
 
-use serde_json::Value;
-
-use crate::support::corpus::in_parallel;
-use crate::support::frames::frames_in;
-use crate::support::scenes::protocol::{
+use kraft_testing::corpus::in_parallel;
+use kraft_testing::frames::frames_in;
+use kraft_testing::scenes::protocol::{
     ACCEPTED, MISTAKES, PASSWORD, USERS, bare_token_capture, batch_with_wrong_records, beyond_the_sample, path_of,
     with_snap_length,
 };
-use crate::support::tshark::tshark;
+use serde_json::Value;
+
+use crate::harness::tshark::tshark;
 
 /// The report of tshark, which builds no protocol tree for it.
 fn report(file: &str, options: &[&str]) -> Value {
@@ -27,6 +27,7 @@ fn mistake_paths() -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_mistake_has_an_expert_item() {
     in_parallel(&mistake_paths(), |path| {
         let mistake = MISTAKES.iter().find(|mistake| path_of(mistake.name) == path);
@@ -36,6 +37,7 @@ fn each_mistake_has_an_expert_item() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn accepted_deviations_have_no_expert_item_that_is_an_error() {
     in_parallel(&ACCEPTED.map(path_of), |path| {
         assert!(!has_frame(
@@ -46,6 +48,7 @@ fn accepted_deviations_have_no_expert_item_that_is_an_error() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tshark_reports_the_same_violations_as_the_library() {
     in_parallel(&[mistake_paths(), ACCEPTED.map(path_of).to_vec()].concat(), |path| {
         let offline = kraft::report(path).expect("the capture should be readable");
@@ -62,6 +65,7 @@ fn tshark_reports_the_same_violations_as_the_library() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_preference_checks_the_records_beyond_the_sample() {
     let capture = beyond_the_sample(0, batch_with_wrong_records()).finish();
     let file = tshark().write("beyond-the-sample.pcap", &capture);
@@ -72,6 +76,7 @@ fn the_preference_checks_the_records_beyond_the_sample() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_tree_does_not_show_a_bare_token() {
     let password_in_hex = data_encoding::HEXLOWER.encode(PASSWORD.as_bytes());
     for (index, user) in USERS.into_iter().enumerate() {
@@ -84,6 +89,7 @@ fn the_tree_does_not_show_a_bare_token() {
 
 /// Read as a header, the token would show its bytes as the API key, the version and the correlation id.
 #[test]
+#[ignore = "slow"]
 fn a_bare_token_that_a_snap_length_has_cut_is_not_read_as_a_header() {
     let capture = with_snap_length(&frames_in(&bare_token_capture("alice")), 78);
     let file = tshark().write("cut-bare-token.pcap", &capture);

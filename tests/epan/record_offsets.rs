@@ -7,10 +7,10 @@ use std::path::Path;
 
 use flate2::write::GzEncoder;
 use flate2::{Compression, Crc};
+use kraft_testing::batches::{batch, record};
+use kraft_testing::capture_writer::{CaptureWriter, End};
 
-use crate::support::batches::{batch, record};
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 const SHOP: &str = "captures/records/shop.pcap";
 const TOPIC: &[u8] = b"\0\x06orders";

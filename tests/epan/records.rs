@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
-use crate::support::batches::{batch, record};
-use crate::support::bombs::log_batch;
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::produce;
-use crate::support::tshark::tshark;
-use crate::support::worst_cases::TrafficWriter;
+use kraft_testing::batches::{batch, record};
+use kraft_testing::bombs::log_batch;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::produce;
+use kraft_testing::worst_cases::TrafficWriter;
+
+use crate::harness::tshark::tshark;
 
 /// From `kraftshark capture`: a Java client produces 50 records, and consumes them.
 const WITH_SECRETS: &str = "records/tls-java-with-keys.pcapng";

@@ -8,15 +8,15 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft_report::Report;
+use kraft_testing::batches::batch_with_payload;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::corpus::{PerCapture, all_captures, in_parallel, sample, sample_if_quick};
+use kraft_testing::scenes::producers::three_producers;
+use kraft_testing::wire::with_size_prefix;
 use serde_json::{Value, json};
 
-use crate::support::batches::batch_with_payload;
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{PerCapture, all_captures, in_parallel, sample, sample_if_quick};
-use crate::support::floods::with_size_prefix;
-use crate::support::scenes::producers::three_producers;
-use crate::support::tshark::tshark;
-use crate::support::tshark_output::json_of;
+use crate::harness::tshark::tshark;
+use crate::harness::tshark_output::json_of;
 
 const PAGE: &str = include_str!("../../docs/reference/output.md");
 
@@ -136,6 +136,7 @@ fn entries_have_a_subject_a_count_and_a_certainty() {
 
 /// Without the entry that it follows from, a related entry once stood alone, and called a slow consumer stuck.
 #[test]
+#[ignore = "slow"]
 fn a_display_filter_only_selects_entries_of_the_whole_report() {
     let has_related = |capture: &PathBuf| {
         tshark_report(capture)

@@ -1,9 +1,10 @@
 //! Tests that tshark shows and exports no secret, in any form of output.
 
-use crate::decode::secret_places::{capture, find_leak};
-use crate::decode::secrets::{PASSWORD, SIZE, alter_configs, create_topics, with_unknown_version};
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::tshark::{statistics, tshark};
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::secret_configs::{PASSWORD, SIZE, alter_configs, create_topics, with_unknown_version};
+use kraft_testing::secret_places::{capture, find_leak};
+
+use crate::harness::tshark::{statistics, tshark};
 
 #[test]
 fn wireshark_shows_and_exports_no_password() {

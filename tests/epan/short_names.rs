@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::tshark::tshark;
+use crate::harness::tshark::tshark;
 
 const SHORT_AND_LONG: [(&str, &str); 6] = [
     ("kraft.topic", "kraft.topic.name"),

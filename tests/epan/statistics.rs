@@ -9,12 +9,13 @@ use std::path::Path;
 
 use expect_test::expect_file;
 use kraft_protocol::schema;
+use kraft_testing::corpus::{all_captures, bundled, in_parallel, name};
+use kraft_testing::expert_items::connection_rules;
+use kraft_testing::files::in_repository;
 
-use crate::support::corpus::{all_captures, bundled, in_parallel, name};
-use crate::support::expert_items::connection_rules;
-use crate::support::pdml::Item;
-use crate::support::tshark::tshark;
-use crate::support::tshark_output::{totals, two_pass_output};
+use crate::harness::pdml::Item;
+use crate::harness::tshark::tshark;
+use crate::harness::tshark_output::{totals, two_pass_output};
 
 /// Recordings whose tables are in `tests/epan/statistics/`.
 const GOLDEN: [&str; 4] = [
@@ -27,15 +28,14 @@ const GOLDEN: [&str; 4] = [
 #[test]
 fn recordings_give_their_golden_tables() {
     for recording in GOLDEN {
-        let golden = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("tests/epan/statistics")
-            .join(recording);
+        let golden = in_repository("tests/epan/statistics").join(recording);
         let text = indented(&tree(&totals(&bundled(recording)).statistics));
         expect_file![golden.with_extension("txt")].assert_eq(&text);
     }
 }
 
 #[test]
+#[ignore = "slow"]
 fn statistics_agree_with_the_protocol_tree() {
     in_parallel(&all_captures(), |capture| {
         let shown = shown(capture);
@@ -63,6 +63,7 @@ fn statistics_agree_with_the_protocol_tree() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn filtered_statistics_are_the_same_in_one_pass_and_two() {
     for recording in ["problem-duplicate-id.pcap", "request-without-response.pcap"].map(bundled) {
         for filter in [

@@ -4,14 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use kraft_testing::corpus::{all_captures, bundled, in_parallel, name, sample};
+use kraft_testing::files::in_repository;
 use serde_json::{Value, json};
 
 use super::report::{read, tshark_report};
-use crate::support::corpus::{all_captures, bundled, in_parallel, name, sample};
-use crate::support::marks::ExpertTable;
-use crate::support::pdml::is_malformed;
-use crate::support::tshark::tshark;
-use crate::support::tshark_output::{Totals, totals, two_pass_output, with_totals};
+use crate::harness::marks::ExpertTable;
+use crate::harness::pdml::is_malformed;
+use crate::harness::tshark::tshark;
+use crate::harness::tshark_output::{Totals, totals, two_pass_output, with_totals};
 
 /// Recordings that are tested with filters.
 const FILTERED: [&str; 2] = ["problem-duplicate-id.pcap", "failover-kafka-4.4.pcap"];
@@ -21,6 +22,7 @@ const TABLES: [&str; 4] = ["events", "report", "brokers", "quorum"];
 
 /// These runs are not shared with other tests, so only some captures have one.
 #[test]
+#[ignore = "slow"]
 fn two_passes_without_protocol_trees_print_the_same_totals_as_one() {
     in_parallel(&sample(all_captures(), 1), |capture| {
         let one = totals(capture);
@@ -34,6 +36,7 @@ fn two_passes_without_protocol_trees_print_the_same_totals_as_one() {
 
 /// Also covers the stats tree, the response times and the findings. Only the second run has protocol trees.
 #[test]
+#[ignore = "slow"]
 fn tables_are_the_same_in_one_pass_and_two() {
     in_parallel(&all_captures(), |capture| {
         let [one, two] = [totals(capture), &two_pass_output(capture).totals];
@@ -48,6 +51,7 @@ fn tables_are_the_same_in_one_pass_and_two() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn filtered_tables_are_the_same_in_one_pass_and_two() {
     for recording in FILTERED.map(bundled) {
         for filter in [
@@ -64,6 +68,7 @@ fn filtered_tables_are_the_same_in_one_pass_and_two() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_filter_chooses_which_repetitions_are_counted() {
     let recording = bundled("problem-broker-port.pcap");
     for (filter, expected) in [
@@ -97,6 +102,7 @@ fn a_filter_chooses_which_repetitions_are_counted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_brokers_table_agrees_with_the_protocol_tree() {
     let in_table = in_parallel(&all_captures(), |capture| {
         let mut in_tree: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
@@ -130,6 +136,7 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_filter_for_requests_keeps_their_responses_in_the_table() {
     let file = tshark().readable_copy(&bundled("problem-old-broker.pcap"));
     let brokers = |filter: &str| read(&["-r", &file, "-z", &option("json", filter)]).tables["brokers"].clone();
@@ -159,6 +166,7 @@ fn a_filter_for_requests_keeps_their_responses_in_the_table() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_filter_of_a_row_finds_something() {
     for recording in ["failover-kafka-4.4.pcap", "failover-kafka-3.3.pcap"].map(bundled) {
         let tables = tshark_report(&recording).tables;
@@ -177,6 +185,7 @@ fn every_filter_of_a_row_finds_something() {
 
 /// tshark skips the health of components unless an option needs it.
 #[test]
+#[ignore = "slow"]
 fn a_table_is_the_same_without_a_report() {
     let recording = bundled("clients-late-poll.pcap");
     let file = tshark().readable_copy(&recording);
@@ -185,6 +194,7 @@ fn a_table_is_the_same_without_a_report() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_words_of_an_option_may_come_in_any_order() {
     let file = tshark().readable_copy(&bundled("clients-late-poll.pcap"));
     let table = |words: [&str; 3]| tshark().run(&["-q", "-r", &file, "-z", &option("clients", &words.join(","))]);
@@ -202,6 +212,7 @@ fn the_words_of_an_option_may_come_in_any_order() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_mistake_in_an_option_gets_advice() {
     let file = tshark().readable_copy(&bundled("problem-old-broker.pcap"));
     for (options, advice) in [
@@ -216,6 +227,7 @@ fn a_mistake_in_an_option_gets_advice() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tables_include_messages_whose_tree_fails() {
     let recording = bundled("v4-kafka-3.9.pcap");
     let [cut, whole] =
@@ -224,8 +236,9 @@ fn tables_include_messages_whose_tree_fails() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_tables_are_empty_without_kafka_traffic() {
-    let recording = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/transport/http-on-9093.pcap");
+    let recording = in_repository("captures/transport/http-on-9093.pcap");
     let text = text_of_tables(&recording, &[], "");
     assert!(
         text.starts_with(
@@ -253,10 +266,17 @@ fn option(name: &str, filter: &str) -> String {
 
 /// The cells of a table's window by their headings. Like the GUI, sharkd reads the whole file before it opens one.
 pub fn window_columns(file: &str, name: &str) -> BTreeMap<String, Vec<String>> {
-    let [_, result] = tshark().sharkd([
-        ("load", json!({"file": file})),
-        ("tap", json!({"tap0": format!("nstat:kraft,{name}")})),
-    ]);
+    let [_, result] = tshark().sharkd([("load", json!({"file": file})), window_request(name)]);
+    columns_in_window(&result)
+}
+
+/// The request with which sharkd opens the window of a table.
+pub fn window_request(name: &str) -> (&'static str, Value) {
+    ("tap", json!({"tap0": format!("nstat:kraft,{name}")}))
+}
+
+/// The cells in the result of a [`window_request`], by their headings.
+pub fn columns_in_window(result: &Value) -> BTreeMap<String, Vec<String>> {
     let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{result}")).clone();
     let text = |value: &Value| value.as_str().unwrap_or_else(|| panic!("{result}")).to_owned();
     let [section] = &list(&result["taps"][0]["tables"])[..] else {
@@ -271,6 +291,7 @@ pub fn window_columns(file: &str, name: &str) -> BTreeMap<String, Vec<String>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_table_of_the_json_has_a_window_with_its_rows_and_only_its_columns() {
     let file = tshark().readable_copy(Path::new("captures/faults/report-poison-pill.pcap"));
     for (name, rows) in read(&["-r", &file, "-z", "kraft,json"]).tables {
@@ -281,6 +302,7 @@ fn each_table_of_the_json_has_a_window_with_its_rows_and_only_its_columns() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_timeline_window_has_the_events_of_the_report() {
     in_parallel(&sample(all_captures(), 2), |capture| {
         let columns = window_columns(&tshark().readable_copy(capture), "events");
@@ -298,6 +320,7 @@ fn the_timeline_window_has_the_events_of_the_report() {
 
 /// A window compares the bytes of its cells.
 #[test]
+#[ignore = "slow"]
 fn latencies_sort_as_numbers_in_a_window() {
     let file = tshark().readable_copy(Path::new("captures/healthy/healthy-clients.pcap"));
     let mut cells = window_columns(&file, "latency_by_api")["p99 (ms)"].clone();

@@ -4,16 +4,15 @@ use std::io;
 use std::path::Path;
 
 use expect_test::expect;
-use kraft::Certainty;
-use kraft::EntryState;
+use kraft::{Certainty, EntryState};
 use kraft_protocol::util::TimeDelta;
 use kraft_report::{EVENTS_TAP, Report, Style, Tap, Verdict};
+use kraft_testing::corpus::{all_captures, in_parallel, name, sample_if_quick};
+use kraft_testing::reports::verbose;
 
 use super::report::tshark_report;
-use crate::support::corpus::{all_captures, in_parallel, name, sample_if_quick};
-use crate::support::reports::verbose;
-use crate::support::tshark::tshark;
-use crate::support::tshark_output::totals;
+use crate::harness::tshark::tshark;
+use crate::harness::tshark_output::totals;
 
 const SCREEN: Style = Style {
     width: Some(80),

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::produce;
-use crate::support::tshark::tshark;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::produce;
+
+use crate::harness::tshark::tshark;
 
 /// A producer and a consumer with one topic per codec. The records contain JSON, text and binary data.
 const CODECS: &str = "captures/versions/codecs-kafka-4.4.pcap";

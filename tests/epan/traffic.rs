@@ -3,12 +3,13 @@
 
 use std::fs;
 
-use crate::support::capture_writer::{CaptureWriter, Connection, End, with_ports_mapped};
-use crate::support::corpus::{bundled, captures, in_parallel, name, sample};
-use crate::support::marks::fields_without_marks;
-use crate::support::protocols::PROTOCOLS;
-use crate::support::random::Random;
-use crate::support::tshark::{Tshark, tshark};
+use kraft_testing::capture_writer::{CaptureWriter, Connection, End, with_ports_mapped};
+use kraft_testing::corpus::{bundled, captures, in_parallel, name, sample};
+use kraft_testing::protocols::PROTOCOLS;
+use kraft_testing::random::Random;
+
+use crate::harness::marks::fields_without_marks;
+use crate::harness::tshark::{Tshark, tshark};
 
 /// The port of the controllers in all captures.
 const CONTROLLER_PORT: u16 = 9093;
@@ -16,6 +17,7 @@ const CONTROLLER_PORT: u16 = 9093;
 const BROKER_PORT: u16 = 9092;
 
 #[test]
+#[ignore = "slow"]
 fn disabled_is_like_not_installed() {
     let without_plugin = Tshark::with_plugin("absent", b"");
     let ports = gated_ports();
@@ -50,6 +52,7 @@ fn gated_ports() -> Vec<u16> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn responses_that_look_like_requests_do_not_open_connections() {
     let capture = case("produce-ids-65536.pcap");
     let on_port = |port: u16| with_ports_mapped(&capture, |old| if old == BROKER_PORT { port } else { old });
@@ -64,6 +67,7 @@ fn responses_that_look_like_requests_do_not_open_connections() {
 
 /// The port identifies the client, whether or not the handshake was captured.
 #[test]
+#[ignore = "slow"]
 fn responses_are_not_taken_for_requests_on_the_default_ports() {
     let mut writer = CaptureWriter::new();
     let topics = [
@@ -90,6 +94,7 @@ fn responses_are_not_taken_for_requests_on_the_default_ports() {
 
 /// Many protocols begin with a length as Kafka does.
 #[test]
+#[ignore = "slow"]
 fn other_protocols_with_a_length_prefix_are_left_alone() {
     let without_plugin = Tshark::with_plugin("absent-lengths", b"");
     let mut writer = CaptureWriter::new();
@@ -111,6 +116,7 @@ fn other_protocols_with_a_length_prefix_are_left_alone() {
 
 /// Covers unassigned ports, the plugin's ports and those of other dissectors, none of which has carried Kafka.
 #[test]
+#[ignore = "slow"]
 fn other_protocols_are_left_alone_on_every_port() {
     let mut writer = CaptureWriter::new();
     let mut random = Random::new();
@@ -130,6 +136,7 @@ fn other_protocols_are_left_alone_on_every_port() {
 
 /// Clients that already know a server's API versions can begin with any request, even without a client ID.
 #[test]
+#[ignore = "slow"]
 fn a_server_that_has_used_kafka_is_recognized_again() {
     // DescribeGroups v0. Unlike Metadata, it is not recognized without a client ID.
     let anonymous = [&[0, 0, 0, 14, 0, 15, 0, 0, 0, 0, 0, 1, 0xff, 0xff][..], &[0; 4]].concat();
@@ -174,6 +181,7 @@ fn without_handshake(capture: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn http_on_the_port_of_controllers_stays_http() {
     let capture = case("http-on-9093.pcap");
     for arguments in [&[][..], &["-2"], &["-o", "kraft.tcp.port:9092,9093"]] {
@@ -194,6 +202,7 @@ fn http_on_the_port_of_controllers_stays_http() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn http_on_port_9092_is_shown_as_on_an_unassigned_port() {
     let protocols = |port: u16, passes: &[&str]| {
         let remapped = with_ports_mapped(&case("http-on-9093.pcap"), |old| {
@@ -214,6 +223,7 @@ fn http_on_port_9092_is_shown_as_on_an_unassigned_port() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_port_can_be_given_back() {
     let capture = case("foreign-bytes-between.pcap");
     let kraft = |arguments: &[&str]| {
@@ -230,6 +240,7 @@ fn a_port_can_be_given_back() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn port_9092_needs_neither_a_handshake_nor_the_heuristic() {
     let midstream = without_handshake(&case("produce-ids-65536.pcap"));
     for arguments in [
@@ -253,6 +264,7 @@ fn port_9092_needs_neither_a_handshake_nor_the_heuristic() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tls_on_port_9092_is_decrypted_as_on_any_other_port() {
     let capture = fs::read("captures/healthy/tls13-kafka-4.4.pcapng").expect("the capture should exist");
     let protocols = |port: u16, passes: &[&str]| {
@@ -271,6 +283,7 @@ fn tls_on_port_9092_is_decrypted_as_on_any_other_port() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_broker_port_that_is_used_as_controller_port_is_reported() {
     const BROKER: u16 = 19_092;
     let capture = fs::read("captures/faults/problem-broker-port.pcap").expect("the capture should exist");
@@ -285,6 +298,7 @@ fn a_broker_port_that_is_used_as_controller_port_is_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_proxy_header_and_the_request_behind_it_are_both_read() {
     for file in ["proxy-protocol.pcap", "proxy-protocol-other-port.pcap"] {
         let capture = case(file);
@@ -316,6 +330,7 @@ fn a_proxy_header_and_the_request_behind_it_are_both_read() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tls_behind_a_proxy_header_stays_tls() {
     let (_, hello) = PROTOCOLS
         .iter()
@@ -343,6 +358,7 @@ fn tls_behind_a_proxy_header_stays_tls() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn responses_in_another_protocol_are_reported() {
     let run_on = |file: &str| {
         let path = tshark().write(file, &case(file));
@@ -393,6 +409,7 @@ fn responses_in_another_protocol_are_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn negative_response_times_are_not_counted() {
     let file = tshark().write("early.pcap", &case("answers-3s-early.pcap"));
     let table = tshark().run(&["-q", "-r", &file, "-z", "kraft,srt"]);
@@ -411,6 +428,7 @@ fn negative_response_times_are_not_counted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_second_pass_shows_what_the_first_did() {
     in_parallel(&sample(captures(), 4), |path| {
         let capture = fs::read(path).expect("the capture should exist");

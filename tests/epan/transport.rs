@@ -6,15 +6,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use kraft_protocol::bytes::ExpertGroup;
+use kraft_testing::capture_writer::{CaptureWriter, End, with_ports_mapped};
+use kraft_testing::corpus::{bundled, captures, in_parallel, name, sample};
+use kraft_testing::dissection::dissect_capture;
+use kraft_testing::expert_items::{connection_expert_items, connection_rules};
+use kraft_testing::frames::{frames, pcap};
+use kraft_testing::wire::with_size_prefix;
 
-use crate::support::capture_writer::{CaptureWriter, End, with_ports_mapped};
-use crate::support::corpus::{bundled, captures, in_parallel, name, sample};
-use crate::support::dissection::dissect_capture;
-use crate::support::expert_items::connection_expert_items;
-use crate::support::expert_items::connection_rules;
-use crate::support::frames::{frames, pcap};
-use crate::support::marks::fields_without_marks;
-use crate::support::tshark::tshark;
+use crate::harness::marks::fields_without_marks;
+use crate::harness::tshark::tshark;
 
 /// Returns a filter for all connection findings in frames without messages.
 fn filter() -> String {
@@ -63,6 +63,7 @@ fn packet_list(file: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn findings_about_connections_are_the_same_in_wireshark() {
     let captures: Vec<PathBuf> = captures()
         .into_iter()
@@ -196,7 +197,7 @@ fn unfinished_sasl_authentication_is_reported() {
             b"b-1",
         ]
         .concat();
-        with_size_prefix(&[&header, body].concat())
+        with_size_prefix([&header, body].concat())
     };
     let handshake = request(17, 1, b"\0\x06GSSAPI");
     let accepted = with_size_prefix(b"\0\0\0\x01\0\0\0\0\0\x01\0\x06GSSAPI");
@@ -245,11 +246,6 @@ fn unfinished_sasl_authentication_is_reported() {
             );
         }
     }
-}
-
-/// Prepends the size prefix to a message.
-fn with_size_prefix(message: &[u8]) -> Vec<u8> {
-    [&(message.len() as u32).to_be_bytes(), message].concat()
 }
 
 /// The segment that closes a connection usually has no payload.

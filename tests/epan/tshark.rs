@@ -14,12 +14,12 @@ use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{self, FieldSpec, FieldStyle, FieldType, FilterType};
 use kraft_protocol::util::{Direction, TimeDelta, text};
 use kraft_state::net::NamedBroker;
+use kraft_testing::corpus::{captures, in_parallel, name, sample};
+use kraft_testing::dissection::{BAD_SIZE_PREFIX_CAPTURE, DissectedCapture, DissectedPdu, dissect_capture};
 
-use crate::support::corpus::{captures, in_parallel, name, sample};
-use crate::support::dissection::{BAD_SIZE_PREFIX_CAPTURE, DissectedCapture, DissectedPdu, dissect_capture};
-use crate::support::pdml::{self, Item, Pdus};
-use crate::support::tshark::{stdout_and_stderr, tshark};
-use crate::support::tshark_output::two_pass_output;
+use crate::harness::pdml::{self, Item, Pdus};
+use crate::harness::tshark::{stdout_and_stderr, tshark};
+use crate::harness::tshark_output::two_pass_output;
 
 /// The offline reader always reorders segments, but tshark only with this preference. It is not used everywhere, because
 /// it makes tshark lose messages after gaps and truncated packets.
@@ -64,6 +64,7 @@ pub fn comparable_captures() -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_protocol_tree_agrees_with_the_tape() {
     let mismatches = in_parallel(&comparable_captures(), |capture| {
         let tree = two_pass_pdus(capture);
@@ -96,6 +97,7 @@ fn the_protocol_tree_agrees_with_the_tape() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_pass_shows_the_same_trees_as_two() {
     let has_state = |path: &PathBuf| WITH_STATE.iter().any(|part| name(path).contains(part));
     let captures = sample(captures().into_iter().filter(has_state).collect(), 2);

@@ -5,16 +5,16 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use kraft::{Reader, Report, Verdict, report_from};
+use kraft_testing::accidents::{addresses, sender};
+use kraft_testing::capture_writer::{CaptureWriter, Connection, End, concat_captures, with_ports_mapped};
+use kraft_testing::corpus::bundled;
+use kraft_testing::encrypted::{client_hello, exchange, handshake, record};
+use kraft_testing::frames::{Frame, frames, frames_in, pcap};
+use kraft_testing::sections::ReportSection::{Notes, Warnings};
+use kraft_testing::sections::listed_rules;
+use kraft_testing::{produce_v3, registration};
 
-use crate::support::accidents::{addresses, sender};
-use crate::support::capture_writer::{CaptureWriter, Connection, End, concat_captures, with_ports_mapped};
-use crate::support::corpus::bundled;
-use crate::support::encrypted::{client_hello, exchange, handshake, record};
-use crate::support::frames::{Frame, frames, frames_in, pcap};
-use crate::support::sections::ReportSection::{Notes, Warnings};
-use crate::support::sections::listed_rules;
-use crate::support::tshark::tshark;
-use crate::support::{produce_v3, registration};
+use crate::harness::tshark::tshark;
 
 const WEB: &str = "captures/transport/https-and-search-list.pcap";
 

@@ -3,12 +3,13 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 
+use kraft_testing::corpus::{list_folder, name};
+use kraft_testing::files::in_repository;
 use object::{Object, ObjectSection, ObjectSymbol};
 
-use crate::support::tshark::{Tshark, minor_version, plugin, stdout_and_stderr, tshark};
+use crate::harness::tshark::{Tshark, minor_version, plugin, stdout_and_stderr, tshark};
 
 /// The exported symbols that hold the Wireshark version for which the plugin was compiled.
 const VERSION_SYMBOLS: [&str; 2] = ["plugin_want_major", "plugin_want_minor"];
@@ -24,7 +25,7 @@ fn wireshark_rejects_a_plugin_for_another_version() {
     ] {
         let wanted = format!("{}.{}", other[0], other[1]);
         let tshark = Tshark::with_plugin(&wanted, &compiled_for(other));
-        let capture = tshark.readable_copy(&root().join("captures/healthy/v4-kafka-3.9.pcap"));
+        let capture = tshark.readable_copy(&in_repository("captures/healthy/v4-kafka-3.9.pcap"));
 
         let (frames, stderr) = tshark.output(&["-r", &capture, "-T", "fields", "-e", "frame.number"]);
 
@@ -57,7 +58,7 @@ fn the_plugin_imports_no_function_of_the_gui() {
 #[test]
 fn the_package_names_the_authors_of_all_libraries() {
     let copyright = read("packaging/debian/copyright");
-    let libraries = libraries(&["--edges=normal", "--depth=1"]);
+    let libraries = libraries(&["--edges=normal", "--depth=1", "--no-dedupe"]);
     let names: Vec<&str> = libraries.iter().filter_map(|line| line.split(' ').next()).collect();
     assert!(names.contains(&"zstd") && names.contains(&"clap"), "{names:?}");
     for name in names {
@@ -81,24 +82,47 @@ fn the_dev_dependencies_change_no_feature_of_a_library() {
     );
 }
 
+/// Otherwise, `cargo test -p CRATE` builds that library again after `cargo test`, and all our crates that use it.
+#[test]
+fn each_crate_alone_has_the_features_of_the_workspace() {
+    const EDGES: &str = "--edges=normal,build,dev";
+
+    let in_workspace = libraries(&[EDGES]);
+    let folders = list_folder(&in_repository("crates"));
+    let crates = folders.iter().map(|folder| name(folder));
+    for package in crates.chain([env!("CARGO_PKG_NAME")]) {
+        let alone = libraries(&[EDGES, "--package", package]);
+        let changed: Vec<_> = alone.difference(&in_workspace).collect();
+        assert!(
+            changed.is_empty(),
+            "{package}: enable the other features of these in tests/support/Cargo.toml: {changed:#?}"
+        );
+    }
+}
+
 /// The libraries that `cargo tree` lists with these options, each with its version and its features.
 fn libraries(options: &[&str]) -> BTreeSet<String> {
     let tree = Command::new(env!("CARGO"))
-        .args([
-            "tree",
-            "--locked",
-            "--no-dedupe",
-            "--color=never",
-            "--prefix=none",
-            "--format={p} {f}",
-        ])
+        .args(["tree", "--locked", "--color=never", "--prefix=none", "--format={p} {f}"])
+        // Without a target, cargo omits the features for build scripts if one of our crates is used by both a build script and a test.
+        .args(["--target", &host_target()])
         .args(options)
         .output()
         .expect("cargo should start");
     let (packages, _) = stdout_and_stderr(tree, options);
     // Our own crates have their paths.
     let is_library = |line: &&str| !line.is_empty() && !line.contains(env!("CARGO_MANIFEST_DIR"));
-    packages.lines().filter(is_library).map(str::to_owned).collect()
+    // Cargo marks a library that it has listed before.
+    let without_mark = |line: &str| line.trim_end_matches(" (*)").to_owned();
+    packages.lines().filter(is_library).map(without_mark).collect()
+}
+
+/// The target triple of this machine.
+fn host_target() -> String {
+    let output = Command::new(env!("CARGO")).arg("-vV").output();
+    let (text, _) = stdout_and_stderr(output.expect("cargo should start"), &["cargo", "-vV"]);
+    let host = text.lines().find_map(|line| line.strip_prefix("host: "));
+    host.expect("cargo should name its host").to_owned()
 }
 
 /// Returns the plugin, patched as if it had been compiled for another Wireshark version.
@@ -133,10 +157,6 @@ fn version() -> [u32; 2] {
     [major, minor].map(|number| number.parse().expect("the value should be a number"))
 }
 
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
 fn read(path: &str) -> String {
-    fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
+    fs::read_to_string(in_repository(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
 }

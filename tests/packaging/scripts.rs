@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Output};
+
+use kraft_testing::files::{empty_folder, in_repository};
 
 /// A directory or maintainer name with characters that need quoting.
 const AWKWARD_NAME: &str = r#"O'Neil / R&D \1 "[x]" = ü"#;
@@ -260,7 +262,7 @@ fn a_warning_is_printed_if_the_new_command_is_not_first_in_path() {
     let warning = |path: &str| {
         let put = "put_command /bin/true \"$FOLDER/new\"; put_command /bin/true \"$FOLDER/old\"";
         let commands = format!("{put}; PATH=\"{path}\" warn_of_path \"$FOLDER/new/bin/kraftshark\"");
-        let run = script(&root(), "install.sh", &commands)
+        let run = script(&in_repository(""), "install.sh", &commands)
             .env("FOLDER", &folder)
             .output()
             .expect("bash runs");
@@ -278,7 +280,7 @@ fn all_users_can_read_the_profile_of_a_root_with_umask_077() {
     let copied = Command::new("sh")
         .args(["-c", r#"umask 077 && cp -R Cargo.toml install.sh tools packaging "$0""#])
         .arg(&clone)
-        .current_dir(root())
+        .current_dir(in_repository(""))
         .status();
     assert!(copied.expect("sh runs").success());
     assert_eq!(mode(&clone.join("packaging/profile/KRaft/preferences")), 0o600);
@@ -299,7 +301,7 @@ fn uninstalling_keeps_a_profile_that_its_user_changed() {
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).expect("a folder can be made");
         for file in ["preferences", "colorfilters", "dfilter_buttons", "io_graphs", "recent"] {
-            fs::copy(root().join("packaging/profile/KRaft").join(file), folder.join(file))
+            fs::copy(in_repository("packaging/profile/KRaft").join(file), folder.join(file))
                 .expect("a file can be copied");
         }
         fs::write(folder.join(changed), "changed").expect("a file can be written");
@@ -365,7 +367,7 @@ fn a_package_can_be_built_in_any_folder_and_does_not_name_it() {
         "cd \"$FOLDER\"; cargo='{}'; build_reproducibly target/package >&2; target/package/release/place",
         env!("CARGO")
     );
-    let run = script(&root(), "packaging/package", &build)
+    let run = script(&in_repository(""), "packaging/package", &build)
         .env("FOLDER", &folder)
         .output()
         .expect("bash runs");
@@ -386,7 +388,7 @@ fn install_error(commands: &str) -> String {
 }
 
 fn in_script(name: &str, commands: &str) -> Output {
-    run_in(&root(), name, commands)
+    run_in(&in_repository(""), name, commands)
 }
 
 fn run_in(checkout: &Path, name: &str, commands: &str) -> Output {
@@ -414,16 +416,4 @@ fn mode(path: &Path) -> u32 {
         .permissions()
         .mode()
         & 0o777
-}
-
-/// Creates an empty directory for a test.
-fn empty_folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("scripts").join(name);
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).expect("a folder can be made");
-    folder
-}
-
-fn root() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }

@@ -1,6 +1,8 @@
 //! Tests that no panic can reach C.
 
-use super::files::{in_repository, rust_files, without_tests};
+use kraft_testing::files::in_repository;
+
+use super::files::{rust_files, without_tests};
 
 /// The entry points that only return a constant or call C.
 const TRIVIAL: [&str; 2] = ["plugin_register", "plugin_describe"];

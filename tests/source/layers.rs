@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use super::files::{in_repository, rust_files, without_tests};
-use crate::support::corpus::list_folder;
+use kraft_testing::corpus::list_folder;
+use kraft_testing::files::in_repository;
+
+use super::files::{rust_files, without_tests};
 
 /// A path in a crate, without `crate::`: `["net", "tcp", "TcpEvent"]`.
 type ModulePath = Vec<String>;

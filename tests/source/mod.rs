@@ -3,4 +3,3 @@
 mod boundary;
 mod files;
 mod layers;
-mod slow_tests;

@@ -6,7 +6,7 @@ use std::net::SocketAddrV4;
 use std::time::Duration;
 
 use etherparse::{NetSlice, SlicedPacket, TransportSlice};
-use kraft::Report;
+use kraft_report::Report;
 use serde_json::{Value, json};
 
 use super::capture_writer::End;

@@ -53,6 +53,12 @@ pub struct Connection {
     next_seq: [u32; 2],
 }
 
+impl Default for CaptureWriter {
+    fn default() -> CaptureWriter {
+        CaptureWriter::new()
+    }
+}
+
 impl CaptureWriter {
     /// An empty capture in the same format as the bundled ones.
     pub fn new() -> CaptureWriter {

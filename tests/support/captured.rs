@@ -2,9 +2,8 @@
 
 use std::net::SocketAddr;
 
-use kraft::{ReadStep, Reader};
 use kraft_analysis::{Analysis, Dissection, Pdu};
-use kraft_capture::PduObserver;
+use kraft_capture::{PduObserver, ReadStep, Reader};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
@@ -17,8 +16,11 @@ pub struct CapturedPdu {
     pub frame: u32,
     /// The time of `frame`.
     pub time: Timestamp,
+    /// The connection of the PDU.
     pub connection: ConnectionId,
+    /// The address and port of the sender.
     pub source: SocketAddr,
+    /// The address and port of the receiver.
     pub destination: SocketAddr,
     /// The side that is known to be the server.
     pub server: Option<Side>,

@@ -7,15 +7,17 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::{env, fs, thread};
 
+use super::files::in_repository;
+
 /// The folders whose captures the sweeps take. The other folders have tests of their own.
 const FOLDERS: [&str; 6] = ["healthy", "faults", "malformed", "incomplete", "transport", "versions"];
 
 /// The folders for captures with irregular messages, or with missing bytes.
 const ABNORMAL_FOLDERS: [&str; 2] = ["malformed", "incomplete"];
 
-/// All files in the [`FOLDERS`], sorted by name.
+/// All files in the folders of the sweeps, sorted by name.
 pub fn files() -> Vec<PathBuf> {
-    let captures = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
+    let captures = in_repository("captures");
     let mut files: Vec<PathBuf> = FOLDERS
         .iter()
         .flat_map(|folder| list_folder(&captures.join(folder)))
@@ -24,9 +26,9 @@ pub fn files() -> Vec<PathBuf> {
     files
 }
 
-/// The path of the file with this name, in whichever of the [`FOLDERS`] it is.
+/// The path of the file with this name, in whichever folder of the sweeps it is.
 pub fn bundled(file: &str) -> PathBuf {
-    let captures = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
+    let captures = in_repository("captures");
     let mut paths = FOLDERS.map(|folder| captures.join(folder).join(file)).to_vec();
     paths.retain(|path| path.exists());
     assert_eq!(paths.len(), 1, "{file} should be in exactly one folder");
@@ -57,13 +59,12 @@ pub fn regression_captures() -> Vec<PathBuf> {
 }
 
 /// Both [`all_captures`] and the [`regression_captures`].
-#[cfg(feature = "plugin")]
 pub fn every_capture() -> Vec<PathBuf> {
     let (well_formed, abnormal) = all_captures().into_iter().partition(|path| is_well_formed(path));
     [abnormal, regression_captures(), well_formed].concat()
 }
 
-/// Whether one of [`all_captures`] has only valid and complete messages. `tests/decode/captures.rs` checks that its
+/// Whether one of [`all_captures`] has only valid and complete messages. A test of kraft-protocol checks that its
 /// folder tells.
 pub fn is_well_formed(capture: &Path) -> bool {
     !ABNORMAL_FOLDERS.contains(&capture.parent().map_or("", name))
@@ -91,7 +92,14 @@ pub fn name(path: &Path) -> &str {
 /// A value that is computed once for each capture, by the first test that needs it.
 pub struct PerCapture<T: 'static>(Mutex<BTreeMap<PathBuf, &'static OnceLock<T>>>);
 
+impl<T> Default for PerCapture<T> {
+    fn default() -> PerCapture<T> {
+        PerCapture::new()
+    }
+}
+
 impl<T> PerCapture<T> {
+    /// An empty cache, for a `static`.
     pub const fn new() -> PerCapture<T> {
         PerCapture(Mutex::new(BTreeMap::new()))
     }
@@ -108,7 +116,7 @@ impl<T> PerCapture<T> {
 }
 
 /// A sample of the inputs of a slow test: every sixth one, starting with number `first`. Tests that start with different
-/// numbers cover more inputs together. `KRAFT_SWEEP=all` selects all inputs, as `.ci/run all` does. `KRAFT_SWEEP=few` is
+/// numbers cover more inputs together. `KRAFT_SWEEP=all` selects all inputs, as `.ci/run sweeps` does. `KRAFT_SWEEP=few` is
 /// for the chroots with other versions of Wireshark.
 pub fn sample<T>(inputs: Vec<T>, first: usize) -> Vec<T> {
     let step = match env::var("KRAFT_SWEEP").as_deref() {
@@ -121,7 +129,6 @@ pub fn sample<T>(inputs: Vec<T>, first: usize) -> Vec<T> {
 
 /// All inputs of a long sweep, or a [`sample`] with `KRAFT_SWEEP=quick`, which `./install.sh --test` sets. Tests with the
 /// same inputs get the same sample, so they still share their runs of tshark.
-#[cfg(feature = "plugin")]
 pub fn sample_if_quick<T>(inputs: Vec<T>) -> Vec<T> {
     match env::var("KRAFT_SWEEP").as_deref() {
         Ok("quick") => sample(inputs, 0),
@@ -159,6 +166,7 @@ fn is_encrypted(path: &Path) -> bool {
     !is_plain && (name(path).contains("tls") || name(path).contains("ssl"))
 }
 
+/// The paths of the entries of a folder, in no particular order.
 pub fn list_folder(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     entries

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::batches::{batch, record};
 use super::capture_writer::{CaptureWriter, Connection, End};
-use super::floods::with_size_prefix;
+use super::wire::with_size_prefix;
 
 /// The bodies of a request and its response.
 pub struct ExchangeBodies {
@@ -69,6 +69,7 @@ pub fn offset_fetch(group: &str, topic: &str, partitions: u32) -> ExchangeBodies
     }
 }
 
+/// A successful Heartbeat v0 of the member `m`.
 pub fn heartbeat(group: &str) -> ExchangeBodies {
     ExchangeBodies {
         key: 12,
@@ -78,6 +79,7 @@ pub fn heartbeat(group: &str) -> ExchangeBodies {
     }
 }
 
+/// Sends a request with this client id, and its response.
 pub fn exchange(capture: &mut CaptureWriter, connection: &mut Connection, client: &str, bodies: &ExchangeBodies) {
     let id = [0, 0, 0, bodies.key];
     let request = [

@@ -1,4 +1,4 @@
-//! Dissects a whole capture with [`kraft::analysis`] like Wireshark: first every PDU in order, then all of them again.
+//! Dissects a whole capture with [`Analysis`] like Wireshark: first every PDU in order, then all of them again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use etherparse::{NetSlice, SlicedPacket, TransportSlice};
-use kraft::Reader;
 use kraft_analysis::{Analysis, Dissection, Pass};
+use kraft_capture::Reader;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
 use kraft_state::net::{IpHeader, Side, TcpHeader};

@@ -1,7 +1,7 @@
 //! Makes small changes to encoded messages.
 
-use crate::support::rows::{Row, rows};
-use crate::support::scenario::{HOST_1, Scenario};
+use super::rows::{Row, rows};
+use super::scenario::{HOST_1, Scenario};
 
 /// Replaces the field at `path`, including its length prefix, with `bytes`.
 pub fn replace_field(request: Vec<u8>, path: &str, bytes: &[u8]) -> Vec<u8> {

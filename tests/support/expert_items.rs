@@ -4,8 +4,10 @@ use std::fmt::{self, Display, Formatter};
 
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Evidence, ExpertItem as LoggedItem, Rule, Site};
-use kraft_protocol::bytes::{ByteRange, ExpertInfo};
+use kraft_protocol::bytes::{ByteRange, ExpertGroup, ExpertInfo, FAULT_EXPERT_INFOS, Severity};
+use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
 use kraft_protocol::util::PduId;
+use kraft_report::MARK_EXPERT_INFOS;
 
 /// One expert item of a PDU or connection.
 pub struct ExpertItem {
@@ -18,7 +20,6 @@ pub struct ExpertItem {
     /// The kind and frame number of the evidence.
     pub evidence: Option<(Evidence, u32)>,
     /// The number of occurrences, if there is more than one.
-    #[allow(dead_code, reason = "fuzz targets do not need it")]
     pub occurrences: Option<u32>,
 }
 
@@ -34,7 +35,6 @@ pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
 }
 
 /// The expert items about connections, each with its frame number.
-#[allow(dead_code, reason = "not all tests look at connections")]
 pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
     let with_frame = |finding: &LoggedItem| match finding.site() {
         Site::Frame(frame) => Some((frame, expert_item(analysis, finding))),
@@ -50,7 +50,6 @@ pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
 }
 
 /// The rules whose expert items can be in a frame without a message.
-#[allow(dead_code, reason = "not all tests look at connections")]
 pub fn connection_rules() -> impl Iterator<Item = &'static Rule> {
     const ALSO_OVER_TLS: [&str; 2] = ["sasl_failed", "advertised_name"];
     kraft_diagnosis::checks::expert_rules()
@@ -100,4 +99,25 @@ impl Display for ExpertItem {
             None => f.write_str("]"),
         }
     }
+}
+
+/// The expert items that belong to no rule.
+pub fn other_expert_items() -> impl Iterator<Item = &'static ExpertInfo> {
+    // Only a build with the plugin has the original.
+    static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
+        "internal_error",
+        Severity::Error,
+        ExpertGroup::Undecoded,
+        "A bug in this dissector: please report it with the capture",
+    );
+    FAULT_EXPERT_INFOS
+        .iter()
+        .chain(&AVRO_EXPERT_INFOS)
+        .chain(&MARK_EXPERT_INFOS)
+        .chain([&INTERNAL_ERROR])
+}
+
+/// The display filter of an expert item.
+pub fn filter(item: &ExpertInfo) -> String {
+    format!("kraft.expert.{}", item.name)
 }

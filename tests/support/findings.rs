@@ -34,6 +34,7 @@ pub fn last_finding_text(scenario: &Scenario, rule: &str) -> String {
         .unwrap_or_else(|| panic!("{rule} should have a finding"))
 }
 
+/// Fails if there are any failures, and lists them all.
 pub fn assert_no_failures(failures: impl Iterator<Item = String>) {
     let failures: Vec<String> = failures.collect();
     assert!(

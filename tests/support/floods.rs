@@ -1,6 +1,7 @@
 //! Messages of 100 MiB that claim to contain as many values as possible.
 
 use super::capture_writer::{CaptureWriter, End};
+use super::wire::{from_hex, with_size_prefix};
 
 /// The largest request that Kafka accepts by default (`socket.request.max.bytes`).
 pub const SIZE: usize = 100 << 20;
@@ -59,6 +60,7 @@ const fn response(
     }
 }
 
+/// All floods.
 pub const FLOODS: &[Flood] = &[
     request("tags of a header", "003e0004 00000001 0000 ffffffff0f", "0000"),
     request(
@@ -217,7 +219,9 @@ pub const BEFORE_LISTENERS_V4: &str = "003e0004 00000001 0000 00 00000001 01 000
 /// BrokerRegistration requests up to their listeners, with counts at or beyond the limit of an `i32`.
 pub const COUNT_OF_2_31_LESS_1: &str =
     "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000000 8080808008";
+/// The start of a BrokerRegistration request in hex, without the size prefix, that claims 2^31 listeners.
 pub const COUNT_OF_2_31: &str = "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000000 8180808008";
+/// Like [`COUNT_OF_2_31`], with the largest count that a compact array can have.
 pub const COUNT_OF_2_32_LESS_2: &str =
     "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000000 ffffffff0f";
 /// A BrokerRegistration request up to its features.
@@ -250,14 +254,4 @@ pub fn write_flood(prefix: &str, pattern: &str, size: usize, message: &mut Vec<u
     while message.len() < end {
         message.extend_from_within(start..message.len().min(start + end - message.len()));
     }
-}
-
-pub fn from_hex(hex: &str) -> Vec<u8> {
-    data_encoding::HEXLOWER
-        .decode(hex.replace(' ', "").as_bytes())
-        .expect("the text should be hex")
-}
-
-pub fn with_size_prefix(body: Vec<u8>) -> Vec<u8> {
-    [&(body.len() as u32).to_be_bytes()[..], &body].concat()
 }

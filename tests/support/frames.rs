@@ -7,15 +7,17 @@ use std::time::Duration;
 use pcap_file::DataLink;
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapReader, PcapWriter};
 
+use super::files::in_repository;
+
 /// A frame: its time since the epoch, and its bytes.
 pub type Frame = (Duration, Vec<u8>);
 
 /// The length of an Ethernet header in bytes.
 pub const ETHERNET_HEADER_LEN: usize = 14;
 
-/// The frames of a pcap file, as Ethernet frames.
+/// The frames of a pcap file [in the repository](in_repository), as Ethernet frames.
 pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
-    frames_in(&fs::read(path).expect("the capture should exist"))
+    frames_in(&fs::read(in_repository(path)).expect("the capture should exist"))
 }
 
 /// The frames of a pcap file in memory, as Ethernet frames. Linux's cooked headers are replaced.

@@ -32,6 +32,9 @@ const SIZE_SUFFIX: &str = "SizeInBytes";
 type Comparison = Result<(), String>;
 
 /// Compares the header and body of a message with Kafka's JSON for it.
+///
+/// # Errors
+/// Describes the first difference.
 pub fn compare(expected: &Value, rows: Vec<Row>) -> Comparison {
     let mut comparer = Comparer::new(rows);
     comparer.batches = expected["batches"].as_array().cloned().unwrap_or_default().into_iter();
@@ -41,6 +44,9 @@ pub fn compare(expected: &Value, rows: Vec<Row>) -> Comparison {
 }
 
 /// Compares only the fields of a struct.
+///
+/// # Errors
+/// Describes the first difference.
 pub fn compare_fields(expected: &Value, rows: Vec<Row>) -> Comparison {
     let mut comparer = Comparer::new(rows);
     comparer.object("", expected.as_object().ok_or("no struct")?)?;

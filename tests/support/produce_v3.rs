@@ -1,6 +1,6 @@
 //! The smallest Produce request and response, for tests that need millions of them.
 
-use super::floods::with_size_prefix;
+use super::wire::with_size_prefix;
 
 /// Produce v3 for partition 0 of topic t, without records.
 pub fn request(id: u32) -> Vec<u8> {

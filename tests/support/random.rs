@@ -3,6 +3,12 @@
 /// A small pseudo-random number generator (xorshift64).
 pub struct Random(u64);
 
+impl Default for Random {
+    fn default() -> Random {
+        Random::new()
+    }
+}
+
 impl Random {
     /// A generator with a fixed seed.
     pub fn new() -> Random {

@@ -5,22 +5,25 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use kraft::{Entry, Report, report_from};
+use kraft_capture::report_from;
+use kraft_report::{Entry, Report};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 use super::accidents::addresses;
 use super::capture_writer::CaptureWriter;
 use super::corpus::bundled;
+use super::files::in_repository;
 use super::frames::{ETHERNET_HEADER_LEN, Frame, frames, frames_in, pcap};
 use super::sections::{ReportSection, listed_entries, listed_rules};
 
+/// Finishes a synthetic capture, and makes its report.
 pub fn report_of_written(writer: CaptureWriter) -> Report {
     report_from(&writer.finish()[..]).expect("the capture should be valid")
 }
 
-/// The bytes of a capture file. One whose name ends in `.zst` is decompressed.
+/// The bytes of a capture file [in the repository](in_repository). One whose name ends in `.zst` is decompressed.
 pub fn read_capture(path: impl AsRef<Path>) -> Vec<u8> {
-    let path = path.as_ref();
+    let path = &in_repository(path);
     let bytes = fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     if path.extension().is_some_and(|extension| extension == "zst") {
         return zstd::decode_all(&bytes[..]).expect("the capture should be compressed with zstd");
@@ -28,6 +31,7 @@ pub fn read_capture(path: impl AsRef<Path>) -> Vec<u8> {
     bytes
 }
 
+/// The decompressed bytes of the bundled capture `NAME.pcap.zst`.
 pub fn recording(name: &str) -> Vec<u8> {
     read_capture(bundled(&format!("{name}.pcap.zst")))
 }
@@ -37,10 +41,12 @@ pub fn grid_frames(scene: &str, client: &str) -> Vec<Frame> {
     frames_in(&read_capture(format!("captures/grid/{scene}.{client}.pcap.zst")))
 }
 
+/// The report of the bundled capture `NAME.pcap.zst`.
 pub fn report_of_recording(name: &str) -> Report {
     report_from(&recording(name)[..]).expect("the recording should be valid")
 }
 
+/// The problems and the warnings, without the entries that are folded under them.
 pub fn alarms(report: &Report) -> impl Iterator<Item = &Entry> {
     report.problems.iter().chain(&report.warnings)
 }
@@ -52,6 +58,7 @@ pub fn only_alarm(report: &Report) -> &Entry {
     alarms[0]
 }
 
+/// The text of the cause, which the entry must have.
 pub fn cause_of(entry: &Entry) -> String {
     let cause = entry.cause.as_ref().expect("the entry should have a cause");
     cause.text.to_string()
@@ -71,10 +78,12 @@ pub fn with_snap_length(frames: &[Frame], snap_length: usize) -> Vec<u8> {
     file.into_writer()
 }
 
+/// The report of the bundled capture `NAME.pcap`.
 pub fn report_of_case(name: &str) -> Report {
     report_of_file(&format!("{name}.pcap"))
 }
 
+/// The report of a capture with these frames.
 pub fn report_of_frames(frames: &[Frame]) -> Report {
     report_from(&pcap(frames)[..]).expect("the capture should be valid")
 }
@@ -88,6 +97,7 @@ fn entries(report: &Report) -> impl Iterator<Item = &Entry> {
         .flat_map(Entry::with_related)
 }
 
+/// The rules of the problems and warnings, including those that are folded under others.
 pub fn rules(report: &Report) -> BTreeSet<&str> {
     entries(report).map(|entry| entry.rule.as_str()).collect()
 }
@@ -106,6 +116,7 @@ pub fn relocated(name: &str, offset: u8) -> Vec<Frame> {
     frames
 }
 
+/// The report of a pcap file below `captures`, after its frames were converted to Ethernet.
 pub fn report_of_frames_in(path: &str) -> Report {
     report_from(&pcap(&frames(format!("captures/{path}")))[..]).expect("it is a capture")
 }
@@ -151,13 +162,15 @@ pub fn frames_until_recovery(name: &str, rule: &str) -> (Vec<Frame>, usize) {
     (frames(bundled(name)), last as usize)
 }
 
+/// The report of these frames, in the order of their times.
 pub fn report_of_sorted(mut packets: Vec<Frame>) -> Report {
     packets.sort_by_key(|(time, _)| *time);
     report_from(&pcap(&packets)[..]).expect("the capture should be valid")
 }
 
+/// The report of a bundled capture. `name` has the extension, but no folder.
 pub fn report_of_file(name: &str) -> Report {
-    kraft::report(bundled(name)).expect("the bundled capture should be readable")
+    kraft_capture::report(bundled(name)).expect("the bundled capture should be readable")
 }
 
 /// The entries of a rule that last until the end.

@@ -23,7 +23,7 @@ pub fn report(scenario: &Scenario) -> Report {
 pub fn verbose(report: &Report) -> String {
     let mut text = Vec::new();
     report
-        .write_verbose_text(kraft::Style::PLAIN, &mut text)
+        .write_verbose_text(kraft_report::Style::PLAIN, &mut text)
         .expect("writing to a Vec cannot fail");
     String::from_utf8(text).expect("a report is UTF-8")
 }
@@ -38,7 +38,7 @@ pub fn problem_rules(scenario: &Scenario) -> Vec<String> {
     report(scenario)
         .problems
         .iter()
-        .flat_map(kraft::Entry::with_related)
+        .flat_map(kraft_report::Entry::with_related)
         .map(|entry| entry.rule.to_string())
         .collect()
 }

@@ -70,6 +70,12 @@ pub struct SentMessage {
     template: Pdu<'static>,
 }
 
+impl Default for Scenario {
+    fn default() -> Scenario {
+        Scenario::new()
+    }
+}
+
 impl Scenario {
     /// An empty scenario.
     pub fn new() -> Scenario {

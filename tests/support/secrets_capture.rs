@@ -1,6 +1,15 @@
-//! Takes a pcapng file with TLS secrets apart, and damages its packets. The fuzz target `tls` uses this, too.
+//! Takes a pcapng file with TLS secrets apart, and damages its packets.
 
-use kraft::{NotRead, Reader, Value};
+use std::collections::BTreeMap;
+
+use data_encoding::HEXLOWER_PERMISSIVE;
+use etherparse::{SlicedPacket, TransportSlice};
+use kraft_capture::{Reader, report_from};
+use kraft_protocol::object_tree::Value;
+use kraft_report::{NotRead, Report};
+use memchr::memmem;
+
+use super::recordings::read_capture;
 
 const SECRETS_BLOCK: u32 = 10;
 const PACKET_BLOCK: u32 = 6;
@@ -30,10 +39,12 @@ pub struct SecretsCapture {
     pub head: Vec<u8>,
     /// The block of each packet.
     pub packets: Vec<Vec<u8>>,
+    /// The content of all Decryption Secrets Blocks.
     pub key_log: String,
 }
 
 impl SecretsCapture {
+    /// Takes a whole file apart.
     pub fn parse(mut file: &[u8]) -> SecretsCapture {
         let mut capture = SecretsCapture::default();
         while !file.is_empty() {
@@ -50,6 +61,7 @@ impl SecretsCapture {
         capture
     }
 
+    /// The file without its Decryption Secrets Blocks.
     pub fn without_secrets(&self) -> Vec<u8> {
         [self.head.clone(), self.packets.concat()].concat()
     }
@@ -62,6 +74,38 @@ impl SecretsCapture {
         [self.head.clone(), before.concat(), secrets, after.concat()].concat()
     }
 
+    /// Splits a capture of Ethernet frames into its TCP connections that have secrets, each with only its own lines of the key log.
+    pub fn connections(&self) -> Vec<SecretsCapture> {
+        let mut packets_by_ports = BTreeMap::<[u16; 2], Vec<Vec<u8>>>::new();
+        for block in &self.packets {
+            let packet = SlicedPacket::from_ethernet(&block[PACKET_DATA..]).expect("the packet should be whole");
+            if let Some(TransportSlice::Tcp(tcp)) = packet.transport {
+                let mut ports = [tcp.source_port(), tcp.destination_port()];
+                ports.sort();
+                packets_by_ports.entry(ports).or_default().push(block.clone());
+            }
+        }
+
+        let mut connections = Vec::new();
+        for packets in packets_by_ports.into_values() {
+            let bytes = packets.concat();
+            // The second word of a line is from the handshake: the client's random number, or the start of its encrypted secret.
+            let is_own = |line: &&str| {
+                let id = line
+                    .split(' ')
+                    .nth(1)
+                    .and_then(|id| HEXLOWER_PERMISSIVE.decode(id.as_bytes()).ok());
+                id.is_some_and(|id| memmem::find(&bytes, &id).is_some())
+            };
+            let key_log: String = self.key_log.split_inclusive('\n').filter(is_own).collect();
+            if !key_log.is_empty() {
+                let head = self.head.clone();
+                connections.push(SecretsCapture { head, packets, key_log });
+            }
+        }
+        connections
+    }
+
     /// Drops, corrupts, truncates or delays a packet with a payload. Any numbers are valid.
     pub fn damage(&mut self, kind: usize, packet: usize, byte: usize) {
         /// A SYN has up to this many more bytes of options.
@@ -70,6 +114,9 @@ impl SecretsCapture {
         let payload_length = |block: &[u8]| (number_at(block, CAPTURED_LENGTH) as usize).saturating_sub(HEADERS);
         let mut indexes = Vec::from_iter(0..self.packets.len() - 1);
         indexes.retain(|index| payload_length(&self.packets[*index]) > SYN_OPTIONS);
+        if indexes.is_empty() {
+            return;
+        }
         let index = indexes[packet % indexes.len()];
         let block = &mut self.packets[index];
         let offset = HEADERS + byte % payload_length(block);
@@ -89,4 +136,21 @@ impl SecretsCapture {
         let values = records.by_ref().map(|record| record.payload).collect();
         (values, records.not_read())
     }
+}
+
+/// A capture with all supported cipher suites, and its secrets.
+pub const VARIETY: &str = "captures/tls/variety.pcapng";
+/// The number of records in [`VARIETY`].
+pub const VARIETY_RECORDS: usize = 378;
+/// 100 records on a port that is not known to be Kafka's.
+pub const ON_OTHER_PORT: &str = "captures/records/tls-java-with-keys.pcapng";
+
+/// The parts of a capture in the repository.
+pub fn parts_of(path: &str) -> SecretsCapture {
+    SecretsCapture::parse(&read_capture(path))
+}
+
+/// The report of a capture that has its secrets before its packets.
+pub fn report_of(capture: &SecretsCapture) -> Report {
+    report_from(&capture.with_secrets_after(0)[..]).expect("it is a capture")
 }

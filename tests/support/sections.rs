@@ -1,13 +1,17 @@
 //! Lists the entries of a report with their sections, so that a test cannot take a warning for a problem.
 
-use kraft::{Entry, Report};
+use kraft_report::{Entry, Report};
 
 /// The list of a report in which an entry is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReportSection {
+    /// `Report::problems`.
     Problems,
+    /// `Report::warnings`.
     Warnings,
+    /// `Report::resolved`.
     Resolved,
+    /// `Report::notes`.
     Notes,
 }
 

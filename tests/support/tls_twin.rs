@@ -29,7 +29,9 @@ const LABELS: [&str; 4] = [
 /// An encrypted recording.
 #[derive(Default)]
 pub struct TlsTwin {
+    /// The encrypted frames.
     pub frames: Vec<Frame>,
+    /// The secrets of all connections, in the format of `SSLKEYLOGFILE`.
     pub key_log: String,
 }
 

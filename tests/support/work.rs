@@ -1,5 +1,6 @@
 //! The work that benchmarks measure: decoding messages, and processing whole conversations like the plugin in its first pass.
-//! Uses only the decoder, so that it can run without Wireshark.
+//!
+//! This crate is compiled without optimization. With `#[inline]`, the functions are compiled with the program that measures them.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -37,6 +38,7 @@ const BROKERS: i32 = 1000;
 ///
 /// # Panics
 /// If the bytes are not a complete message.
+#[inline]
 pub fn decode_registration(direction: Direction, bytes: &[u8], tape: &mut Tape) {
     tape.clear();
     let mut reader = ByteReader::from_slice(bytes);
@@ -64,7 +66,7 @@ pub fn decode_registration(direction: Direction, bytes: &[u8], tape: &mut Tape) 
 ///
 /// # Panics
 /// If the bytes are not a complete message.
-#[allow(dead_code, reason = "not all benchmarks need it")]
+#[inline]
 pub fn decode_fetch_response(bytes: &[u8], records: fn() -> RecordsWanted, tape: &mut Tape) {
     tape.clear();
     let mut reader = ByteReader::from_slice(bytes);
@@ -106,6 +108,7 @@ struct Connection {
 
 impl RegistrationLoad {
     /// Opens `connections` connections. They carry copies of `request` and `response` with other ids.
+    #[inline]
     pub fn new(connections: usize, request: &[u8], response: &[u8]) -> RegistrationLoad {
         let mut analysis = Analysis::new();
         let connect = |number| Connection {
@@ -128,6 +131,7 @@ impl RegistrationLoad {
     }
 
     /// Dissects request number `number`. Requests use the connections in turn.
+    #[inline]
     pub fn request(&mut self, number: i32) -> Dissection {
         let [correlation, broker] = REQUEST_OFFSETS;
         put(&mut self.request, correlation, number.to_be_bytes());
@@ -141,6 +145,7 @@ impl RegistrationLoad {
     }
 
     /// Dissects the response to request number `number`.
+    #[inline]
     pub fn respond(&mut self, number: i32) -> Dissection {
         let [correlation, error, epoch] = RESPONSE_OFFSETS;
         let code = if number % 10 < self.rejected_of_ten {
@@ -155,6 +160,7 @@ impl RegistrationLoad {
     }
 
     /// Processes a segment with one message like the plugin.
+    #[inline]
     fn dissect_segment(&mut self, number: i32, sender: Side) -> Dissection {
         let index = number as usize % self.connections.len();
         let Connection { id, next_seq } = &mut self.connections[index];
@@ -200,11 +206,13 @@ impl RegistrationLoad {
 }
 
 /// The addresses of a connection. Each broker has its own address; the controller's is always the same.
+#[inline]
 fn endpoints(connection: usize) -> [SocketAddr; 2] {
     let end = |host: usize, port| SocketAddr::from((Ipv4Addr::from(0x0a00_0001 + host as u32), port));
     [end(connection + 1, 40_000), end(0, 9093)]
 }
 
+#[inline]
 fn put<const N: usize>(message: &mut [u8], at: usize, value: [u8; N]) {
     message[at..at + N].copy_from_slice(&value);
 }

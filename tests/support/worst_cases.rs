@@ -11,6 +11,7 @@ use kafka_protocol::protocol::{Encodable, StrBytes};
 use super::batches::{self, METADATA_TOPIC, batch, batch_with_payload, feature_level, fence, keyed_record, record};
 use super::bombs::{self, Framing};
 use super::capture_writer::{CaptureWriter, Connection, End};
+use super::frames::frames_in;
 
 /// A worst-case capture.
 pub struct WorstCase {
@@ -783,4 +784,12 @@ fn quorum_response(observers: impl Iterator<Item = i32>, voters: &[i32]) -> Vec<
         &[0, 0, 0],
     ]
     .concat()
+}
+
+/// The TCP payload of all frames of a [`TrafficWriter`].
+pub fn payload_of(capture: &[u8]) -> Vec<u8> {
+    const HEADERS: usize = 14 + 20 + 20;
+    let frames = frames_in(capture);
+    let payloads = frames.iter().map(|(_, frame)| &frame[HEADERS..]);
+    payloads.collect::<Vec<_>>().concat()
 }

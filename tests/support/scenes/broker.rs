@@ -9,9 +9,9 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::messages::{CLUSTER, accepted, heartbeat, incarnation, listener, registration, rejected, unfenced};
 use super::quorum::{log_fetch_request, log_fetch_response};
-use crate::support::batches::{batch, record};
-use crate::support::edit::bytes_before;
-use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
+use crate::batches::{batch, record};
+use crate::edit::bytes_before;
+use crate::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// The version of BrokerRegistration for tests that do not depend on the version.
 pub const REGISTRATION_VERSION: i16 = 4;
@@ -128,6 +128,7 @@ pub fn heartbeat_twice(
     exchange_heartbeat(scenario, connection, &after, response);
 }
 
+/// The name of the topic `orders`.
 pub fn orders() -> TopicName {
     TopicName(StrBytes::from_static_str("orders"))
 }

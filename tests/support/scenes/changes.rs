@@ -5,16 +5,21 @@ use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsRe
 use kafka_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
 
-use crate::support::scenario::{HOST_1, Scenario};
+use crate::scenario::{HOST_1, Scenario};
 
+/// The resource type of a topic (Kafka's `ConfigResource.Type`).
 pub const TOPIC: i8 = 2;
 
+/// The resource type of a broker.
 pub const BROKER: i8 = 4;
 
+/// The operation that sets a config (Kafka's `AlterConfigOp.OpType`).
 pub const SET: i8 = 0;
 
+/// The operation that deletes a config.
 pub const DELETE: i8 = 1;
 
+/// The client `admin` sends a request on a new connection, and gets the response.
 pub fn exchange<R: Request>(
     scenario: &mut Scenario,
     version: i16,
@@ -27,6 +32,7 @@ pub fn exchange<R: Request>(
     scenario.respond(connection, response);
 }
 
+/// Changes a config of the topic `orders`, or the default of all brokers.
 pub fn alter_config(
     scenario: &mut Scenario,
     resource_type: i8,

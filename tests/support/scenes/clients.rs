@@ -11,8 +11,8 @@ use kafka_protocol::messages::{
     MetadataResponse, ProduceRequest, ProduceResponse, TopicName, TransactionalId,
 };
 
-use crate::support::batches::{batch, record};
-use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
+use crate::batches::{batch, record};
+use crate::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// Connects a client and exchanges ApiVersions (two frames).
 pub fn connect_client(scenario: &mut Scenario, client: &'static str) -> ConnectionHandle {
@@ -23,6 +23,7 @@ pub fn connect_client(scenario: &mut Scenario, client: &'static str) -> Connecti
     connection
 }
 
+/// The name of the topic `orders`.
 pub fn orders() -> TopicName {
     TopicName("orders".into())
 }
@@ -50,6 +51,7 @@ pub fn exchange_metadata(scenario: &mut Scenario, connection: ConnectionHandle, 
     );
 }
 
+/// The client `shop` asks for metadata on a new connection, and gets this error code.
 pub fn look_up_topic(scenario: &mut Scenario, error: i16) {
     let connection = connect_client(scenario, "shop");
     exchange_metadata(scenario, connection, error);
@@ -72,6 +74,7 @@ pub fn discover_brokers(scenario: &mut Scenario, ports: &[i32]) -> ConnectionHan
     connection
 }
 
+/// A client sends InitProducerId on a new connection, and gets this error code.
 pub fn init_producer_id(scenario: &mut Scenario, client: &'static str, transaction: Option<&'static str>, error: i16) {
     let connection = connect_client(scenario, client);
     let transaction = transaction.map(|id| TransactionalId(id.into()));
@@ -106,6 +109,7 @@ pub fn produce_response(error: i16, message: Option<&'static str>) -> ProduceRes
     ProduceResponse::default().with_responses(vec![topic])
 }
 
+/// Sends [`produce_request`], and responds with this error and throttle time.
 pub fn exchange_produce(
     scenario: &mut Scenario,
     connection: ConnectionHandle,
@@ -118,7 +122,28 @@ pub fn exchange_produce(
     scenario.respond(connection, &response);
 }
 
+/// The client `shop` produces on a new connection, and gets this error.
 pub fn produce(scenario: &mut Scenario, error: i16, message: Option<&'static str>) {
     let connection = connect_client(scenario, "shop");
     exchange_produce(scenario, connection, error, message, 0);
+}
+
+/// Produces to `partitions` of `topic`, and responds with the same error code for each.
+pub fn produce_to(
+    scenario: &mut Scenario,
+    connection: ConnectionHandle,
+    topic: &str,
+    partitions: impl IntoIterator<Item = i32>,
+    error: i16,
+) {
+    let partition = |index| {
+        PartitionProduceResponse::default()
+            .with_index(index)
+            .with_error_code(error)
+    };
+    let topic = TopicProduceResponse::default()
+        .with_name(TopicName(topic.to_owned().into()))
+        .with_partition_responses(partitions.into_iter().map(partition).collect());
+    scenario.request(connection, 9, &ProduceRequest::default().with_acks(-1));
+    scenario.respond(connection, &ProduceResponse::default().with_responses(vec![topic]));
 }

@@ -9,19 +9,24 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::Request;
 use kraft_state::net::{Side, seen};
 
-use crate::support::expert_items::connection_expert_items;
-use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
+use crate::expert_items::connection_expert_items;
+use crate::scenario::{ConnectionHandle, HOST_1, Scenario};
 
+/// The side of the client.
 pub const CLIENT: Side = Side::A;
 
+/// The side of the broker.
 pub const SERVER: Side = Side::B;
 
+/// The flags of a connection after its handshake and its first data.
 pub const OPEN: u8 = seen::SYN | seen::SYN_ACK | seen::DATA;
 
 /// A finding about a connection.
 #[derive(Debug)]
 pub struct ConnectionFinding {
+    /// The name of the rule.
     pub rule: &'static str,
+    /// The text of the finding.
     pub text: String,
 }
 
@@ -39,6 +44,7 @@ pub fn findings(steps: impl FnOnce(&mut Scenario)) -> Vec<ConnectionFinding> {
         .collect()
 }
 
+/// The rule of each of the [`findings`].
 pub fn rules(steps: impl FnOnce(&mut Scenario)) -> Vec<&'static str> {
     findings(steps).into_iter().map(|finding| finding.rule).collect()
 }

@@ -7,10 +7,12 @@ use kraft_protocol::util::{FrameRef, Timestamp};
 use kraft_state::SaslTurn;
 use kraft_state::net::{Side, StreamGaps, TcpEvent, TcpFrame, seen};
 
-use crate::support::expert_items::{ExpertItem, connection_expert_items};
+use crate::expert_items::{ExpertItem, connection_expert_items};
 
+/// The side of the controller.
 pub const CONTROLLER_SIDE: Side = Side::A;
 
+/// The side of the client.
 pub const CLIENT_SIDE: Side = Side::B;
 
 const OPEN: u8 = seen::SYN | seen::SYN_ACK | seen::DATA;
@@ -18,23 +20,30 @@ const OPEN: u8 = seen::SYN | seen::SYN_ACK | seen::DATA;
 /// How a connection ends: its TCP completeness flags, and the sender of its last frame.
 pub type Outcome = (u8, Side);
 
+/// The controller closes an open connection.
 pub const CLOSED: Outcome = (OPEN | seen::FIN, CONTROLLER_SIDE);
 
+/// The client closes an open connection.
 pub const GIVEN_UP: Outcome = (OPEN | seen::FIN, CLIENT_SIDE);
 
+/// The address of one controller.
 pub const FIRST: &str = "10.0.0.1:9093";
 
+/// The address of another controller.
 pub const SECOND: &str = "10.0.0.2:9093";
 
 /// The connections of one host to several servers.
 #[derive(Default)]
 pub struct OneClient {
+    /// The state after all connections so far.
     pub analysis: Analysis,
     /// The time in tenths of a second. It is also the number of the last frame.
     pub tenths: u32,
     /// Whether a SYN is still without a response.
     pub has_sent_syn: bool,
+    /// Whether the next connections use TLS.
     pub is_tls: bool,
+    /// Whose turn it is in the SASL exchange of the next connections, if they have one.
     pub sasl_turn: Option<SaslTurn>,
     /// The bytes that the server and the client have sent, unless only the client has sent some.
     pub sent: Option<[u32; 2]>,
@@ -57,6 +66,7 @@ impl OneClient {
         self
     }
 
+    /// The current frame and its time.
     pub fn now(&self) -> FrameRef {
         FrameRef {
             frame: self.tenths,
@@ -133,6 +143,7 @@ impl OneClient {
         self
     }
 
+    /// The expert items of all connections so far.
     pub fn expert_items(&self) -> Vec<ExpertItem> {
         connection_expert_items(&self.analysis)
             .into_iter()
@@ -140,6 +151,7 @@ impl OneClient {
             .collect()
     }
 
+    /// The rule of each of the [`expert_items`](Self::expert_items).
     pub fn rules(&self) -> Vec<&'static str> {
         self.expert_items().iter().map(|item| item.rule.name).collect()
     }

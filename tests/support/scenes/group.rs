@@ -11,13 +11,15 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use crate::support::consumer::{billing, offset_commit, orders, versioned};
-use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
+use crate::consumer::{billing, offset_commit, orders, versioned};
+use crate::scenario::{ConnectionHandle, HOST_1, Scenario};
 
+/// A string for a field of a message.
 pub fn text(text: &'static str) -> StrBytes {
     StrBytes::from_static_str(text)
 }
 
+/// The id of the group `billing`.
 pub fn billing_id() -> GroupId {
     GroupId(text("billing"))
 }
@@ -53,12 +55,14 @@ pub fn join_group(scenario: &mut Scenario, member: &'static str, error: i16) -> 
     connection
 }
 
+/// Commits an offset, and gets UNKNOWN_MEMBER_ID.
 pub fn commit_as_unknown_member(scenario: &mut Scenario, connection: ConnectionHandle, member: &'static str) {
     let (request, response) = offset_commit(member, 5, 25);
     scenario.request(connection, 8, &request);
     scenario.respond(connection, &response);
 }
 
+/// A heartbeat of a member of `billing` in generation 1.
 pub fn heartbeat_request(member: &'static str) -> HeartbeatRequest {
     HeartbeatRequest::default()
         .with_group_id(billing_id())
@@ -85,6 +89,7 @@ pub fn consume_with_lag(scenario: &mut Scenario, milliseconds: i64, high_waterma
     }
 }
 
+/// A member joins the group on a new connection, which is returned.
 pub fn join(scenario: &mut Scenario, member: i32) -> ConnectionHandle {
     let connection = scenario.connect(HOST_1);
     let id = || member.to_string().into();

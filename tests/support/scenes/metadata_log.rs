@@ -2,8 +2,8 @@
 
 use kafka_protocol::messages::FetchRequest;
 
-use crate::support::batches::fetch_response;
-use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
+use crate::batches::fetch_response;
+use crate::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// A version of Fetch that has topic names instead of ids.
 pub const FETCH_VERSION: i16 = 12;

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::produce;
+use crate::capture_writer::{CaptureWriter, End};
+use crate::produce;
 
+/// The error code of a missing ACL for a topic.
 pub const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
 const MESSAGE_TOO_LARGE: i16 = 10;

@@ -14,13 +14,15 @@ use kafka_protocol::messages::{
 };
 use uuid::Uuid;
 
-use crate::support::batches::{batch, batch_at_time, record};
-use crate::support::consumer::{Consumer, orders};
-use crate::support::reports::report;
-use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Scenario};
+use crate::batches::{batch, batch_at_time, record};
+use crate::consumer::{Consumer, orders};
+use crate::reports::report;
+use crate::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Scenario};
 
+/// An empty list of rules, whose type is known.
 pub const NOTHING: [&str; 0] = [];
 
+/// The id of the topic in these scenes.
 pub const TOPIC_ID: Uuid = Uuid::from_u128(1 << 100);
 
 /// The rules of the report's problems, warnings and notes: `group_stuck`, `[member_idle]`, `(offset_rewind)`.
@@ -37,6 +39,7 @@ pub fn rules_after(steps: impl for<'c, 't> FnOnce(&'c mut Consumer<'t>) -> &'c m
     reported_rules(steps(&mut Consumer::join(&mut Scenario::new(), 1)).scenario)
 }
 
+/// A batch with one record for each offset.
 pub fn records(offsets: Range<i64>) -> Vec<u8> {
     batch(
         offsets.start,
@@ -50,18 +53,24 @@ pub fn records(offsets: Range<i64>) -> Vec<u8> {
 /// A record that the producer `shop` sends, and the broker's response to it.
 #[derive(Default)]
 pub struct Produce {
+    /// The producer's `transactional.id`.
     pub transactional_id: Option<&'static str>,
+    /// The timestamp of the record, in milliseconds since the epoch.
     pub timestamp_ms: i64,
+    /// The index of the partition.
     pub partition: i32,
     /// The offset that the broker assigns to the record.
     pub offset: i64,
+    /// The error code in the response.
     pub error: i16,
 }
 
+/// Like [`produce_to`], with [`CONTROLLER`] as the leader.
 pub fn produce_records(scenario: &mut Scenario, produce: Produce) {
     produce_to(scenario, CONTROLLER, produce);
 }
 
+/// The client `shop` produces one record to `leader` on a new connection.
 pub fn produce_to(scenario: &mut Scenario, leader: Address, produce: Produce) {
     scenario.client_id = "shop";
     let connection = scenario.connect_to(HOST_2, leader);
@@ -105,6 +114,7 @@ pub fn with_clusters(ids: [&'static str; 2]) -> Scenario {
     scenario
 }
 
+/// Converts node ids to the encoder's type.
 pub fn ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().copied().map(BrokerId).collect()
 }

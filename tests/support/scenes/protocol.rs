@@ -1,18 +1,18 @@
 //! The recordings in `captures/protocol`, and synthetic conversations that violate the protocol.
 
-use std::io::Write;
 use std::path::PathBuf;
 
-use kraft::{Entry, NotReadReason, Report, Severity};
 use kraft_diagnosis::checks::all_rules;
+use kraft_protocol::bytes::Severity;
+use kraft_report::{Entry, NotReadReason, Report};
 use pcap_file::pcap::{PcapPacket, PcapWriter};
 
-use crate::support::batches::{batch_at_time, record};
-use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::command::{Outcome, start, wait_for};
-use crate::support::floods::{from_hex, with_size_prefix};
-use crate::support::frames::Frame;
-use crate::support::produce;
+use crate::batches::{batch_at_time, record};
+use crate::capture_writer::{CaptureWriter, Connection, End};
+use crate::files::in_repository;
+use crate::frames::Frame;
+use crate::produce;
+use crate::wire::with_size_prefix;
 
 /// The recorded mistakes. The sender is a server if the name starts with `resp-`, and otherwise the client `mine`.
 #[rustfmt::skip]
@@ -64,6 +64,7 @@ pub const PASSWORD: &str = "hunter2-hunter2";
 /// User names for a bare token. After its zero byte, `$` reads as the API key of SaslAuthenticate.
 pub const USERS: [&str; 2] = ["alice", "$ConnectionString"];
 
+/// The version of the Produce messages in these conversations.
 pub const PRODUCE_VERSION: i16 = 7;
 
 /// The offset of acks in a request from [`produce_request`].
@@ -79,10 +80,6 @@ pub struct Mistake {
     /// The rule of the first entry in the report.
     pub rule: &'static str,
     /// The name of the expert item in Wireshark.
-    #[cfg_attr(
-        not(feature = "plugin"),
-        expect(dead_code, reason = "only the tests of the plugin read it")
-    )]
     pub expert_item: &'static str,
     /// A part of the text of the entry.
     pub words: &'static str,
@@ -99,26 +96,37 @@ const fn mistake(name: &'static str, rule: &'static str, expert_item: &'static s
 
 /// The path of a recording.
 pub fn path_of(name: &str) -> PathBuf {
-    PathBuf::from(format!("{}/captures/protocol/{name}.pcap", env!("CARGO_MANIFEST_DIR")))
+    in_repository(format!("captures/protocol/{name}.pcap"))
 }
 
 /// One connection of the client `app` to a broker.
 pub struct Conversation {
+    /// The packets so far.
     pub capture: CaptureWriter,
+    /// The only connection.
     pub connection: Connection,
 }
 
+impl Default for Conversation {
+    fn default() -> Conversation {
+        Conversation::new()
+    }
+}
+
 impl Conversation {
+    /// Opens a connection to port 9092.
     pub fn new() -> Conversation {
         let mut capture = CaptureWriter::new();
         let connection = capture.open(40_000, 9092);
         Conversation { capture, connection }
     }
 
+    /// Sends bytes from the client, in one segment.
     pub fn request(&mut self, bytes: &[u8]) {
         self.capture.send(&mut self.connection, End::Client, bytes);
     }
 
+    /// Sends bytes from the broker, in one segment.
     pub fn respond(&mut self, bytes: &[u8]) {
         self.capture.send(&mut self.connection, End::Server, bytes);
     }
@@ -130,34 +138,35 @@ impl Conversation {
     }
 
     /// Returns the pcap file.
-    pub(crate) fn finish(self) -> Vec<u8> {
+    pub fn finish(self) -> Vec<u8> {
         self.capture.finish()
     }
 
+    /// Finishes the capture, and makes its report.
     pub fn report(self) -> Report {
         report_of(&self.finish())
     }
 }
 
+/// A request of the client `app` with its size prefix. Its header has no tagged fields.
 pub fn request(key: i16, version: i16, id: i32, body: &[u8]) -> Vec<u8> {
     let api = [key.to_be_bytes(), version.to_be_bytes()].concat();
     with_size_prefix([&api[..], &id.to_be_bytes(), b"\0\x03app", body].concat())
 }
 
+/// A response with its size prefix. Its header has no tagged fields.
 pub fn response(id: i32, body: &[u8]) -> Vec<u8> {
     with_size_prefix([&id.to_be_bytes(), body].concat())
 }
 
-pub fn hex(text: &str) -> Vec<u8> {
-    from_hex(&text.replace(' ', ""))
-}
-
+/// A Produce request for one partition. `id` is its correlation id.
 pub fn produce_request(id: i32, acks: i16, batch: Vec<u8>) -> Vec<u8> {
     let mut request = produce::request_with_batches(PRODUCE_VERSION, id, "app", batch);
     request[ACKS_AT..ACKS_AT + 2].copy_from_slice(&acks.to_be_bytes());
     request
 }
 
+/// A Produce response for one partition. `id` is its correlation id.
 pub fn produce_response(id: i32, error: i16) -> Vec<u8> {
     let mut response = produce::response(PRODUCE_VERSION, id, 1);
     response[ERROR_AT..ERROR_AT + 2].copy_from_slice(&error.to_be_bytes());
@@ -169,6 +178,7 @@ pub fn with_end(message: &[u8], count: usize, end: &[u8]) -> Vec<u8> {
     with_size_prefix([&message[4..message.len() - count], end].concat())
 }
 
+/// A batch of these encoded records, with a fixed timestamp.
 pub fn batch_of(attributes: i16, records: &[Vec<u8>]) -> Vec<u8> {
     batch_at_time(
         1_700_000_000_000,
@@ -184,6 +194,7 @@ pub fn valid_batch(id: i32) -> Vec<u8> {
     batch_of(0, &[record(0, &id.to_be_bytes())])
 }
 
+/// A batch in whose value a bit has changed after the checksum was computed.
 pub fn batch_with_wrong_crc() -> Vec<u8> {
     let mut batch = valid_batch(0);
     let in_value = batch.len() - 2;
@@ -217,10 +228,12 @@ pub fn bare_token_capture(user: &str) -> Vec<u8> {
     conversation.finish()
 }
 
+/// The report of a capture in memory.
 pub fn report_of(capture: &[u8]) -> Report {
-    kraft::report_from(capture).expect("the capture should be readable")
+    kraft_capture::report_from(capture).expect("the capture should be readable")
 }
 
+/// A report as JSON on one line.
 pub fn to_json(report: &Report) -> String {
     serde_json::to_string(report).expect("a report should be serializable")
 }
@@ -234,39 +247,37 @@ pub fn all_entries(report: &Report) -> Vec<&Entry> {
         .collect()
 }
 
+/// The rule of each entry.
 pub fn rules(entries: &[Entry]) -> Vec<&str> {
     entries.iter().map(|entry| entry.rule.as_str()).collect()
 }
 
+/// Whether the rule of an entry is a violation of the protocol.
 pub fn is_violation(entry: &Entry) -> bool {
     all_rules().any(|rule| rule.violation.is_some() && entry.rule == rule.name)
 }
 
+/// Fails if any entry is a violation of the protocol. `case` is for the message.
 #[track_caller]
 pub fn assert_no_violation(report: &Report, case: &str) {
     assert!(!all_entries(report).into_iter().any(is_violation), "{case}: {report}");
 }
 
+/// Fails unless the report has one problem, of this rule and with these words in its text.
 #[track_caller]
 pub fn assert_only_problem(report: &Report, rule: &str, words: &str) {
     assert_eq!(rules(&report.problems), [rule], "{report}");
     assert!(report.problems[0].text.contains(words), "{report}");
 }
 
+/// The reasons under *Not read*.
 pub fn not_read(report: &Report) -> Vec<NotReadReason> {
     report.not_read.iter().map(|item| item.reason).collect()
 }
 
-pub fn run(arguments: &[&str], stdin: &[u8]) -> Outcome {
-    let mut child = start(arguments);
-    // The command may exit without reading.
-    let _ = child.stdin.take().expect("it is piped").write_all(stdin);
-    wait_for(child)
-}
-
 /// The severity and the rule of each diagnostic of `kraft::decode`.
 pub fn diagnostics(bytes: &[u8]) -> Vec<(Severity, String)> {
-    let decoded = kraft::decode(bytes);
+    let decoded = kraft_capture::decode(bytes);
     let all = decoded.messages.iter().flat_map(|message| &message.diagnostics);
     all.map(|diagnostic| (diagnostic.severity, diagnostic.rule.to_string()))
         .collect()

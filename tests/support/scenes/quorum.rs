@@ -13,12 +13,13 @@ use kraft_protocol::util::Name;
 use kraft_state::Quorums;
 
 use super::messages::CLUSTER;
-use crate::support::batches::{METADATA_TOPIC, leader_change_batch};
-use crate::support::scenario::{Address, ConnectionHandle, HOST_1, Scenario};
+use crate::batches::{METADATA_TOPIC, leader_change_batch};
+use crate::scenario::{Address, ConnectionHandle, HOST_1, Scenario};
 
 /// The leader's node id (-1 for none) and its epoch.
 type LeaderAndEpoch = (i32, i32);
 
+/// The name of the metadata topic.
 pub fn topic() -> TopicName {
     TopicName(StrBytes::from_static_str(METADATA_TOPIC))
 }
@@ -220,6 +221,7 @@ pub fn count_findings(scenario: &Scenario, rule: &str) -> usize {
         .count()
 }
 
+/// Runs the steps in a new scenario.
 pub fn run_scenario(steps: impl Fn(&mut Scenario)) -> Scenario {
     let mut scenario = Scenario::new();
     steps(&mut scenario);

@@ -13,16 +13,19 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Request, StrBytes};
 
 use super::messages::{CLUSTER, directory};
-use crate::support::batches::METADATA_TOPIC;
-use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
+use crate::batches::METADATA_TOPIC;
+use crate::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// A version of Fetch that has topic names instead of ids.
 pub const FETCH_VERSION: i16 = 12;
 
+/// The API keys that tell a broker: Produce, Fetch and ApiVersions.
 pub const BROKER_APIS: [i16; 3] = [0, 1, 18];
 
+/// The API keys that tell a controller: Fetch, ApiVersions, Vote and BrokerRegistration.
 pub const CONTROLLER_APIS: [i16; 4] = [1, 18, 52, 62];
 
+/// The name of the metadata topic.
 pub fn metadata_topic() -> TopicName {
     TopicName(StrBytes::from_static_str(METADATA_TOPIC))
 }
@@ -72,6 +75,7 @@ pub fn fetch_log(scenario: &mut Scenario, cluster: &'static str, response: &Fetc
     fetch_log_on(scenario, connection, cluster, response);
 }
 
+/// Fetches the metadata log with this cluster id, and gets `response`.
 pub fn fetch_log_on(
     scenario: &mut Scenario,
     connection: ConnectionHandle,
@@ -133,6 +137,7 @@ pub fn exchange_vote(scenario: &mut Scenario, version: i16, code: i16) {
     scenario.respond(connection, &vote_response(code));
 }
 
+/// Node 3001 asks for a vote in epoch 5.
 pub fn vote_request() -> VoteRequest {
     let partition = vote_request::PartitionData::default()
         .with_replica_id(BrokerId(3001))
@@ -147,6 +152,7 @@ pub fn vote_request() -> VoteRequest {
         .with_topics(vec![topic])
 }
 
+/// A response to a Vote request, in epoch 6, with this error code for the partition.
 pub fn vote_response(code: i16) -> VoteResponse {
     let partition = vote_response::PartitionData::default()
         .with_error_code(code)
@@ -167,6 +173,7 @@ pub fn add_voter(scenario: &mut Scenario, is_truncated: bool, code: i16, message
     scenario.respond(connection, &add_voter_response(code, message));
 }
 
+/// A response to AddRaftVoter with this error.
 pub fn add_voter_response(code: i16, message: Option<&'static str>) -> AddRaftVoterResponse {
     AddRaftVoterResponse::default()
         .with_error_code(code)
@@ -187,6 +194,7 @@ pub fn send_request<R: Request>(
     }
 }
 
+/// Controller 3001 registers on a new connection, and gets this error code.
 pub fn register_controller(scenario: &mut Scenario, is_truncated: bool, code: i16) {
     let request = ControllerRegistrationRequest::default().with_controller_id(3001);
     let connection = scenario.connect(HOST_1);

@@ -1,12 +1,11 @@
 //! Tests of the Avro decoder: logical types, names in other files, problems, and hostile input.
 
 use std::fs;
-use std::path::Path;
 
 use kraft_protocol::decode::avro::{AvroDecoder, AvroPath, MAX_PATH_LEN};
+use kraft_testing::avro::{bytes, long, prefixed, record};
+use kraft_testing::files::empty_folder;
 use serde_json::{Value as Json, json};
-
-use crate::support::avro::{bytes, long, prefixed, record};
 
 /// A decoder whose schemas have the ids 1, 2 and so on.
 fn decoder(schemas: &[Json]) -> AvroDecoder {
@@ -347,7 +346,7 @@ fn other_formats_get_no_note() {
 
 #[test]
 fn files_that_cannot_be_used_do_not_affect_the_others() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("avro-schemas");
+    let folder = empty_folder("avro-schemas");
     fs::create_dir_all(folder.join("4.avsc")).expect("the folder can be created");
     let files = [
         ("1.avsc", format!("\u{feff}{}", address(&["city"]))),

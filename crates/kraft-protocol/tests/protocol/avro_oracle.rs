@@ -4,13 +4,12 @@ use std::fmt;
 
 use data_encoding::HEXLOWER;
 use kraft_protocol::decode::avro::AvroDecoder;
+use kraft_testing::avro::prefixed;
+use kraft_testing::avro_generator::sample;
+use kraft_testing::fuzz;
+use kraft_testing::random::Random;
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value as Json};
-
-use crate::support::avro::prefixed;
-use crate::support::avro_generator::sample;
-use crate::support::fuzz_avro;
-use crate::support::random::Random;
 
 #[test]
 fn generated_values_are_read_as_a_library_reads_them() {
@@ -42,13 +41,13 @@ fn damaged_schemas_and_values_keep_the_invariants_of_the_fuzz_target() {
         let sample = sample(&mut random);
         let texts: Vec<String> = sample.files.iter().map(Json::to_string).collect();
         let schemas: Vec<&[u8]> = texts.iter().map(String::as_bytes).collect();
-        let input = fuzz_avro::input(&schemas, &sample.datum);
-        assert!(fuzz_avro::run(&input), "{texts:?}");
+        let input = fuzz::avro::input(&schemas, &sample.datum);
+        assert!(fuzz::avro::run(&input), "{texts:?}");
 
         for damaged_tail in [input.len(), sample.datum.len(), sample.datum.len()] {
             let mut damaged = input.clone();
             damaged[input.len() - 1 - random.below(damaged_tail)] ^= 1 << random.below(8);
-            fuzz_avro::run(&damaged);
+            fuzz::avro::run(&damaged);
         }
     }
 }

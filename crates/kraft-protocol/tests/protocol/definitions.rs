@@ -1,8 +1,5 @@
 //! If the message definitions are inconsistent, the build fails and names the message and the field.
 
-#[path = "../../codegen/mod.rs"]
-mod build;
-
 use std::panic;
 
 use serde_json::{Value, json};
@@ -172,7 +169,7 @@ fn build_error(change: impl Fn(&mut Vec<Value>)) -> Option<String> {
         "messages.json" => messages.clone(),
         _ => std::fs::read_to_string(format!("src/schema/{file}")).expect("the file should be readable"),
     };
-    let payload = panic::catch_unwind(|| build::files(read)).err()?;
+    let payload = panic::catch_unwind(|| kraft_codegen::files(read)).err()?;
     if let Some(text) = payload.downcast_ref::<String>() {
         return Some(text.clone());
     }

@@ -4,9 +4,8 @@
 //! `UPDATE_EXPECT=1 cargo test filter_names` adds new names. It never removes any.
 
 use std::collections::BTreeMap;
-use std::env;
-use std::fs;
 use std::path::PathBuf;
+use std::{env, fs};
 
 use kraft_protocol::schema::{FILTERS, FilterType};
 

@@ -1,10 +1,9 @@
-//! The tests that need only this crate. Those that read captures are in `tests/decode` of the root package.
+//! Tests of the schema, the decoder and the summaries.
 
 mod avro;
 mod avro_oracle;
+mod decode;
 mod definitions;
 mod filter_names;
-mod samples;
 mod specification;
-mod summaries;
-mod support;
+mod summary;

@@ -5,20 +5,20 @@ use kraft_protocol::bytes::{ByteReader, Tape};
 use kraft_protocol::decode::{DecodeContext, decode_header_and_body, decode_size_prefix};
 use kraft_protocol::object_tree::{ObjectTreeBuilder, TREE_BUDGET, write_fields};
 use kraft_protocol::util::Direction;
-
-use crate::samples::{REQUEST, RESPONSE, bytes, request_tree, response_tree};
+use kraft_testing::samples::{REQUEST, RESPONSE, request_tree, response_tree};
+use kraft_testing::wire::from_hex;
 
 /// BrokerRegistration v4.
 const API: Option<(i16, i16)> = Some((62, 4));
 
 #[test]
 fn the_request_has_the_object_tree_of_the_specification_page() {
-    assert_eq!(object_tree(Direction::Request, &bytes(REQUEST)), request_tree());
+    assert_eq!(object_tree(Direction::Request, &from_hex(REQUEST)), request_tree());
 }
 
 #[test]
 fn the_response_has_the_object_tree_of_the_specification_page() {
-    assert_eq!(object_tree(Direction::Response, &bytes(RESPONSE)), response_tree());
+    assert_eq!(object_tree(Direction::Response, &from_hex(RESPONSE)), response_tree());
 }
 
 fn object_tree(direction: Direction, pdu: &[u8]) -> String {

@@ -1,0 +1,153 @@
+//! Tests `kraft_diagnosis::checks::delivery::producer`.
+
+use kafka_protocol::messages::ProduceRequest;
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kraft_state::net::Side;
+use kraft_testing::batches::{batch_at_time, record};
+use kraft_testing::consumer::{Consumer, orders};
+use kraft_testing::reports::{first_cell, report};
+use kraft_testing::scenario::{CONTROLLER_2, HOST_2, Scenario};
+use kraft_testing::scenes::progress::{
+    NOTHING, Produce, of_producer, produce_records, produce_to, reported_rules, with_clusters,
+};
+
+#[test]
+fn the_log_start_in_another_cluster_shows_no_deletion() {
+    let rules = |clusters| {
+        let mut scenario = with_clusters(clusters);
+        let record = Produce {
+            timestamp_ms: scenario.time_ms(),
+            ..Produce::default()
+        };
+        produce_to(&mut scenario, CONTROLLER_2, record);
+        Consumer::join(&mut scenario, 1)
+            .fetch_committed_offset(None)
+            .fetch_with_log_start(1, 1, Vec::new(), 1);
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules(["east", "east"]), ["(records_missed)"]);
+    assert_eq!(rules(["east", "west"]), NOTHING);
+}
+
+/// A record is produced, and then a new consumer finds that the log begins at `start`. `time_ms` turns the current time into
+/// the record's timestamp.
+pub fn produce_then_start_at(time_ms: fn(i64) -> i64, start: i64) -> Scenario {
+    let mut scenario = Scenario::new();
+    let time_ms = time_ms(scenario.time_ms());
+    produce_records(
+        &mut scenario,
+        Produce {
+            timestamp_ms: time_ms,
+            ..Produce::default()
+        },
+    );
+    Consumer::join(&mut scenario, 1)
+        .fetch_committed_offset(None)
+        .fetch_with_log_start(start, start, Vec::new(), 1);
+    scenario
+}
+
+#[test]
+fn records_with_old_timestamps_are_deleted_unread() {
+    let scene = |time_ms: fn(i64) -> i64, start| reported_rules(&produce_then_start_at(time_ms, start));
+    assert_eq!(scene(|now| now / 1000, 1), ["old_timestamps"]);
+    assert_eq!(scene(|now| now / 1000, 0), ["(old_timestamps)"]);
+    assert_eq!(scene(|now| now, 1), ["(records_missed)"]);
+    assert_eq!(scene(|now| now / 2, 0), NOTHING);
+}
+
+#[test]
+fn rejected_records_do_not_count_as_produced() {
+    let mut scenario = Scenario::new();
+    for error in [0, 6, 6, 0] {
+        produce_records(
+            &mut scenario,
+            Produce {
+                error,
+                ..Produce::default()
+            },
+        );
+    }
+    let report = report(&scenario);
+    assert_eq!(
+        (
+            report.capture.records_produced,
+            &*first_cell(&scenario, "topics", "Records produced")
+        ),
+        (2, "2")
+    );
+}
+
+#[test]
+fn dropped_records_are_counted_for_each_error() {
+    const TOO_LARGE: i16 = 10;
+    const NOT_AUTHORIZED: i16 = 29;
+    let mut scenario = Scenario::new();
+    produce_with_errors(&mut scenario, &[NOT_AUTHORIZED, NOT_AUTHORIZED, TOO_LARGE, 0]);
+    let text: String = report(&scenario).problems[0]
+        .with_related()
+        .map(ToString::to_string)
+        .collect();
+    for expected in [
+        "had 2 records for orders-0 rejected with TOPIC_AUTHORIZATION_FAILED",
+        "had 1 record for orders-0 rejected with MESSAGE_TOO_LARGE",
+    ] {
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn the_eviction_of_an_account_is_reported_if_it_had_rejected_records() {
+    const TOO_LARGE: i16 = 10;
+    let evictions_after = |first_error| {
+        let mut scenario = Scenario::new();
+        produce_with_errors(&mut scenario, &[first_error, 0]);
+        let connection = scenario.connect(HOST_2);
+        for first in (1..=128_100).step_by(10_000) {
+            let partitions = (first..first + 10_000).map(|index| PartitionProduceData::default().with_index(index));
+            let topic = TopicProduceData::default()
+                .with_name(orders())
+                .with_partition_data(partitions.collect());
+            scenario.request(connection, 9, &ProduceRequest::default().with_topic_data(vec![topic]));
+        }
+        let evictions = scenario.analysis.state.evictions();
+        evictions.iter().map(|(_, count)| count).sum::<u64>()
+    };
+    assert_eq!(evictions_after(TOO_LARGE), 1);
+    assert_eq!(evictions_after(0), 0);
+}
+
+#[test]
+fn a_retry_is_only_a_duplicate_without_a_producer_id() {
+    let rules = |batch: Vec<u8>| {
+        let partition = PartitionProduceData::default().with_records(Some(batch.into()));
+        let topic = TopicProduceData::default()
+            .with_name(orders())
+            .with_partition_data(vec![partition]);
+        let request = ProduceRequest::default().with_acks(-1).with_topic_data(vec![topic]);
+        let mut scenario = Scenario::new();
+        for _ in 0..2 {
+            let connection = scenario.connect(HOST_2);
+            scenario.request(connection, 9, &request);
+            scenario.pause(1000);
+            scenario.close(connection, Side::B);
+        }
+        reported_rules(&scenario).concat()
+    };
+    let batch = batch_at_time(1_700_000_000_000, 0, 0, 1, &record(0, b"text"));
+    assert!(rules(batch.clone()).contains("retry_without_idempotence"));
+    assert!(!rules(of_producer(batch, 7)).contains("retry_without_idempotence"));
+}
+
+/// Sends a newer record for each of these error codes.
+fn produce_with_errors(scenario: &mut Scenario, errors: &[i16]) {
+    for &error in errors {
+        let request = Produce {
+            timestamp_ms: scenario.time_ms(),
+            error,
+            ..Produce::default()
+        };
+        produce_records(scenario, request);
+        scenario.pause(1000);
+    }
+}

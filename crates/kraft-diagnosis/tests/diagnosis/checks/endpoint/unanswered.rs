@@ -1,0 +1,157 @@
+//! Tests `kraft_diagnosis::checks::endpoint::unanswered`.
+
+use std::time::Duration;
+
+use kafka_protocol::messages::{FetchRequest, JoinGroupRequest, MetadataRequest, MetadataResponse};
+use kafka_protocol::protocol::Request;
+use kraft_report::Verdict;
+use kraft_state::net::seen;
+use kraft_testing::capture_writer::{CaptureWriter, End};
+use kraft_testing::frames::frames_in;
+use kraft_testing::produce_v3::{request, response};
+use kraft_testing::recordings::{report_of_file, report_of_frames, report_of_recording};
+use kraft_testing::scenario::HOST_1;
+use kraft_testing::scenes::connections::{
+    CLIENT, ConnectionFinding, OPEN, close_during_fetch, connect_to_kafka_4, findings, rules,
+};
+use kraft_testing::sections::ReportSection::{Notes, Problems, Warnings};
+use kraft_testing::sections::listed_rules;
+
+#[test]
+fn a_broker_that_receives_requests_and_is_silent_hangs() {
+    fn gives_up(seconds: i64, request: &impl Request, unacknowledged: u32) -> Vec<ConnectionFinding> {
+        findings(|scenario| {
+            let connection = connect_to_kafka_4(scenario);
+            scenario.pause(60_000);
+            scenario.request(connection, 5, request);
+            scenario.pause(seconds * 1000);
+            scenario.tcp_frame(connection, OPEN | seen::FIN, CLIENT, unacknowledged);
+        })
+    }
+    let metadata = MetadataRequest::default();
+    let hangs = gives_up(30, &metadata, 1);
+    assert_eq!((hangs.len(), hangs[0].rule), (1, "broker_hangs"));
+    assert!(
+        hangs[0]
+            .text
+            .starts_with("[::]:9093 receives Metadata requests but does not respond to them in time. "),
+        "{hangs:?}"
+    );
+    assert!(gives_up(3, &metadata, 1).is_empty(), "the client just exits");
+    assert!(
+        gives_up(30, &JoinGroupRequest::default(), 1).is_empty(),
+        "it waits for other members"
+    );
+    assert!(
+        gives_up(30, &FetchRequest::default().with_max_wait_ms(30_000), 1).is_empty(),
+        "it waits for records"
+    );
+    assert_eq!(
+        gives_up(30, &metadata, 50)[0].rule,
+        "idle_connection_dropped",
+        "the request is never acknowledged"
+    );
+}
+
+#[test]
+fn a_broker_also_hangs_on_a_connection_that_is_older_than_the_capture() {
+    let hangs = rules(|scenario| {
+        let connection = scenario.connect(HOST_1);
+        scenario.request(connection, 9, &MetadataRequest::default());
+        scenario.respond(connection, &MetadataResponse::default());
+        scenario.request(connection, 9, &MetadataRequest::default());
+        scenario.pause(30_000);
+        scenario.tcp_frame(connection, seen::DATA | seen::FIN, CLIENT, 0);
+    });
+    assert_eq!(hangs, ["broker_hangs"]);
+}
+
+#[test]
+fn a_duplicate_of_a_completed_request_is_not_pending() {
+    let triggered = rules(|scenario| {
+        let connection = connect_to_kafka_4(scenario);
+        scenario.request(connection, 9, &MetadataRequest::default());
+        scenario.client_bytes(connection, scenario.last().bytes.clone());
+        scenario.respond(connection, &MetadataResponse::default());
+        scenario.pause(30_000);
+        scenario.tcp_frame(connection, OPEN | seen::FIN, CLIENT, 0);
+    });
+    assert!(triggered.is_empty(), "{triggered:?}");
+}
+
+#[test]
+fn a_request_timeout_below_the_long_poll_is_reported() {
+    let findings_for = |times, waits_ms| findings(|scenario| close_during_fetch(scenario, times, waits_ms, CLIENT));
+    let [
+        ConnectionFinding {
+            rule: "request_timeout_too_short",
+            text,
+        },
+    ] = &findings_for(3, 5000)[..]
+    else {
+        panic!("{:?}", findings_for(3, 5000))
+    };
+    assert!(
+        text.ends_with("wait 6 s: lower fetch.max.wait.ms, or raise request.timeout.ms"),
+        "{text}"
+    );
+    assert!(findings_for(2, 5000).is_empty() && findings_for(30, 400).is_empty());
+    assert_eq!(findings_for(1, 8000)[0].rule, "request_abandoned");
+}
+
+#[test]
+fn a_response_after_the_close_is_no_success() {
+    let report = report_of_recording("wait-over-read-timeout");
+    assert_eq!(listed_rules(&report), [(Problems, "request_timeout_too_short")]);
+    assert_eq!(report.problems[0].count, Some(5));
+}
+
+#[test]
+fn a_failure_that_recurs_until_the_end_is_not_resolved() {
+    let report = report_of_recording("slow-fsync");
+    assert_eq!(listed_rules(&report), [(Warnings, "request_timeout")]);
+    assert_eq!(report.warnings[0].count, Some(7));
+}
+
+#[test]
+fn a_hang_is_reported_although_another_connection_lacks_a_packet() {
+    // Right after the request, the capture may also have dropped its response and the end of its connection.
+    for (dropped_at, section) in [(2, Notes), (60, Problems)] {
+        let mut writer = CaptureWriter::new();
+        let mut hung = writer.open(40_000, 9092);
+        let mut other = writer.open(40_001, 9092);
+        writer.send(&mut hung, End::Client, &request(0));
+        writer.send(&mut hung, End::Server, &response(0, 0));
+        for second in 0..90 {
+            writer.send(&mut other, End::Client, &request(second));
+            if second == dropped_at {
+                other.lose(End::Server, response(second, 0).len());
+            } else {
+                writer.send(&mut other, End::Server, &response(second, 0));
+            }
+            writer.send(&mut other, End::Client, &[]);
+            if second == 0 {
+                writer.send(&mut hung, End::Client, &request(1));
+                writer.send(&mut hung, End::Server, &[]);
+            }
+            writer.pause(Duration::from_secs(1));
+        }
+        let report = report_of_frames(&frames_in(&writer.finish()));
+        assert_eq!(listed_rules(&report), [(section, "no_response")], "{report}");
+    }
+}
+
+#[test]
+fn an_abandoned_request_that_later_succeeds_is_a_resolved_problem() {
+    let report = report_of_file("report-short-hang.pcap");
+    assert_eq!(
+        (report.verdict, &*report.resolved[0].rule),
+        (Verdict::Ok, "request_abandoned")
+    );
+}
+
+#[test]
+fn a_broker_does_not_hang_if_the_request_only_arrives_at_the_end() {
+    let report = report_of_recording("request-lost-on-the-way");
+    assert_eq!(listed_rules(&report), [(Warnings, "request_lost")], "{report}");
+}

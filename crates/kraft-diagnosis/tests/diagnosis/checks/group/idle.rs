@@ -1,0 +1,166 @@
+//! Tests `kraft_diagnosis::checks::group::idle`.
+
+use kafka_protocol::messages::{FetchRequest, HeartbeatRequest, HeartbeatResponse, ListOffsetsRequest};
+use kraft_testing::reports::problem_rules;
+use kraft_testing::scenario::{HOST_1, Scenario};
+use kraft_testing::scenes::connections::connect_to_kafka_4;
+use kraft_testing::scenes::group::heartbeat_request;
+use kraft_testing::scenes::progress::{NOTHING, records, rules_after};
+
+use crate::checks::pair::Pair;
+
+pub const PAIRS: &[Pair] = &[
+    Pair {
+        rule: "no_common_version",
+        triggers: |scenario| run_old_consumer(scenario, false),
+        does_not_trigger: |scenario| run_old_consumer(scenario, true),
+        field: "",
+        evidence_frame: Some(2),
+        text: "worker-1 is likely too old for [::]:9093: it never fetches records. Upgrade its Kafka library: it sends Kafka 0.10 requests, and Kafka 4 accepts Fetch v4 and higher",
+    },
+    Pair {
+        rule: "source_topics_missing",
+        triggers: |scenario| join_streams_group(scenario, 1),
+        does_not_trigger: |scenario| join_streams_group(scenario, 5),
+        field: "Status[0].StatusDetail",
+        evidence_frame: None,
+        text: "Streams application words does not start: Source topics a, b are missing. Create the topics, or check their names",
+    },
+];
+
+#[test]
+fn a_consumer_may_have_fetched_in_a_request_that_was_not_captured() {
+    let mut scenario = Scenario::new();
+    scenario.client_id = "worker-1";
+    let [coordinator, leader] = [(); 2].map(|()| connect_to_kafka_4(&mut scenario));
+    scenario.request(leader, 1, &ListOffsetsRequest::default());
+    scenario.lose_request(leader);
+    scenario.pause(5000);
+    scenario.request(coordinator, 0, &HeartbeatRequest::default());
+    assert!(!problem_rules(&scenario).iter().any(|rule| *rule == "no_common_version"));
+}
+
+#[test]
+fn a_member_that_does_not_fetch_is_idle() {
+    assert_eq!(
+        rules_after(|consumer| consumer.discover_brokers(1).heartbeat_after(30)),
+        ["[member_idle]"]
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer
+            .discover_brokers(1)
+            .fetch(0, records(0..9), 9)
+            .heartbeat_after(29)),
+        ["(member_idle)"],
+        "it may still be processing these records"
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer.discover_brokers(1).heartbeat_after(9)),
+        NOTHING
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer.discover_brokers(1).heartbeat_after(10)),
+        ["[member_idle]"],
+        "it has no records to process"
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer.discover_brokers(3).heartbeat_after(30)),
+        ["(member_idle)"],
+        "the capture may lack the other brokers"
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer
+            .discover_brokers(3)
+            .fetch(0, records(0..9), 9)
+            .heartbeat_after(30)),
+        ["[member_idle]"]
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer
+            .fetch(0, records(0..9), 9)
+            .repeat(8, 5, |consumer, round| consumer.commit(round))),
+        NOTHING,
+        "it works off its queue"
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer
+            .repeat(3, 35, |consumer, round| consumer.fetch(
+                round,
+                records(round..round + 1),
+                round + 1
+            ))
+            .heartbeat_after(35)),
+        NOTHING,
+        "it always takes long"
+    );
+}
+
+#[test]
+fn a_member_without_a_partition_is_a_warning() {
+    assert_eq!(
+        rules_after(|consumer| consumer.rejoin(0).heartbeat_after(40)),
+        ["[member_without_partition]"]
+    );
+    assert_eq!(rules_after(|consumer| consumer.rejoin(0).heartbeat_after(3)), NOTHING);
+}
+
+/// A Kafka 0.10 consumer lists its offsets, optionally fetches on another connection, and sends a heartbeat.
+fn run_old_consumer(scenario: &mut Scenario, fetches: bool) {
+    scenario.client_id = "worker-1";
+    let [coordinator, leader, other] = [(); 3].map(|()| connect_to_kafka_4(scenario));
+    scenario.request(leader, 1, &ListOffsetsRequest::default());
+    if fetches {
+        scenario.request(other, 4, &FetchRequest::default());
+    }
+    scenario.pause(5000);
+    scenario.request(coordinator, 0, &HeartbeatRequest::default());
+}
+
+/// Encodes a COMPACT_STRING whose length fits in one byte.
+fn compact_string(text: &str) -> Vec<u8> {
+    [&[text.len() as u8 + 1], text.as_bytes()].concat()
+}
+
+/// Keeps the first `header` bytes of a message and replaces the rest with `body`.
+fn with_body(bytes: &[u8], header: usize, body: &[u8]) -> Vec<u8> {
+    let mut bytes = [&bytes[..header], body].concat();
+    bytes[3] = bytes.len() as u8 - 4;
+    bytes
+}
+
+/// A Streams application joins its group and gets `status`. The encoder does not know these messages, so they are
+/// written by hand.
+fn join_streams_group(scenario: &mut Scenario, status: u8) {
+    const KEY: u8 = 88;
+    const NULL: [u8; 1] = [0xff];
+    let connection = scenario.connect(HOST_1);
+    let names = [compact_string("words"), compact_string("a")].concat();
+    // Two epochs, two ids and the limit; no topology; no tasks and no process; no endpoint; no tags or offsets; no shutdown.
+    let request = [&names[..], &[0; 8 + 2 + 4], &NULL, &[0; 4], &NULL, &[0; 3 + 1 + 1]].concat();
+    scenario.request_with(connection, 4, &heartbeat_request("a"), |bytes| {
+        // Length, API, ids, client id and tags.
+        let mut bytes = with_body(&bytes, 15 + usize::from(bytes[13]), &request);
+        bytes[5] = KEY;
+        bytes[7] = 0;
+        bytes
+    });
+    let status = [
+        &[2, status][..],
+        &compact_string("Source topics a, b are missing."),
+        &[0],
+    ]
+    .concat();
+    // Time and error, no message; epoch 1; three numbers; the status; no tasks; an epoch, no partitions, no tags.
+    let response = [
+        &[0; 7][..],
+        &compact_string("a"),
+        &[0, 0, 0, 1],
+        &[0; 12],
+        &status,
+        &[0; 3 + 4 + 2],
+    ]
+    .concat();
+    scenario.respond_with(connection, &HeartbeatResponse::default(), |bytes| {
+        with_body(&bytes, 9, &response)
+    });
+}

@@ -1,0 +1,149 @@
+//! Tests `kraft_diagnosis::checks::protocol::batches`.
+
+use std::time::Duration;
+
+use kraft_capture::Reader;
+use kraft_diagnosis::ComponentKind;
+use kraft_protocol::bytes::Severity;
+use kraft_report::{Entry, NotReadReason, Report};
+use kraft_testing::batches::{batch_with_payload, record};
+use kraft_testing::bombs::{Framing, log_batch};
+use kraft_testing::capture_writer::End;
+use kraft_testing::scenes::protocol::{
+    Conversation, assert_only_problem, batch_with_wrong_crc, batch_with_wrong_records, beyond_the_sample, diagnostics,
+    produce_request, request, response, valid_batch,
+};
+use kraft_testing::wire::{from_hex, with_size_prefix};
+use kraft_testing::worst_cases::TrafficWriter;
+
+const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+
+#[test]
+fn the_sample_starts_again_after_an_error() {
+    let report = beyond_the_sample(NOT_LEADER_OR_FOLLOWER, batch_with_wrong_records()).report();
+    assert_only_problem(&report, "invalid_batch_produced", "offset delta");
+}
+
+#[test]
+fn the_checksum_is_also_checked_beyond_the_sample() {
+    let report = beyond_the_sample(0, batch_with_wrong_crc()).report();
+    assert_only_problem(&report, "invalid_batch_produced", "checksum");
+}
+
+#[test]
+fn an_invalid_batch_with_acks_0_is_not_counted_as_produced() {
+    let mut conversation = Conversation::new();
+    conversation.request(&produce_request(1, 0, valid_batch(1)));
+    conversation.request(&produce_request(2, 0, batch_with_wrong_crc()));
+    conversation.capture.close(&conversation.connection, End::Server);
+
+    let report = conversation.report();
+    assert_only_problem(&report, "invalid_batch_produced", "checksum");
+    assert!(report.problems[0].remedy.contains("drops the records"), "{report}");
+    assert_eq!(report.capture.records_produced, 1);
+}
+
+#[test]
+fn a_corrupt_batch_explains_the_reader_that_is_stuck_at_it() {
+    let mut conversation = Conversation::new();
+    for id in 0..40 {
+        conversation.request(&fetch_request(id));
+        conversation.respond(&fetch_response(id, &batch_with_wrong_crc()));
+        conversation.capture.pause(Duration::from_secs(1));
+    }
+
+    let report = conversation.report();
+    assert_only_problem(
+        &report,
+        "invalid_batch_fetched",
+        "orders-0: the batch at offset 0 has a wrong checksum",
+    );
+    let related = &report.problems[0].related;
+    let is_about_reader = |entry: &Entry| entry.component.kind == ComponentKind::Reader;
+    assert!(related.iter().any(is_about_reader), "{report}");
+    assert!(!report.warnings.iter().any(is_about_reader), "{report}");
+}
+
+#[test]
+fn a_cut_batch_is_an_error_in_a_request_but_not_in_a_response() {
+    let batch = valid_batch(1);
+    let cut = &batch[..batch.len() - 3];
+    let in_request = diagnostics(&produce_request(1, -1, cut.to_vec()));
+    assert_eq!(in_request, [(Severity::Error, "invalid_batch".to_owned())]);
+    let exchange = [fetch_request(1), fetch_response(1, cut)].concat();
+    assert!(kraft_capture::decode(&exchange).is_valid());
+}
+
+#[test]
+fn the_first_batch_is_checked_however_well_it_is_compressed() {
+    let report = report_of_fetch(1, &log_batch(1_000_000, 30_000, 30_001), |reader| reader);
+    assert!(has_invalid_batch(&report), "{report}");
+}
+
+#[test]
+fn verify_reads_all_of_a_large_response_of_logs_and_the_sample_skips_the_rest_silently() {
+    const COUNT: i32 = 5000;
+    const BATCHES: i64 = 90;
+    let at = |number| 1_000_000 + number * i64::from(COUNT);
+    let mut records: Vec<u8> = (0..BATCHES)
+        .flat_map(|number| log_batch(at(number), COUNT, COUNT))
+        .collect();
+    records.extend(log_batch(at(BATCHES), COUNT, COUNT + 1));
+
+    let verified = report_of_fetch(1, &records, |reader| reader.verify());
+    assert!(
+        has_invalid_batch(&verified) && verified.not_read.is_empty(),
+        "{verified}"
+    );
+    let sampled = report_of_fetch(1, &records, |reader| reader);
+    assert!(!has_invalid_batch(&sampled) && sampled.not_read.is_empty(), "{sampled}");
+}
+
+#[test]
+fn partitions_share_one_budget_whose_end_only_verify_reports() {
+    let compressed = Framing::Zstd.compress(&record(0, &[0; 100_000]));
+    let bomb = batch_with_payload(1_000_000, 4, 1, &compressed);
+    let verified = report_of_fetch(100, &bomb, |reader| reader.verify());
+    let reasons: Vec<_> = verified
+        .not_read
+        .iter()
+        .map(|entry| (entry.reason, entry.count))
+        .collect();
+    assert_eq!(reasons, [(NotReadReason::Limit, 1)], "{verified}");
+    assert!(report_of_fetch(100, &bomb, |reader| reader).not_read.is_empty());
+}
+
+#[test]
+fn checksums_are_still_checked_after_the_budget_is_spent() {
+    let empty_records = Framing::Zstd.compress(&record(0, b"").repeat(4000));
+    let mut damaged = batch_with_payload(2_000_000, 0, 1, &record(0, b"a"));
+    *damaged.last_mut().expect("it has a record") ^= 1;
+    let records = [batch_with_payload(1_000_000, 4, 4000, &empty_records), damaged].concat();
+    assert!(has_invalid_batch(&report_of_fetch(1, &records, |reader| reader)));
+}
+
+/// Fetch v4 from offset 0 of orders-0.
+fn fetch_request(id: i32) -> Vec<u8> {
+    let limits = from_hex("ffffffff 000001f4 00000001 00100000 00");
+    let topics = from_hex("00000001 0006 6f7264657273 00000001 00000000 0000000000000000 00100000");
+    request(1, 4, id, &[limits, topics].concat())
+}
+
+/// The response to [`fetch_request`], with a high watermark of 100.
+fn fetch_response(id: i32, batches: &[u8]) -> Vec<u8> {
+    let topics = from_hex("00000000 00000001 0006 6f7264657273 00000001");
+    let partition = from_hex("00000000 0000 0000000000000064 0000000000000064 ffffffff");
+    response(id, &[topics, partition, with_size_prefix(batches)].concat())
+}
+
+/// The report of one Fetch response with these batches for each partition.
+fn report_of_fetch(partitions: usize, records: &[u8], configure: fn(Reader) -> Reader) -> Report {
+    let capture = TrafficWriter::capture(|traffic| traffic.consume("logs", partitions, records));
+    let reader = configure(Reader::new().stream("", std::io::Cursor::new(capture)));
+    reader.report().expect("it is a capture")
+}
+
+fn has_invalid_batch(report: &Report) -> bool {
+    let mut entries = report.problems.iter().flat_map(Entry::with_related);
+    entries.any(|entry| entry.rule == "invalid_batch_fetched")
+}

@@ -1,0 +1,137 @@
+//! Tests `kraft_diagnosis::checks::request::irreversible`.
+
+use kafka_protocol::messages::share_acknowledge_response::{PartitionData, ShareAcknowledgeTopicResponse};
+use kafka_protocol::messages::{FetchRequest, ShareAcknowledgeRequest, ShareAcknowledgeResponse, TransactionalId};
+use kraft_testing::batches::fetch_response;
+use kraft_testing::scenario::{ConnectionHandle, Scenario};
+use kraft_testing::scenes::clients::{connect_client, init_producer_id, produce_request, produce_response};
+
+use crate::checks::pair::Pair;
+
+pub const PAIRS: &[Pair] = &[
+    Pair {
+        rule: "producer_fenced",
+        triggers: |scenario| produce_after_init_by(scenario, &["shop", "shop-b"], 47),
+        does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop", "shop-b"], 51),
+        field: "Responses[0].PartitionResponses[0].ErrorCode",
+        evidence_frame: Some(8),
+        text: "Producer shop was fenced: shop-b also uses transactional.id pay-1. Give each application instance its \
+               own transactional.id",
+    },
+    Pair {
+        rule: "producer_fenced",
+        triggers: |scenario| produce_after_init_by(scenario, &["shop", "shop"], 90),
+        does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop", "shop"], 0),
+        field: "Responses[0].PartitionResponses[0].ErrorCode",
+        evidence_frame: Some(8),
+        text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms",
+    },
+    Pair {
+        rule: "producer_fenced",
+        triggers: |scenario| produce_around_second_init(scenario, 90),
+        does_not_trigger: |scenario| produce_around_second_init(scenario, 0),
+        field: "Responses[0].PartitionResponses[0].ErrorCode",
+        evidence_frame: Some(12),
+        text: "Producer shop was fenced: another instance also uses transactional.id pay-1. Give each application \
+               instance its own transactional.id",
+    },
+    Pair {
+        rule: "producer_fenced",
+        triggers: |scenario| produce_after_init_by(scenario, &["shop"], 47),
+        does_not_trigger: |scenario| produce_after_init_by(scenario, &[], 47),
+        field: "Responses[0].PartitionResponses[0].ErrorCode",
+        evidence_frame: Some(4),
+        text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms",
+    },
+    Pair {
+        // The fenced producer was initialized before the capture.
+        rule: "producer_fenced",
+        triggers: |scenario| produce_after_init_by(scenario, &["shop-b"], 47),
+        does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop-b"], 0),
+        field: "Responses[0].PartitionResponses[0].ErrorCode",
+        evidence_frame: Some(4),
+        text: "Producer shop was fenced: shop-b also uses transactional.id pay-1. Give each application instance its \
+               own transactional.id",
+    },
+    Pair {
+        rule: "producer_fenced",
+        triggers: |scenario| fence_after_init_of(scenario, &[Some("pay-1"), None, Some("mail-1")]),
+        does_not_trigger: |scenario| fence_after_init_of(scenario, &[Some("mail-1")]),
+        field: "Responses[0].PartitionResponses[0].ErrorCode",
+        evidence_frame: Some(8),
+        text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms",
+    },
+    Pair {
+        rule: "offset_out_of_range",
+        triggers: |scenario| fetch_out_of_range(scenario, "worker-1", -1),
+        does_not_trigger: |scenario| fetch_out_of_range(scenario, "broker-1-fetcher-0", 1),
+        field: "Responses[0].Partitions[0].ErrorCode",
+        evidence_frame: Some(3),
+        text: "Records of topic orders were likely deleted before worker-1 consumed them: its offset is out of range. \
+               Raise retention.ms on the topic, or consume sooner. auto.offset.reset decides where the consumer \
+               resumes",
+    },
+    Pair {
+        rule: "lock_expired",
+        triggers: |scenario| share_acknowledge(scenario, 121),
+        does_not_trigger: |scenario| share_acknowledge(scenario, 6),
+        field: "Responses[0].Partitions[0].ErrorCode",
+        evidence_frame: Some(3),
+        text: "worker-1 acknowledges records of its topic too late: their lock has likely expired. Process records \
+               faster, or raise share.record.lock.duration.ms on the group. The records are delivered again",
+    },
+];
+
+fn fetch_out_of_range(scenario: &mut Scenario, client: &'static str, replica: i32) {
+    let connection = connect_client(scenario, client);
+    let mut response = fetch_response("orders", Vec::new());
+    response.responses[0].partitions[0].error_code = 1;
+    scenario.request(connection, 12, &FetchRequest::default().with_replica_id(replica.into()));
+    scenario.respond(connection, &response);
+}
+
+fn share_acknowledge(scenario: &mut Scenario, error: i16) {
+    let connection = connect_client(scenario, "worker-1");
+    let topic =
+        ShareAcknowledgeTopicResponse::default().with_partitions(vec![PartitionData::default().with_error_code(error)]);
+    scenario.request(connection, 1, &ShareAcknowledgeRequest::default());
+    scenario.respond(
+        connection,
+        &ShareAcknowledgeResponse::default().with_responses(vec![topic]),
+    );
+}
+
+/// Produces with the transactional id `pay-1`, and responds with `error`.
+fn produce_in_transaction(scenario: &mut Scenario, connection: ConnectionHandle, error: i16) {
+    let request = produce_request().with_transactional_id(Some(TransactionalId("pay-1".into())));
+    scenario.request(connection, 9, &request);
+    scenario.respond(connection, &produce_response(error, None));
+}
+
+/// `shop` produces, a second instance initializes the same transactional id, and the first one then gets `error`.
+fn produce_around_second_init(scenario: &mut Scenario, error: i16) {
+    init_producer_id(scenario, "shop", Some("pay-1"), 0);
+    let connection = connect_client(scenario, "shop");
+    produce_in_transaction(scenario, connection, 0);
+    init_producer_id(scenario, "shop", Some("pay-1"), 0);
+    produce_in_transaction(scenario, connection, error);
+}
+
+/// Each of `clients` initializes the same transactional id in turn. Then `shop` produces and gets `error`.
+fn produce_after_init_by(scenario: &mut Scenario, clients: &[&'static str], error: i16) {
+    for client in clients {
+        init_producer_id(scenario, client, Some("pay-1"), 0);
+    }
+    let connection = connect_client(scenario, "shop");
+    produce_in_transaction(scenario, connection, error);
+}
+
+/// Producers with the client id `shop` initialize these transactional ids. Then that of `pay-1` is fenced.
+fn fence_after_init_of(scenario: &mut Scenario, ids: &[Option<&'static str>]) {
+    let connection = connect_client(scenario, "shop");
+    produce_in_transaction(scenario, connection, 0);
+    for id in ids {
+        init_producer_id(scenario, "shop", *id, 0);
+    }
+    produce_in_transaction(scenario, connection, 47);
+}

@@ -1,0 +1,9 @@
+//! Tests of the engine: the expert log, status and folding.
+
+mod eviction;
+mod incidents;
+mod log;
+mod past;
+mod problems;
+mod status;
+mod variants;

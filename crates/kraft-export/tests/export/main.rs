@@ -1,0 +1,8 @@
+//! Tests of the exports: messages, object trees, records and the baseline.
+
+mod avro;
+mod baseline;
+mod baseline_settings;
+mod message;
+mod message_json;
+mod records;

@@ -1,0 +1,8 @@
+//! Tests of the state: its limits, and whom its facts belong to.
+
+mod clusters;
+mod eviction;
+mod net;
+mod roles;
+mod topic_names;
+mod unrelated;

@@ -1,3 +1,0 @@
-//! Tests of the faults in the bytes of a message.
-
-pub mod fault;

@@ -1,9 +1,0 @@
-//! Tests of the engine: the expert log, status and folding.
-
-mod eviction;
-mod incidents;
-mod log;
-mod past;
-pub mod problems;
-mod status;
-mod variants;

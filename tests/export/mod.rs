@@ -1,9 +1,0 @@
-//! Tests of the exports: messages, object trees, records and the baseline.
-
-mod avro;
-mod baseline;
-mod baseline_settings;
-mod clients;
-mod message;
-mod message_json;
-mod records;

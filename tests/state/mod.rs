@@ -1,7 +1,0 @@
-//! Tests of the state: its limits, and whom its facts belong to.
-
-mod clusters;
-mod eviction;
-mod roles;
-mod topic_names;
-mod unrelated;

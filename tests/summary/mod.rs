@@ -1,4 +1,0 @@
-//! Tests of the Info column and the labels.
-
-mod recordings;
-mod registration;
