@@ -1,12 +1,7 @@
-//! Tests `kraftshark decode` and `kraft::decode`.
+//! Tests `kraftshark decode`.
 
 use std::io::Write;
-use std::path::Path;
 
-use data_encoding::HEXLOWER;
-use kraft::{DecodedKind, Decoder, Reader, Validity};
-use kraft_testing::batches::{batch, batch_with_payload, keyed_record, record};
-use kraft_testing::captured::captured_pdus;
 use kraft_testing::samples::{REQUEST, RESPONSE, request_tree, response_tree};
 use kraft_testing::wire::{from_hex, with_size_prefix};
 
@@ -21,24 +16,6 @@ fn run(arguments: &[&str], stdin: impl AsRef<[u8]>) -> Outcome {
     // The command may exit without reading.
     let _ = child.stdin.take().expect("it is piped").write_all(stdin.as_ref());
     wait_for(child)
-}
-
-fn rules(decoded: &kraft::Decoded) -> Vec<&str> {
-    let diagnostics = decoded.messages.iter().flat_map(|message| &message.diagnostics);
-    diagnostics.map(|diagnostic| diagnostic.rule.as_str()).collect()
-}
-
-/// A Produce v3 request without a client id.
-fn produce(batch: &[u8]) -> Vec<u8> {
-    let start = from_hex("0000 0003 00000001 ffff ffff 0001 00000bb8 00000001 000174 00000001 00000000");
-    with_size_prefix([start, with_size_prefix(batch)].concat())
-}
-
-#[test]
-fn both_sample_messages_give_the_object_tree_of_the_specification_page() {
-    let decoded = kraft::decode(&[from_hex(REQUEST), from_hex(RESPONSE)].concat());
-    let trees: Vec<String> = decoded.messages.iter().map(ToString::to_string).collect();
-    assert_eq!(trees, [request_tree(), response_tree()]);
 }
 
 #[test]
@@ -148,19 +125,6 @@ fn a_comment_hides_nothing_after_its_end() {
 }
 
 #[test]
-fn a_password_of_kafka_connect_is_hidden_wherever_the_input_begins() {
-    let config = keyed_record(b"connector-db", br#"{"properties":{"password":"hunter2"}}"#);
-    let whole = produce(&batch(0, 0, &[config]));
-    for at in 0..whole.len() {
-        let text = kraft::decode(&whole[at..]).to_string();
-        assert!(
-            !text.contains("hunter2") && !text.contains(&HEXLOWER.encode(b"hunter2")),
-            "{text}"
-        );
-    }
-}
-
-#[test]
 fn input_that_cannot_be_decoded_is_an_error_with_a_remedy() {
     let cases: [(&[&str], &str, &str); 12] = [
         (&[], "<Buffer 00 00 ... 12 more bytes>", "Node has left out the end"),
@@ -211,123 +175,6 @@ fn the_exit_status_tells_malformed_from_unchecked() {
     assert!(alone.status == 1 && alone.stdout.contains("--api NAME"), "{alone:?}");
     assert_eq!(run(&[&REQUEST.replace("003e0004", "003e0020")], "").status, 3);
     assert_eq!(run(&["--size-prefix"], &from_hex(REQUEST)[4..]).status, 1);
-}
-
-#[test]
-fn without_size_prefixes_offsets_count_from_the_header() {
-    let decoded = kraft::decode(&[&from_hex(REQUEST)[4..], &from_hex(RESPONSE)[4..]].concat());
-    assert!(decoded.is_valid(), "{decoded}");
-    assert_eq!(
-        decoded.messages[0].field("BrokerId").map(|field| field.offset),
-        Some(0xb)
-    );
-    assert_eq!(decoded.messages[1].input_offset, 75);
-    assert_eq!(decoded.messages[1]["BrokerEpoch"], 0);
-}
-
-#[test]
-fn a_wrong_size_or_correlation_id_is_malformed() {
-    let counts_itself = kraft::decode(&from_hex(&REQUEST.replace("0000004b", "0000004f")));
-    assert_eq!(rules(&counts_itself), ["missing_bytes"]);
-    let little_endian = kraft::decode(&from_hex(&REQUEST.replace("0000004b", "4b000000")));
-    assert_eq!(rules(&little_endian), ["frame_length"]);
-    let other_id = kraft::decode(&[from_hex(SMALL), from_hex(RESPONSE)].concat());
-    assert_eq!(rules(&other_id), ["unknown_correlation_id"]);
-}
-
-#[test]
-fn batches_are_checked_and_decompressed() {
-    let mut damaged = batch(0, 0, &[record(0, b"hello")]);
-    damaged[17] ^= 1;
-    assert!(rules(&kraft::decode(&produce(&damaged))).contains(&"wrong_crc"));
-
-    let snappy = snap::raw::Encoder::new()
-        .compress_vec(&record(0, b"hello"))
-        .expect("it is small");
-    let decoded = kraft::decode(&produce(&batch_with_payload(0, 2, 1, &snappy)));
-    let value = decoded.messages[0].field("Value").expect("the record is decoded");
-    assert!(value.value == "hello" && value.is_decompressed, "{decoded}");
-    assert_eq!(
-        kraft::decode(&produce(&batch_with_payload(0, 1, 1, &snappy))).validity,
-        Validity::Malformed
-    );
-}
-
-#[test]
-fn passwords_are_hidden_wherever_the_input_is_cut_or_its_size_is_wrong() {
-    let token = with_size_prefix(b"\0al\0hunter2hunter2");
-    let authenticate = with_size_prefix([from_hex("0024 0001 00000002 0001 61"), token.clone()].concat());
-    let handshake = from_hex("00000012 0011 0000 00000001 0001 61 0005 504c41494e");
-    let old_style = [handshake, token.clone()].concat();
-    assert_eq!(kraft::decode(&old_style).messages[1].kind, DecodedKind::SaslToken);
-
-    for whole in [authenticate, old_style, token] {
-        for at in 0..whole.len() {
-            let wrong_size = [&(at as u32).to_be_bytes(), &whole[4..]].concat();
-            for input in [&whole[at..], &whole[..at], &wrong_size] {
-                let decoded = kraft::decode(input);
-                let mut out = decoded.to_string().into_bytes();
-                decoded.write_json(&mut out).expect("memory can be written");
-                let out = String::from_utf8(out).expect("the output is text");
-                let number = u32::from_be_bytes(*b"hunt").to_string();
-                for secret in ["hunt", &HEXLOWER.encode(b"hunt"), &number] {
-                    assert!(!out.contains(secret), "{decoded}");
-                }
-            }
-        }
-    }
-}
-
-#[test]
-fn no_part_of_a_message_is_valid() {
-    let decoder = Decoder::new()
-        .size_prefix(true)
-        .response_to("62", 4)
-        .expect("the API exists");
-    for whole in [from_hex(REQUEST), from_hex(RESPONSE)] {
-        for length in 0..whole.len() {
-            assert_eq!(decoder.decode(&whole[..length]).validity, Validity::Malformed);
-            assert_eq!(kraft::decode(&whole[..length]).validity, Validity::Malformed);
-        }
-    }
-}
-
-#[test]
-fn real_exchanges_are_valid_with_and_without_size_prefixes() {
-    let mut checked = 0;
-    for capture in [
-        "captures/healthy/v4-kafka-4.4.pcap",
-        "captures/healthy/healthy-clients.pcap",
-    ] {
-        let pdus = captured_pdus(Reader::new().file(Path::new(capture)));
-        for (index, request) in pdus.iter().enumerate() {
-            let mut later = pdus[index + 1..]
-                .iter()
-                .filter(|pdu| pdu.connection == request.connection);
-            let Some(response) = later.next() else { continue };
-            let is_request = request.destination.port() < request.source.port();
-            if !is_request || response.source == request.source || response.bytes[4..8] != request.bytes[8..12] {
-                continue;
-            }
-            for skipped in [0, 4] {
-                let decoded = kraft::decode(&[&request.bytes[skipped..], &response.bytes[skipped..]].concat());
-                assert!(decoded.is_valid() && decoded.messages.len() == 2, "{decoded}");
-                // A correlation id that happens to be the right size is taken for a size prefix.
-                if skipped == 4 && response.bytes[4..8] == (response.length - 8).to_be_bytes() {
-                    continue;
-                }
-                let first = &decoded.messages[0];
-                let decoder = Decoder::new().response_to(first.api.unwrap_or(""), first.api_version.unwrap_or(-1));
-                let alone = decoder.expect("the API is known").decode(&response.bytes[skipped..]);
-                assert!(
-                    alone.is_valid() && alone.messages[0].has_size_prefix == (skipped == 0),
-                    "{alone}"
-                );
-            }
-            checked += 1;
-        }
-    }
-    assert!(checked > 100, "only {checked} exchanges");
 }
 
 #[test]

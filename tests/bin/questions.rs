@@ -88,13 +88,6 @@ fn a_verbose_table_has_the_requests_of_each_client() {
 }
 
 #[test]
-fn a_client_id_has_all_its_users() {
-    let capture = read_capture("captures/faults/other-user-logs-in.pcap");
-    let report = kraft::report_from(&capture[..]).expect("it is a capture");
-    assert_eq!(report.tables["clients"][0]["user"], "alice, bob");
-}
-
-#[test]
 fn errors_name_the_topic_of_a_config_and_the_broker_that_forwards() {
     let capture = "captures/faults/clients-rejected-changes.pcap";
     expect![[r#"
@@ -104,15 +97,6 @@ fn errors_name_the_topic_of_a_config_and_the_broker_that_forwards() {
         adminclient-5  problem  INVALID_CONFIG          1  -             IncrementalAlterConfigs  orders    Invalid value ...
         (-v, or verbose in tshark, adds: Message, First, Last, Server)
     "#]].assert_eq(&run(&["--table", "errors", "--client", "adminclient-5", capture]).stdout);
-}
-
-#[test]
-fn each_reset_of_an_idle_connection_counts_once() {
-    let report = kraft::report("captures/faults/clients-idle-connections.pcap").expect("it is a capture");
-    let rows = &report.tables["failed_connections"];
-    assert_eq!(rows.len(), 2);
-    assert_eq!(rows[0]["attempts"], 2);
-    assert_eq!(rows[1]["attempts"], 1);
 }
 
 #[test]

@@ -74,7 +74,6 @@ fn pages() -> Vec<PathBuf> {
 }
 
 #[test]
-#[ignore = "slow"]
 fn links_in_the_pages_work() {
     let mut missing = Vec::new();
     for page in pages() {
@@ -162,7 +161,6 @@ fn each_example_filter_matches_in_its_linked_capture() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn pictures_are_small_and_described() {
     let text: String = pages().iter().map(|page| read(page)).collect();
     for picture in files(&in_repository("docs/images")) {
@@ -518,7 +516,6 @@ fn the_hidden_columns_of_the_profile_have_ports_broker_and_group() {
 
 /// Each column needs an explicit width in the profile, because Wireshark's default truncates its contents.
 #[test]
-#[ignore = "slow"]
 fn the_profile_leaves_room_for_the_info_column() {
     const SCREEN_WIDTH: u32 = 1440;
     /// What remains beside whole IPv4 addresses, Protocol and Length: about 80 characters.
@@ -694,7 +691,6 @@ fn the_reference_of_the_rules_has_the_expert_filters_that_wireshark_has() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn no_two_findings_have_names_that_differ_by_a_letter() {
     let mut owners = std::collections::BTreeMap::new();
     for name in rule_names() {

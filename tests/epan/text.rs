@@ -4,11 +4,12 @@ use std::io;
 use std::path::Path;
 
 use expect_test::expect;
-use kraft::{Certainty, EntryState};
+use kraft::Certainty;
 use kraft_protocol::util::TimeDelta;
 use kraft_report::{EVENTS_TAP, Report, Style, Tap, Verdict};
 use kraft_testing::corpus::{all_captures, in_parallel, name, sample_if_quick};
-use kraft_testing::reports::verbose;
+use kraft_testing::recordings::duplicate_id_update;
+use kraft_testing::reports::{verbose, written};
 
 use super::report::tshark_report;
 use crate::harness::tshark::tshark;
@@ -188,41 +189,6 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
     }
 }
 
-/// The update about the two brokers with one id.
-fn duplicate_id_update() -> kraft::ProblemUpdate {
-    let reader = kraft::Reader::new().file("captures/faults/problem-duplicate-id.pcap");
-    let mut reading = reader.start().expect("the bundled capture should be readable");
-    while reading.step() != kraft::ReadStep::End {}
-    reading.problem_updates().remove(0)
-}
-
-#[test]
-fn updates_show_when_an_incident_opens_and_closes() {
-    let update = |is_closed, state| {
-        let mut update = duplicate_id_update();
-        update.number = 3;
-        update.is_closed = is_closed;
-        update.problem.state = state;
-        update.problem.text = "It fails".to_owned().into();
-        update.problem.cause = None;
-        update.problem.remedy = "Mend it".to_owned().into();
-        written(|out| update.write_text(Style::PLAIN, out))
-    };
-    let when = "It fails.\n  When  21:04:34 to 21:04:42 UTC (8 s), 5 times\n";
-    assert_eq!(
-        update(false, EntryState::Ongoing),
-        format!("Incident 3 opened, ongoing: {when}  Fix   Mend it.\n")
-    );
-    assert_eq!(
-        update(true, EntryState::Ended),
-        format!("Incident 3 closed, ended: {when}")
-    );
-    assert_eq!(
-        update(true, EntryState::Ongoing),
-        format!("Incident 3 downgraded, ongoing: {when}")
-    );
-}
-
 /// The plugin replaces control characters before it writes JSON, but a file may come from anywhere.
 #[test]
 fn control_characters_in_json_do_not_reach_the_terminal() {
@@ -361,12 +327,6 @@ pub fn table_of(report: &Report, name: &str) -> String {
 
 fn text_of(report: &Report, style: Style) -> String {
     written(|out| report.write_verbose_text(style, out))
-}
-
-fn written(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {
-    let mut out = Vec::new();
-    write(&mut out).expect("writing to a Vec cannot fail");
-    String::from_utf8(out).expect("the output should be UTF-8")
 }
 
 fn words(text: &str) -> String {

@@ -5,8 +5,8 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use kraft_capture::report_from;
-use kraft_report::{Entry, Report};
+use kraft_capture::{ReadStep, Reader, report_from};
+use kraft_report::{Entry, ProblemUpdate, Report};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 use super::accidents::addresses;
@@ -186,4 +186,12 @@ pub fn ongoing_in(report: &Report, rule: &str) -> Vec<ReportSection> {
 /// The rules of the unresolved problems.
 pub fn problem_rules(report: &Report) -> Vec<&str> {
     report.problems.iter().map(|entry| &*entry.rule).collect()
+}
+
+/// The update about the two brokers with one id.
+pub fn duplicate_id_update() -> ProblemUpdate {
+    let reader = Reader::new().file(bundled("problem-duplicate-id.pcap"));
+    let mut reading = reader.start().expect("the bundled capture should be readable");
+    while reading.step() != ReadStep::End {}
+    reading.problem_updates().remove(0)
 }

@@ -1,6 +1,7 @@
 //! Reads the report and the tables of a scenario.
 
 use std::collections::BTreeMap;
+use std::io;
 
 use kraft_report::{Cell, ColumnType, EVENTS_TAP, REPORT_TAP, Report, Tap, TapId, Taps};
 
@@ -21,11 +22,7 @@ pub fn report(scenario: &Scenario) -> Report {
 
 /// The text of a report with all its sections.
 pub fn verbose(report: &Report) -> String {
-    let mut text = Vec::new();
-    report
-        .write_verbose_text(kraft_report::Style::PLAIN, &mut text)
-        .expect("writing to a Vec cannot fail");
-    String::from_utf8(text).expect("a report is UTF-8")
+    written(|out| report.write_verbose_text(kraft_report::Style::PLAIN, out))
 }
 
 /// A cell in the first row of a table.
@@ -95,4 +92,11 @@ pub fn cells(rows: &[Row], columns: &[&str]) -> Vec<String> {
         joined.push(cells.join(" | "));
     }
     joined
+}
+
+/// The text that a function writes.
+pub fn written(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {
+    let mut out = Vec::new();
+    write(&mut out).expect("writing to a Vec cannot fail");
+    String::from_utf8(out).expect("the output should be UTF-8")
 }

@@ -1,5 +1,5 @@
 //! The code of the fuzz targets, and the properties that they check. `fuzz/run` gives them inputs from libFuzzer, and the tests
-//! of kraft-protocol give most of them fixed ones.
+//! of kraft-protocol and kraft-capture give most of them fixed ones.
 
 pub mod avro;
 pub mod batches;

@@ -1,5 +1,7 @@
-//! Tests of capture files, TCP reassembly without Wireshark, and extracts.
+//! Tests of capture files, TCP reassembly without Wireshark, extracts, and the decoder of single messages.
 
+mod damaged;
+mod decoder;
 mod encapsulation;
 mod extract;
 mod files;

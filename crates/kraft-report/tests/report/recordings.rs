@@ -17,6 +17,21 @@ fn the_messages_in_a_compressed_set_are_counted() {
 }
 
 #[test]
+fn a_client_id_has_all_its_users() {
+    let report = report_of_case("other-user-logs-in");
+    assert_eq!(report.tables["clients"][0]["user"], "alice, bob");
+}
+
+#[test]
+fn each_reset_of_an_idle_connection_counts_once() {
+    let report = report_of_case("clients-idle-connections");
+    let rows = &report.tables["failed_connections"];
+    assert_eq!(rows.len(), 2);
+    assert_eq!(rows[0]["attempts"], 2);
+    assert_eq!(rows[1]["attempts"], 1);
+}
+
+#[test]
 fn each_topic_has_its_own_fetches() {
     let report = report_of_recording("healthy-retry-topics");
     assert_eq!(column(&report, "consumers", "fetches"), ["87", "13", "9"]);

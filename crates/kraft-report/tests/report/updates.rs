@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use kraft_capture::{ReadStep, Reader};
-use kraft_report::{Entry, ProblemUpdate, Report};
+use kraft_diagnosis::EntryState;
+use kraft_report::{Entry, ProblemUpdate, Report, Style};
 use kraft_testing::corpus::{bundled, captures, name};
 use kraft_testing::files::in_repository;
+use kraft_testing::recordings::duplicate_id_update;
+use kraft_testing::reports::written;
 
 /// The problems whose cause only shows after their updates: the capture, the rule in the updates, and that in the report.
 const EXPLAINED_LATER: [(&str, &str, &str); 3] = [
@@ -141,4 +144,31 @@ pub fn follow(path: &Path, frames: usize) -> (Vec<ProblemUpdate>, Report) {
 
 fn rule_and_component(entry: &Entry) -> (&str, &str) {
     (&entry.rule, &entry.component.name.text)
+}
+
+#[test]
+fn updates_show_when_an_incident_opens_and_closes() {
+    let update = |is_closed, state| {
+        let mut update = duplicate_id_update();
+        update.number = 3;
+        update.is_closed = is_closed;
+        update.problem.state = state;
+        update.problem.text = "It fails".to_owned().into();
+        update.problem.cause = None;
+        update.problem.remedy = "Mend it".to_owned().into();
+        written(|out| update.write_text(Style::PLAIN, out))
+    };
+    let when = "It fails.\n  When  21:04:34 to 21:04:42 UTC (8 s), 5 times\n";
+    assert_eq!(
+        update(false, EntryState::Ongoing),
+        format!("Incident 3 opened, ongoing: {when}  Fix   Mend it.\n")
+    );
+    assert_eq!(
+        update(true, EntryState::Ended),
+        format!("Incident 3 closed, ended: {when}")
+    );
+    assert_eq!(
+        update(true, EntryState::Ongoing),
+        format!("Incident 3 downgraded, ongoing: {when}")
+    );
 }

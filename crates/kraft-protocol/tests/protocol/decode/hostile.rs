@@ -12,7 +12,7 @@ use kraft_testing::corpus::{captures, sample};
 use kraft_testing::damage::damaged;
 use kraft_testing::dissection::{DissectedPdu, pdus_of};
 use kraft_testing::floods::{FLOODS, SIZE, write_flood};
-use kraft_testing::fuzz::{self, connection, invariants, mutator, opening};
+use kraft_testing::fuzz::{self, connection, invariants, opening};
 use kraft_testing::random::Random;
 use kraft_testing::standalone::pdu;
 use kraft_testing::wire::with_size_prefix;
@@ -84,43 +84,6 @@ fn damaged_first_messages_keep_all_invariants() {
         let message = bytes.get(4..).unwrap_or_default();
         fuzz::pdu::run(&[&[key as u8, version as u8, flags], message].concat(), true);
     }
-}
-
-#[test]
-#[ignore = "slow"]
-fn damaged_capture_files_keep_all_invariants() {
-    let mut random = Random::new();
-    for capture in captures() {
-        let mut bytes = std::fs::read(capture).expect("the capture should be readable");
-        bytes.truncate(12_000 - random.below(12));
-        for _ in 0..20 {
-            let at = random.below(bytes.len());
-            bytes[at] ^= 1 << random.below(8);
-            fuzz::outputs::run(&bytes);
-        }
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn captures_with_mutated_fields_and_packets_keep_all_invariants() {
-    let mut random = Random::new();
-    let mut reports_with_canary = 0;
-    for capture in captures() {
-        let mut bytes = std::fs::read(capture).expect("the capture should be readable");
-        bytes.truncate(12_000);
-        bytes = mutator::mutate_packets(&bytes, &mut random).unwrap_or(bytes);
-        for _ in 0..10 {
-            mutator::mutate_fields(&mut bytes, &mut random);
-            fuzz::outputs::run(&bytes);
-        }
-        let report = format!("{:?}", kraft_capture::report_from(&bytes[..]));
-        reports_with_canary += usize::from(report.contains(mutator::CANARY));
-    }
-    assert!(
-        reports_with_canary > 10,
-        "only {reports_with_canary} reports have a mutated name"
-    );
 }
 
 // Frames of 100 MiB.
