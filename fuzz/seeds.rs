@@ -13,6 +13,8 @@ use kraft_protocol::util::Direction;
 use kraft_testing::captured::{as_pdu, first_pass};
 use kraft_testing::fuzz::{self, batches, codecs, connection, pdu};
 use kraft_testing::{avro, avro_generator, random};
+// This program shares the instrumented build of the targets, whose callbacks are in libFuzzer.
+use libfuzzer_sys as _;
 use serde_json::{Value as Json, json};
 
 /// The number of PDUs in one input of the target `connection`.
