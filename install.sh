@@ -373,21 +373,27 @@ run_quick_tests() {
     step "The tests passed in $(duration "$SECONDS")"
 }
 
-# The arguments are parts of the names of tests. With KRAFT_SWEEP=all, the sweeps take all inputs, and the exhaustive tests run.
+# Each argument is a part of a test's name, or an option of the test harness, such as --nocapture.
+# With KRAFT_SWEEP=all, the sweeps take all inputs, and the exhaustive tests run.
 run_checked_tests() {
-    local options=(--profile checked --target-dir target --config "$UNOPTIMIZED_TESTS") filters=("$@") name
-    if (($# == 0)); then
-        filters=(--skip=browser::)
-        [[ ${KRAFT_SWEEP:-} == all ]] || filters+=(--skip=exhaustive::)
-    fi
+    local options=(--profile checked --target-dir target --config "$UNOPTIMIZED_TESTS") names=() skips=() argument name
+    for argument; do
+        [[ $argument == -* ]] || names+=("$argument")
+    done
     provide "${TO_BUILD[@]}" "${TO_TEST[@]}" "${TO_MEASURE[@]}"
     build_tests "${options[@]}"
-    # Cargo would pass if a name is misspelled.
-    run_cargo "The tests cannot be listed" test "${options[@]}" --tests --quiet -- --list >"$scratch/tests"
-    for name; do
-        [[ $name == -* ]] || grep -q "$name.*: test$" "$scratch/tests" || die "No test has $name in its name."
-    done
-    run_tests "${options[@]}" -- --include-ignored "${filters[@]}"
+
+    if ((${#names[@]} == 0)); then
+        skips=(--skip=browser::)
+        [[ ${KRAFT_SWEEP:-} == all ]] || skips+=(--skip=exhaustive::)
+    else
+        # Cargo would pass if a name is misspelled.
+        run_cargo "The tests cannot be listed" test "${options[@]}" --quiet -- --list | sed -n 's/: test$//p' >"$scratch/tests"
+        for name in "${names[@]}"; do
+            grep -qF -- "$name" "$scratch/tests" || die "No test has $name in its name."
+        done
+    fi
+    run_tests "${options[@]}" -- --include-ignored "${skips[@]}" "$@"
     step "The tests passed in $(duration "$SECONDS")"
 }
 
