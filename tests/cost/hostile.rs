@@ -11,9 +11,10 @@ use kraft_testing::worst_cases::{
     ALL, EMPTY_DEFLATE_BLOCKS, GROWING, OVERLONG_ZSTD_BLOCKS, RECORDS, SIZE, TrafficWriter, payload_of,
 };
 
-use crate::harness::instructions::{
-    INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, instructions_in, require_instruction_counter,
-};
+use crate::harness::instructions::{INSTRUCTION_COUNTER, instructions_in, require_instruction_counter};
+
+/// The instructions that `kraftshark` may need for each byte of a hostile capture, including the report.
+const MAX_INSTRUCTIONS_PER_BYTE: u64 = 5_700;
 
 /// Each message has a budget in proportion to its size, so a tenth of the capture shows the cost of a byte.
 #[test]
@@ -44,7 +45,7 @@ fn no_hostile_capture_exceeds_the_instruction_bound() {
 #[test]
 #[ignore = "slow"]
 fn the_codecs_do_little_work_for_blocks_without_output() {
-    const MAX_PER_BYTE: u64 = 1000;
+    const MAX_PER_BYTE: u64 = 600;
     for worst in [OVERLONG_ZSTD_BLOCKS, EMPTY_DEFLATE_BLOCKS] {
         assert_within_instruction_bound(worst.description, &TrafficWriter::capture(worst.write), MAX_PER_BYTE);
     }
@@ -113,7 +114,7 @@ mod exhaustive {
     #[ignore = "slow"]
     fn no_flood_exceeds_the_instruction_bound() {
         /// The decoder stops at its limit of events, long before the end of such a message.
-        const MAX_PER_BYTE: u64 = 200;
+        const MAX_PER_BYTE: u64 = 108;
         for flood in sample(FLOODS.iter().collect(), 0) {
             assert_within_instruction_bound(flood.description, &flood.capture(floods::SIZE), MAX_PER_BYTE);
         }

@@ -7,15 +7,13 @@ use kraft_testing::corpus::sample;
 use kraft_testing::worst_cases::{ALL, FULL_LAST_FRAME, RECORDS, SIZE, TREES, TrafficWriter};
 use serde_json::json;
 
-use crate::harness::instructions::{
-    INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, instructions_in, require_instruction_counter,
-};
+use crate::harness::instructions::{INSTRUCTION_COUNTER, instructions_in, require_instruction_counter};
 use crate::harness::tshark::{Tshark, statistics, tshark};
 
 /// The memory that the plugin may add to that of tshark for a capture of [`SIZE`], in KiB.
 const MAX_MEMORY: u64 = 64 << 10;
 /// The instructions that one pass of tshark may need for a capture of [`SIZE`], with its start and all tables.
-const MAX_INSTRUCTIONS: u64 = 2 * MAX_INSTRUCTIONS_PER_BYTE * SIZE as u64;
+const MAX_INSTRUCTIONS: u64 = 16_900 * SIZE as u64;
 /// The instructions that each line of a printed protocol tree may add.
 const MAX_INSTRUCTIONS_PER_LINE: u64 = 100_000;
 

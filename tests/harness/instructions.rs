@@ -134,9 +134,6 @@ pub const INSTRUCTION_COUNTER: [&str; 4] = [
     "--cachegrind-out-file=/dev/null",
 ];
 
-/// The instructions that a test build may need for each byte of a hostile capture, including the report.
-pub const MAX_INSTRUCTIONS_PER_BYTE: u64 = 10_000;
-
 /// Fails the test unless valgrind is installed, and this is the build for which the counts and bounds were measured.
 pub fn require_instruction_counter() {
     let is_checked = Path::new(env!("CARGO_BIN_EXE_kraftshark")).ends_with("checked/kraftshark");
