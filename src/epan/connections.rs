@@ -4,8 +4,8 @@
 use std::ffi::c_int;
 
 use kraft_analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_kafka};
+use kraft_net::tls::starts_with_record;
 use kraft_protocol::util::ConnectionId;
-use kraft_state::net::tls::starts_with_record;
 
 use super::convert::{byte_slice, connection_id, nonzero, sender_side};
 use super::panics::catch_panic;

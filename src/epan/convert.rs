@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use etherparse::TcpSlice;
 use kraft_analysis::{Pass, Pdu};
+use kraft_net::{IpHeader, Route, Segment, SeqRange, Side, TcpHeader};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::schema::FilterValue;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
-use kraft_state::net::{IpHeader, Route, Segment, SeqRange, Side, TcpHeader};
 
 use super::aliases::referenced_aliases;
 use super::exports;

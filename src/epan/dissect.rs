@@ -4,11 +4,11 @@ use std::ffi::{CStr, c_char, c_int};
 use std::path::Path;
 
 use kraft_analysis::{Analysis, Pass};
+use kraft_net::Segment;
 use kraft_protocol::bytes::{DecodeStop, StopReason};
 use kraft_protocol::decode::avro::AvroDecoder;
 use kraft_protocol::util::{Direction, PduId, TimeDelta};
 use kraft_report::{EvidenceLog, Marks, Taps};
-use kraft_state::net::Segment;
 
 use super::convert::byte_slice;
 use super::demand::warn_of_unnamed_topic;

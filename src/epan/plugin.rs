@@ -5,12 +5,12 @@ use std::ffi::c_int;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu, Queue, QueuedInput, QueuedPayload};
+use kraft_net::{Segment, Side};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::decode::avro::AvroDecoder;
 use kraft_protocol::util::ConnectionId;
 use kraft_report::{EvidenceLog, Marks, TappedPdu, Taps};
-use kraft_state::net::{Segment, Side};
 
 use super::diagnosis::DiagnosisWindow;
 use super::exports::Exports;

@@ -8,11 +8,11 @@
 use std::ffi::{CStr, c_int, c_void};
 use std::fmt::Write;
 
+use kraft_net::PduKind;
 use kraft_protocol::schema;
 use kraft_protocol::util::Direction;
 use kraft_report::not_read::describe_analysis_off;
 use kraft_state::CopyStatus;
-use kraft_state::net::PduKind;
 
 use super::demand::warn_in_tshark;
 use super::panics::catch_panic;

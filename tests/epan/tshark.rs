@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Evidence, ExpertItem};
+use kraft_net::NamedBroker;
 use kraft_protocol::bytes::{ByteRange, FieldId, FieldValue, TapeEvent, contains_hidden, node_events, payload};
 use kraft_protocol::decode::sasl::{self, TokenInfo};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{self, FieldSpec, FieldStyle, FieldType, FilterType};
 use kraft_protocol::util::{Direction, TimeDelta, text};
-use kraft_state::net::NamedBroker;
 use kraft_testing::corpus::{captures, in_parallel, name, sample};
 use kraft_testing::dissection::{BAD_SIZE_PREFIX_CAPTURE, DissectedCapture, DissectedPdu, dissect_capture};
 

@@ -8,13 +8,13 @@ use kraft_testing::files::in_repository;
 
 use super::files::{rust_files, without_tests};
 
-/// A path in a crate, without `crate::`: `["net", "tcp", "TcpEvent"]`.
+/// A path in a crate, without `crate::`: `["facts", "sasl", "SaslStep"]`.
 type ModulePath = Vec<String>;
 
 /// The crates with several layers, and those layers from the lowest. All other modules of a crate are at the place of `*`.
 const LAYERS: [(&str, &[&str]); 3] = [
     ("kraft-protocol", &["util", "bytes", "views", "schema", "decode", "*"]),
-    ("kraft-state", &["thresholds", "net", "facts", "*"]),
+    ("kraft-state", &["thresholds", "facts", "*"]),
     ("kraft-diagnosis", &["*", "checks"]),
 ];
 

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_capture::{PduObserver, ReadStep, Reader};
+use kraft_net::Side;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
-use kraft_state::net::Side;
 
 /// A PDU that owns its bytes.
 #[derive(Clone, Debug)]

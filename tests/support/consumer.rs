@@ -13,7 +13,7 @@ use kafka_protocol::messages::offset_fetch_response::{OffsetFetchResponsePartiti
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
-use kraft_state::net::Side;
+use kraft_net::Side;
 
 use super::batches::fetch_response;
 use super::scenario::{ConnectionHandle, HOST_1, Scenario};

@@ -8,9 +8,9 @@ use std::path::Path;
 use etherparse::{NetSlice, SlicedPacket, TransportSlice};
 use kraft_analysis::{Analysis, Dissection, Pass};
 use kraft_capture::Reader;
+use kraft_net::{IpHeader, Side, TcpHeader};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
-use kraft_state::net::{IpHeader, Side, TcpHeader};
 
 use super::captured::{CapturedPdu, as_pdu, first_pass, side_of};
 use super::corpus::{PerCapture, name};

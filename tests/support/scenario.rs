@@ -7,11 +7,11 @@ use bytes::BytesMut;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
+use kraft_net::{Segment, SeqRange, Side, StreamGaps, TcpEvent, TcpFrame, seen};
 use kraft_protocol::bytes::{ByteRange, Tape, TapeEvent};
 use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
 use kraft_report::TappedPdu;
 use kraft_state::Closing;
-use kraft_state::net::{Segment, SeqRange, Side, StreamGaps, TcpEvent, TcpFrame, seen};
 
 use super::expert_items::{ExpertItem, pdu_expert_items};
 

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use data_encoding::{BASE64, HEXLOWER};
+use kraft_net::Side;
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft_protocol::schema::messages::CONFIG_RECORD;
 use kraft_protocol::schema::{APIS, Api, FieldContent, FieldSpec, FieldStyle, FieldType, METADATA_RECORDS, header};
 use kraft_protocol::util::Direction;
-use kraft_state::net::Side;
 
 use super::batches;
 use super::capture_writer::{CaptureWriter, End};

@@ -1,9 +1,9 @@
 //! PDUs that tests create without a capture.
 
 use kraft_analysis::Pdu;
+use kraft_net::Side;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
-use kraft_state::net::Side;
 
 /// A completely captured PDU from `sender`. The server is side B.
 pub fn pdu(captured: &[u8], connection: ConnectionId, sender: Side, frame: u32) -> Pdu<'_> {

@@ -5,12 +5,12 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
+use kraft_net::{Segment, SeqRange, Side};
 use kraft_protocol::bytes::{ByteReader, Tape};
 use kraft_protocol::decode::{DecodeContext, RecordsWanted, decode, decode_with_context};
 use kraft_protocol::schema;
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, Timestamp};
-use kraft_state::net::{Segment, SeqRange, Side};
 
 /// The version of the Fetch responses in [`decode_fetch_response`].
 pub const FETCH_VERSION: i16 = 12;

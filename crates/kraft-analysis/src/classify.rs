@@ -1,13 +1,13 @@
 //! Decides which protocol a TCP segment carries. Wireshark and the offline reader both ask, and then pass the data on
 //! accordingly.
 
-use kraft_protocol::bytes::Tape;
-use kraft_protocol::util::{ConnectionId, Direction, Endpoint};
-use kraft_state::net::ports::resembles_default_port;
-use kraft_state::net::{
+use kraft_net::ports::resembles_default_port;
+use kraft_net::{
     ForeignProtocol, MAX_SIZE, RequestLikelihood, Route, Segment, SenderRole, Side, detect_foreign_protocol,
     find_produce, is_kafka_connection, may_start_request, proxy, request_likelihood,
 };
+use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint};
 
 use super::Analysis;
 use super::conversation::is_expected_response;

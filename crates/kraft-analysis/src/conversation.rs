@@ -1,12 +1,12 @@
 //! Places a PDU in its conversation: finds its direction and its API, and matches a response with its request.
 
-use kraft_protocol::schema::messages::SASL_AUTHENTICATE_REQUEST;
-use kraft_protocol::schema::{self, header};
-use kraft_protocol::util::{Direction, PduId};
-use kraft_state::net::{
+use kraft_net::{
     CorrelationIdPrefix, Exchange, PduHeader, PduKind, RequestLikelihood, direction, is_anonymous_request,
     is_kerberos_token, request_likelihood,
 };
+use kraft_protocol::schema::messages::SASL_AUTHENTICATE_REQUEST;
+use kraft_protocol::schema::{self, header};
+use kraft_protocol::util::{Direction, PduId};
 use kraft_state::{
     Connection, PendingRequest, ReceivedResponse, SaslTurn, SentClientId, State, is_regular_api, is_workload_api,
 };

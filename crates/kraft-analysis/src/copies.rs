@@ -4,9 +4,9 @@
 //! can prove that a host is a TCP proxy (see [`RelayOutcome`]). Until then, the PDUs that the host forwards are only
 //! suspected to be copies.
 
+use kraft_net::{Exchange, MessageHash, ProxyHost, RelayOutcome, Side, WatchedRequest};
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, PduId};
-use kraft_state::net::{Exchange, MessageHash, ProxyHost, RelayOutcome, Side, WatchedRequest};
 use kraft_state::{CopyStatus, PendingRequest, State, SuspectedPdu, is_workload_api};
 
 use super::conversation::NewPdu;

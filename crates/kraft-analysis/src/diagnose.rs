@@ -6,6 +6,7 @@ use std::ops::Deref;
 
 use kraft_diagnosis::Engine;
 use kraft_diagnosis::checks::{self, BatchChecker, Context};
+use kraft_net::{Exchange, ForwardedHeader, PduKind, Side, detect_foreign_protocol};
 use kraft_protocol::bytes::{ByteRange, FieldIndex, StructView, Tape};
 use kraft_protocol::decode::ForwardedMessage;
 use kraft_protocol::schema::messages::*;
@@ -17,7 +18,6 @@ use kraft_state::facts::{
     HeartbeatRequest, HeartbeatResponse, MessageContent, Registration, RequestInfo, ResponseErrors, SaslStep, fetch,
     group, log, metadata, produce, quorum, read_partitions,
 };
-use kraft_state::net::{Exchange, ForwardedHeader, PduKind, Side, detect_foreign_protocol};
 use kraft_state::thresholds::STALE;
 use kraft_state::{
     Connection, MessageTimes, PendingRequest, RoleEvidence, State, ThrottleDoubt, apply_message, count_with_example,

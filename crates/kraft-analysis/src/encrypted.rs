@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use kraft_diagnosis::checks::{NetworkEvent, endpoint, on_name_resolved};
 use kraft_diagnosis::{Component, Engine, Occasion, Recorder};
+use kraft_net::{DnsKind, DnsMessage, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, NameKind};
-use kraft_state::net::{DnsKind, DnsMessage, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use kraft_state::{
     Awaited, BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, State, SuspectName, update_latency,
 };

@@ -5,12 +5,12 @@ use std::net::IpAddr;
 
 use kraft_diagnosis::Engine;
 use kraft_diagnosis::checks::{self, EventContext, NetworkEvent};
-use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, Timestamp};
-use kraft_state::facts::ClientKey;
-use kraft_state::net::tls::{TlsEvent, has_application_data};
-use kraft_state::net::{
+use kraft_net::tls::{TlsEvent, has_application_data};
+use kraft_net::{
     DnsMessage, ForeignProtocol, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, Segment, Side, TcpEvent, TcpFrame, seen,
 };
+use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, Timestamp};
+use kraft_state::facts::ClientKey;
 use kraft_state::{Closing, Connection, State};
 
 use super::pdu::Pdu;

@@ -2,6 +2,7 @@
 //! Wireshark's protocol tree and the messages of the library share.
 
 use kraft_diagnosis::{Evidence, ExpertItem};
+use kraft_net::{NamedBroker, PduKind};
 use kraft_protocol::bytes::{ExpertInfo, FieldNode, FieldValue, Tape, payload};
 use kraft_protocol::decode::records::{RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use kraft_protocol::decode::{METADATA_TOPIC, METADATA_TOPIC_ID, sasl};
@@ -13,7 +14,6 @@ use kraft_protocol::schema::{self, ErrorCodeSet, FieldSubject, FilterId, FilterV
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Direction, Name, NameKind, NameTable};
 use kraft_state::facts::HIGH_WATERMARK;
-use kraft_state::net::{NamedBroker, PduKind};
 use kraft_state::{CopyStatus, Timing};
 
 use self::Visibility::{ByName, Hidden, IfReferenced, Shown};

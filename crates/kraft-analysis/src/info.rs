@@ -1,11 +1,11 @@
 //! Writes the text of Wireshark's Info column.
 
 use kraft_diagnosis::ExpertItem;
+use kraft_net::PduKind;
 use kraft_protocol::bytes::{Fault, Severity, StructView, Tape};
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
 use kraft_protocol::summary::{self, SentRecords, SummaryContext};
 use kraft_protocol::util::Direction;
-use kraft_state::net::PduKind;
 use kraft_state::{RequestAppends, State};
 
 use super::Analysis;

@@ -43,11 +43,11 @@ use std::net::IpAddr;
 use foldhash::HashSet;
 use kraft_diagnosis::checks::{self, BatchChecker, outstanding_request};
 use kraft_diagnosis::{AnalysisDepth, Engine, Evidence, ExpertItem, JudgedCapture, Site};
+use kraft_net::{DnsKind, DnsMessage, RecentDnsMessages, SnapLength};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, PduRef, TextSink, Timestamp};
 use kraft_protocol::views::View;
-use kraft_state::net::{DnsKind, DnsMessage, RecentDnsMessages, SnapLength};
 use kraft_state::{Occurrences, State, may_be_sought_name};
 
 use self::tcp::CurrentSegment;

@@ -1,12 +1,12 @@
 //! The input of dissection, and its result.
 
+use kraft_net::{PduKind, Side};
 use kraft_protocol::bytes::{Fault, FieldId, LocatedFault, StructView, Tape};
 use kraft_protocol::decode::{ForwardedMessage, RecordsWanted};
 use kraft_protocol::schema::messages::{METADATA_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
 use kraft_protocol::schema::{self, MessageSpec, header};
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, TimeDelta};
 use kraft_protocol::views::{ApiVersionsResponse, View};
-use kraft_state::net::{PduKind, Side};
 use kraft_state::{Connection, State, ThrottleDoubt};
 
 /// A PDU and its position in the capture.

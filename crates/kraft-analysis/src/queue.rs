@@ -8,9 +8,9 @@ use std::collections::hash_map::Entry;
 use std::ops::Range;
 
 use foldhash::HashMap;
+use kraft_net::{Framer, Segment, Side, StreamKey, TcpHeader, proxy};
 use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
 use kraft_state::State;
-use kraft_state::net::{Framer, Segment, Side, StreamKey, TcpHeader, proxy};
 
 use super::Analysis;
 

@@ -1,5 +1,6 @@
 //! Decodes the bytes of a PDU, with what the state knows about its conversation.
 
+use kraft_net::{PduKind, detect_foreign_protocol};
 use kraft_protocol::bytes::{ByteReader, Fault, StopReason, StructView, Tape};
 use kraft_protocol::decode::{
     AssignedOffset, ChunkStart, DecodeContext, EchoedSecrets, add_undecoded, decode_header_and_body, decode_size_prefix,
@@ -9,7 +10,6 @@ use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::View;
 use kraft_state::State;
-use kraft_state::net::{PduKind, detect_foreign_protocol};
 use smallvec::SmallVec;
 
 use super::pdu::{Dissection, Pass, Pdu, first_fatal_fault};

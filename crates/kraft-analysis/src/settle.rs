@@ -1,9 +1,9 @@
 //! Enters each PDU into the [account of bytes](kraft_state::ByteAccount).
 
+use kraft_net::{PduKind, detect_foreign_protocol};
 use kraft_protocol::schema;
 use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
 use kraft_protocol::util::Direction;
-use kraft_state::net::{PduKind, detect_foreign_protocol};
 use kraft_state::thresholds::PATIENCE;
 use kraft_state::{Connection, State, UnreadExample, UnreadReason};
 

@@ -1,12 +1,12 @@
 //! Prepares the chunks of metadata snapshots for decoding. A chunk can be cut anywhere, even inside a batch, so decoding
 //! depends on the previous chunks.
 
+use kraft_net::{ChunkBeginning, SnapshotChunk, SnapshotKey, bytes_to_complete_batch};
 use kraft_protocol::bytes::{BatchPart, FieldValue, Tape};
 use kraft_protocol::decode::ChunkStart;
 use kraft_protocol::util::PduId;
 use kraft_protocol::views::FetchSnapshotResponse;
 use kraft_state::State;
-use kraft_state::net::{ChunkBeginning, SnapshotChunk, SnapshotKey, bytes_to_complete_batch};
 
 use super::pdu::{Pass, Pdu};
 

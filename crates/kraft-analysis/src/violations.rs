@@ -3,13 +3,13 @@
 use kraft_diagnosis::checks::protocol::{self, encoding, metadata, order, partitions, values, versions};
 use kraft_diagnosis::checks::{BatchChecker, CheckedPdu};
 use kraft_diagnosis::{Engine, Finding, PeerReaction};
+use kraft_net::PduKind;
 use kraft_protocol::bytes::{DecodeStop, Fault, StopReason, StructView, Tape};
 use kraft_protocol::decode::records::{BatchOrigin, RecordSample};
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
 use kraft_protocol::util::{Direction, FindingId, PduRef};
 use kraft_protocol::views::Body;
 use kraft_state::facts::PartitionEntry;
-use kraft_state::net::PduKind;
 use kraft_state::{LastViolation, PendingRequest, RequestedPartitions, State};
 
 use super::conversation::NewPdu;

@@ -5,13 +5,13 @@ use std::io::{self, ErrorKind};
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
 use kraft_diagnosis::{AnalysisDepth, Engine};
 use kraft_export::{Decoded, DecodedKind, DecodedMessage, Diagnostic, find_api};
+use kraft_net::{MAX_SIZE, Side};
 use kraft_protocol::bytes::{ByteRange, FieldValue, Severity, Tape, TapeEvent, payload};
 use kraft_protocol::decode::{RecordsWanted, sasl};
 use kraft_protocol::object_tree::TREE_BUDGET;
 use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::text::is_plausible_name;
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, NameKind, Timestamp};
-use kraft_state::net::{MAX_SIZE, Side};
 
 use super::guess::{self, PREFIX_LENGTH};
 

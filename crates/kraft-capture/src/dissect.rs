@@ -4,13 +4,11 @@
 use std::net::{IpAddr, SocketAddr};
 
 use kraft_analysis::{Analysis, Dissection, IncomingSegment, Pass, Pdu, SegmentProtocol, TlsSegment};
+use kraft_net::tls::{record_length, record_or_junk_length};
+use kraft_net::{HEADER_TO_CLIENT_ID, PduLength, Route, Segment, Side, pdu_length, proxy, starts_with_http_request};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, NameTable};
-use kraft_state::net::tls::{record_length, record_or_junk_length};
-use kraft_state::net::{
-    HEADER_TO_CLIENT_ID, PduLength, Route, Segment, Side, pdu_length, proxy, starts_with_http_request,
-};
 
 use super::reassembly::{PartialPdu, Reassembler};
 use super::reorder::{ReorderBuffer, StreamChunk};

@@ -1,12 +1,12 @@
 //! Finds out what bytes without a connection are: whether they have size prefixes, where a message ends, and whether it
 //! is a request. Unless stated otherwise, the bytes that are passed here start at the header, after any size prefix.
 
+use kraft_net::{MAX_SIZE, RequestLikelihood, client_id_likelihood, may_start_request};
 use kraft_protocol::bytes::{ByteReader, FieldId, Tape, TapeEvent, is_sound};
 use kraft_protocol::decode::decode;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::schema::{self, error_codes, header};
 use kraft_protocol::util::Direction;
-use kraft_state::net::{MAX_SIZE, RequestLikelihood, client_id_likelihood, may_start_request};
 
 /// The length of a size prefix in bytes.
 pub(crate) const PREFIX_LENGTH: usize = 4;

@@ -4,9 +4,9 @@
 use std::net::IpAddr;
 
 use etherparse::{IpNumber, TcpSlice};
+use kraft_net::ports::{Ports, resembles_default_port};
+use kraft_net::{IpHeader, MAX_SIZE, SenderRole, TcpHeader, is_kafka_connection, may_start_request};
 use kraft_protocol::bytes::Tape;
-use kraft_state::net::ports::{Ports, resembles_default_port};
-use kraft_state::net::{IpHeader, MAX_SIZE, SenderRole, TcpHeader, is_kafka_connection, may_start_request};
 use pcap_file::DataLink;
 
 use super::fragments::{Datagram, FragmentTable};

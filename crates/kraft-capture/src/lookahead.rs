@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use foldhash::HashMap;
+use kraft_net::{MAX_DISORDER, Side, StreamKey, TcpHeader, TcpStreams, seq_distance};
 use kraft_protocol::util::{FrameRef, TimeDelta};
-use kraft_state::net::{MAX_DISORDER, Side, StreamKey, TcpHeader, TcpStreams, seq_distance};
 
 use super::link::{PacketPayload, Transport};
 

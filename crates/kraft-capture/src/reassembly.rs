@@ -3,8 +3,8 @@
 //! As in Wireshark's desegmentation, the dissector of a segment reports the incomplete PDU at its end, and is called
 //! again once that PDU is complete.
 
+use kraft_net::seq_distance;
 use kraft_protocol::util::FrameRef;
-use kraft_state::net::seq_distance;
 
 use super::reorder::StreamChunk;
 

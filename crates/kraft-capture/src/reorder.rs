@@ -5,8 +5,8 @@
 
 use std::collections::VecDeque;
 
+use kraft_net::{MAX_RETRANSMISSION_DISTANCE, MAX_SIZE, Segment, SeqRange, seq_distance};
 use kraft_protocol::util::{FrameRef, TimeDelta};
-use kraft_state::net::{MAX_RETRANSMISSION_DISTANCE, MAX_SIZE, Segment, SeqRange, seq_distance};
 
 /// How many segments and bytes may wait behind a hole. Linux's receive window is at most 6 MB.
 const MAX_WAITING_SEGMENTS: usize = 8192;

@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
+use kraft_net::tls::{starts_with_application_data, starts_with_client_hello, starts_with_record};
+use kraft_net::{Route, Side, TcpHeader, proxy};
 use kraft_protocol::util::{ConnectionId, FrameRef, TimeDelta, Timestamp};
-use kraft_state::net::tls::{starts_with_application_data, starts_with_client_hello, starts_with_record};
-use kraft_state::net::{Route, Side, TcpHeader, proxy};
 
 use super::dissect::{DissectAs, DynSink, FrameContent, PduSink, StreamDissector};
 use super::reorder::{OwnedChunk, StreamChunk};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use foldhash::HashSet;
+use kraft_net::CaptureClock;
 use kraft_protocol::util::{Cache, FindingId, NameTable, PduId, TimeDelta};
-use kraft_state::net::CaptureClock;
 use kraft_state::thresholds::{LONG, STALE, WINDOW};
 use smallvec::SmallVec;
 

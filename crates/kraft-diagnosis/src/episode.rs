@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::hash::Hash;
 use std::ops::Deref;
 
+use kraft_net::CaptureClock;
 use kraft_protocol::util::{Endpoint, FindingId, Name, NameTable, PduRef, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::net::CaptureClock;
 use kraft_state::thresholds::{
     BRIEF, EPISODE_GAP, LONG, MANY_BLIPS, PATIENCE, QUIET, REPEATED, SAME_EVENT, STALE, WINDOW,
 };

@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
+use kraft_net::CaptureClock;
 use kraft_protocol::util::{TimeDelta, Timestamp};
-use kraft_state::net::CaptureClock;
 use kraft_state::thresholds::{BRIEF, LATE_RESPONSE, LONG, LONG_AGO, REPEATED};
 
 use super::circumstance::Effect;

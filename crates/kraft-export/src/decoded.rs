@@ -5,6 +5,7 @@ use std::io;
 use std::ops::Index;
 
 use kraft_analysis::{Dissection, Pdu};
+use kraft_net::PduKind;
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, Fault, Severity, Tape, TapeEvent};
 use kraft_protocol::object_tree::{
     DecodedField, FIELD_COST, ObjectTreeBuilder, TREE_BUDGET, Value, field_name, is_field_name, write_fields,
@@ -12,7 +13,6 @@ use kraft_protocol::object_tree::{
 use kraft_protocol::schema;
 use kraft_protocol::util::Direction;
 use kraft_report::RuleName;
-use kraft_state::net::PduKind;
 use serde::Serialize;
 
 use super::escape::write_pretty_json;

@@ -8,6 +8,7 @@ use std::io::{self, Write};
 
 use data_encoding::BASE64;
 use kraft_analysis::{Analysis, Dissection, Pdu, topic_ids};
+use kraft_net::{PduKind, Side};
 use kraft_protocol::bytes::{ExpertGroup, FieldId, FieldNode, FieldValue, LocatedFault, Severity, Tape, payload};
 use kraft_protocol::object_tree::{field_name, spec_of};
 use kraft_protocol::schema::error_codes::ErrorCode;
@@ -19,7 +20,6 @@ use kraft_protocol::util::{Direction, Name, NameKind, PduId};
 use kraft_report::not_read::describe_oversized_messages;
 use kraft_report::{CountedItems, NotRead, NotReadReason};
 use kraft_state::facts::ClientKey;
-use kraft_state::net::{PduKind, Side};
 use kraft_state::{CopyStatus, OriginalsOnly, State, count_with_example};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 

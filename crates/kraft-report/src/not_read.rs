@@ -2,9 +2,9 @@
 
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{Sentence, say};
+use kraft_net::DecryptionFailure;
 use kraft_protocol::schema;
 use kraft_protocol::util::{Name, NameTable};
-use kraft_state::net::DecryptionFailure;
 use kraft_state::{ByteAccount, Frontend, State, TlsHint, UnreadBytes, UnreadExample, UnreadReason, tls_servers};
 
 use super::entry::{MAX_ENTRIES, build_text};

@@ -6,12 +6,12 @@
 use foldhash::HashSet;
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_diagnosis::{Episode, Site};
+use kraft_net::{ForwardedHeader, PduKind, api_waits_for_group};
 use kraft_protocol::bytes::{StructView, Tape};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, PduId, TimeDelta, Timestamp};
 use kraft_state::facts::group::is_member_api;
 use kraft_state::facts::{ClientKey, MessageTraffic, PartitionEntry, TopicUse};
-use kraft_state::net::{ForwardedHeader, PduKind, api_waits_for_group};
 use kraft_state::{Change, ProcessId, QuorumNodeId, Requester, State, Timing};
 
 /// The data about a PDU that taps need.

@@ -7,7 +7,7 @@
 //! the number of messages. Only the data that later passes show again does grow: a few bytes for each PDU, and each
 //! connection. A caller that makes no later passes can evict that data (see `eviction`).
 //!
-//! The state is built on three modules that do not know it: [`thresholds`], [`net`] and [`facts`]. This crate records what
+//! The state is built on `kraft-net`, and on two modules that do not know it: [`thresholds`] and [`facts`]. This crate records what
 //! has happened. Whether that is a problem, and how to say it, is up to `kraft-diagnosis`.
 //!
 //! # Invariants
@@ -33,7 +33,6 @@ mod eviction;
 pub mod facts;
 mod group;
 mod latency;
-pub mod net;
 mod occurrences;
 mod partition;
 pub mod thresholds;

@@ -1,6 +1,6 @@
 /*
  * Reads the TLS records of connections to Kafka's ports before Wireshark's TLS dissector does. Wireshark's tap for TLS
- * only has decrypted records, and comes too late to add findings to a frame. crates/kraft-state/src/net/tls.rs explains what the records
+ * only has decrypted records, and comes too late to add findings to a frame. crates/kraft-net/src/tls.rs explains what the records
  * reveal.
  */
 #include "parts.h"

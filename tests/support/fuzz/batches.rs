@@ -2,12 +2,12 @@
 
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
 use kraft_export::coordinator_json;
+use kraft_net::Side;
 use kraft_protocol::bytes::{FieldId, StructView, Tape, TapeEvent, node_events, payload};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::schema::messages::BATCHES;
 use kraft_protocol::summary::records::write_item;
 use kraft_protocol::util::{FrameRef, Timestamp};
-use kraft_state::net::Side;
 
 use super::invariants::{check_tape, render};
 

@@ -5,10 +5,10 @@
 //! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
 
 use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
+use kraft_net::{Segment, SenderRole, SeqRange, Side, is_kafka_connection};
 use kraft_protocol::bytes::{FieldValue, Tape, TapeEvent};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
-use kraft_state::net::{Segment, SenderRole, SeqRange, Side, is_kafka_connection};
 
 use super::invariants::{check_tape, render, without_assigned_offsets};
 use crate::expert_items::pdu_expert_items;

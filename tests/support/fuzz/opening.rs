@@ -1,9 +1,9 @@
 //! Fuzzes the recognition of connections. An input consists of two bytes, with the number of bytes that were not captured, and
 //! the first segment.
 
+use kraft_net::{SenderRole, is_kafka_connection, request_likelihood};
 use kraft_protocol::bytes::{FieldValue, Tape, TapeEvent};
 use kraft_protocol::schema::header;
-use kraft_state::net::{SenderRole, is_kafka_connection, request_likelihood};
 
 use crate::tiling::assert_contiguous;
 

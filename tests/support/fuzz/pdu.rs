@@ -2,10 +2,10 @@
 //! and version of a response; the third describes how the PDU was captured.
 
 use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_net::Side;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{FrameRef, Timestamp};
-use kraft_state::net::Side;
 
 use super::invariants::{check_tape, render};
 

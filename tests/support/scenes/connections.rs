@@ -7,7 +7,7 @@ use kafka_protocol::messages::{
     ProduceResponse,
 };
 use kafka_protocol::protocol::Request;
-use kraft_state::net::{Side, seen};
+use kraft_net::{Side, seen};
 
 use crate::expert_items::connection_expert_items;
 use crate::scenario::{ConnectionHandle, HOST_1, Scenario};

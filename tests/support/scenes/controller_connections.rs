@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 
 use kraft_analysis::Analysis;
+use kraft_net::{Side, StreamGaps, TcpEvent, TcpFrame, seen};
 use kraft_protocol::util::{FrameRef, Timestamp};
 use kraft_state::SaslTurn;
-use kraft_state::net::{Side, StreamGaps, TcpEvent, TcpFrame, seen};
 
 use crate::expert_items::{ExpertItem, connection_expert_items};
 

@@ -1,10 +1,10 @@
 //! Tests how responses are matched with their requests. Matching within one connection is tested in
-//! `kraft_state::net::correlation`.
+//! `kraft_net::correlation`.
 
 use kraft_analysis::{Analysis, Pass};
+use kraft_net::{NamedBroker, Side};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::{ConnectionId, PduId};
-use kraft_state::net::{NamedBroker, Side};
 use kraft_testing::standalone::pdu;
 use kraft_testing::wire::with_size_prefix;
 

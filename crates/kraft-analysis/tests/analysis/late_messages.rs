@@ -3,7 +3,7 @@
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
-use kraft_state::net::{Side, seen};
+use kraft_net::{Side, seen};
 use kraft_testing::batches::{batch_at_time, record};
 use kraft_testing::consumer::{Consumer, orders};
 use kraft_testing::reports::{first_cell, report};

@@ -5,7 +5,7 @@ use std::ops::Index;
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use foldhash::HashMap;
-use kraft_state::net::tls::Random;
+use kraft_net::tls::Random;
 
 use super::keys::Secret;
 

@@ -10,7 +10,7 @@ use chacha20poly1305::ChaCha20Poly1305;
 use ghash::GHash;
 use ghash::universal_hash::UniversalHash;
 use hmac::{Hmac, Mac};
-use kraft_state::net::tls::{RECORD_HEADER_LENGTH, Random};
+use kraft_net::tls::{RECORD_HEADER_LENGTH, Random};
 use sha2::{Sha256, Sha384};
 use smallvec::SmallVec;
 

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use kraft_state::net::tls::{Hellos, content_type, starts_with_record};
-use kraft_state::net::{DecryptionFailure, DecryptionOutcome, Side};
+use kraft_net::tls::{Hellos, content_type, starts_with_record};
+use kraft_net::{DecryptionFailure, DecryptionOutcome, Side};
 
 use super::key_log::{HandshakeId, SecretsId};
 use super::keys::{MIN_RECORD_LENGTH, RecordKey};

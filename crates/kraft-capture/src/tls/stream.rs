@@ -1,6 +1,6 @@
 //! The buffers of a TLS connection: for records that wait for their secrets, and for incomplete messages.
 
-use kraft_state::net::Side;
+use kraft_net::Side;
 
 use super::secrets::TlsSecrets;
 use super::session::Decryptor;

@@ -2,12 +2,12 @@
 
 use std::ops::Deref;
 
+use kraft_net::ports::{is_common_broker_port, is_variant_of, may_be_typo_of};
+use kraft_net::tls::TlsEvent;
+use kraft_net::{Exchange, ForeignProtocol, Side, TcpEvent, TcpFrame};
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, Facts, RequestInfo, raft_node_id};
-use kraft_state::net::ports::{is_common_broker_port, is_variant_of, may_be_typo_of};
-use kraft_state::net::tls::TlsEvent;
-use kraft_state::net::{Exchange, ForeignProtocol, Side, TcpEvent, TcpFrame};
 use kraft_state::thresholds::{EPISODE_GAP, LATE_RESPONSE, NODE_RETRY_INTERVAL, PATIENCE, REPEATED, WRONG_ADDRESS};
 use kraft_state::{
     Broker, Client, ClientRole, ClusterKey, Connection, HostFacts, Occurrences, PendingRequest, SaslTurn, Server,

@@ -2,11 +2,11 @@
 //! attempts could add up to a problem.
 
 use foldhash::HashSet;
+use kraft_net::seen;
 use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{Endpoint, Name, is_loopback};
 use kraft_state::facts::ClientKey;
 use kraft_state::facts::redirects::REDIRECTS;
-use kraft_state::net::seen;
 use kraft_state::thresholds::{BRIEF, GIVING_UP, REPEATED};
 use kraft_state::{Connection, LEADER_NOT_AVAILABLE, State, UNKNOWN_TOPIC, is_ipv6, is_workload_api};
 

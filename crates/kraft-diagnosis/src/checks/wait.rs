@@ -1,8 +1,8 @@
 //! The time for which a request has waited for its response.
 
+use kraft_net::Exchange;
 use kraft_protocol::util::{PduRef, TimeDelta, Timestamp};
 use kraft_state::facts::RequestInfo;
-use kraft_state::net::Exchange;
 use kraft_state::{Connection, PendingRequest, SlowRequests, State};
 
 /// Whether the wait of a request is judged. The broker and the quorum have their own symptoms for the control

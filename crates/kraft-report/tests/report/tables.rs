@@ -10,10 +10,10 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 use kraft_analysis::Analysis;
+use kraft_net::Side;
 use kraft_protocol::util::PduId;
 use kraft_report::{REPORT_TAP, Tap};
 use kraft_state::Change;
-use kraft_state::net::Side;
 use kraft_testing::batches::{METADATA_TOPIC, batch, fetch_response, record, register};
 use kraft_testing::consumer::{Consumer, orders};
 use kraft_testing::reports::{cells, first_cell, problem_rules, report, rows, timeline, verbose};

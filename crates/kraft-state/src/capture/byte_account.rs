@@ -6,13 +6,13 @@
 
 use std::net::SocketAddr;
 
+use kraft_net::ports::is_well_known_port;
+use kraft_net::{DecryptionFailure, DecryptionOutcome, Framer, SentPayload, Side, TcpStream, TlsSession};
 use kraft_protocol::util::Endpoint;
 
 use crate::State;
 use crate::capture::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
 use crate::connection::Connection;
-use crate::net::ports::is_well_known_port;
-use crate::net::{DecryptionFailure, DecryptionOutcome, Framer, SentPayload, Side, TcpStream, TlsSession};
 use crate::thresholds::{PATIENCE, TRANSIT};
 
 impl State {

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use foldhash::HashSet;
+use kraft_net::DecryptionFailure;
 use kraft_protocol::util::{Endpoint, Name, Timestamp};
-
-use crate::net::DecryptionFailure;
 
 /// The extent of a capture, and counters for everything that could not be analyzed.
 #[derive(Clone, Debug, Default)]

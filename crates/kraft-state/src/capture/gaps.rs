@@ -6,13 +6,13 @@
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
+use kraft_net::Side;
 use kraft_protocol::util::{Cache, ConnectionId, Endpoint, FrameRef, Name, Timestamp};
 
 use crate::State;
 use crate::cluster::key::ClusterKey;
 use crate::facts::ClientKey;
 use crate::group::GroupMember;
-use crate::net::Side;
 use crate::thresholds::{SAME_EVENT, STALE};
 
 /// The maximum number of hosts whose last gap is stored.

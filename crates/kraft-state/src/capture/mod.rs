@@ -4,13 +4,13 @@ mod byte_account;
 pub(crate) mod coverage;
 pub(crate) mod gaps;
 
+use kraft_net::ports::Ports;
+use kraft_net::{CaptureClock, PduIndex};
 use kraft_protocol::util::{TimeDelta, Timestamp};
 
 use crate::State;
 use crate::capture::coverage::Coverage;
 use crate::capture::gaps::RecentGaps;
-use crate::net::ports::Ports;
-use crate::net::{CaptureClock, PduIndex};
 
 /// The facts about the capture as a whole, which tell how far its evidence can be trusted.
 #[derive(Debug, Default)]

@@ -4,6 +4,7 @@ pub(crate) mod encrypted;
 pub(crate) mod update_client;
 
 use foldhash::HashSet;
+use kraft_net::Side;
 use kraft_protocol::util::{
     BoundedMap, Cache, ConnectionId, Endpoint, Name, NameTable, PduId, PduRef, TimeDelta, Timestamp,
 };
@@ -15,7 +16,6 @@ use crate::connection::Connection;
 use crate::connection::parties::ClientRole;
 use crate::connection::usage::Activity;
 use crate::facts::{BrokerList, ClientKey, Library, MemberId, MemberTimeouts};
-use crate::net::Side;
 use crate::occurrences::{Occurrences, UsualDelay};
 
 /// The maximum number of clients that are stored, and of transactional ids.

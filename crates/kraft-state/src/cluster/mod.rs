@@ -15,6 +15,7 @@ pub(crate) mod update_broker;
 pub(crate) mod update_log;
 pub(crate) mod update_quorum;
 
+use kraft_net::SnapshotReassembler;
 use kraft_protocol::util::{BoundedMap, Endpoint, Name, PduId, PduRef, TimeDelta};
 use smallvec::SmallVec;
 
@@ -27,7 +28,6 @@ use crate::cluster::log::MetadataLog;
 use crate::cluster::process::{Brokers, Stage};
 use crate::cluster::quorum::{Leader, Quorums};
 use crate::cluster::quorum_node::QuorumNodes;
-use crate::net::SnapshotReassembler;
 use crate::timeline::changes::{BrokerChange, Change};
 use crate::{State, Transition};
 

@@ -1,5 +1,6 @@
 //! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
+use kraft_net::PduIndex;
 use kraft_protocol::schema::error_codes::code;
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, PduRef};
 use kraft_protocol::views::{AnyMessage, BrokerRegistrationResponse, View};
@@ -14,7 +15,6 @@ use crate::State;
 use crate::cluster::key::NodeId;
 use crate::connection::parties::Requester;
 use crate::facts::{Facts, HeartbeatRequest, HeartbeatResponse, Registration, RequestInfo, offline_directories};
-use crate::net::PduIndex;
 use crate::occurrences::Occurrences;
 use crate::thresholds::HEARTBEAT_JITTER;
 use crate::timeline::changes::{BrokerChange, Change};

@@ -4,13 +4,13 @@
 use std::collections::VecDeque;
 
 use foldhash::{HashMap, HashSet};
+use kraft_net::{ProxyHost, RelayedRequests, WatchedRequest};
 use kraft_protocol::util::{Cache, ConnectionId, Endpoint, PduId};
 
 use crate::State;
 use crate::connection::Connection;
 use crate::facts::ClientKey;
 use crate::latency::breakdown::{BreakdownKey, ConnectionRole};
-use crate::net::{ProxyHost, RelayedRequests, WatchedRequest};
 
 /// The maximum number of PDUs that are suspected at a time. Further ones count as originals.
 const MAX_SUSPECTS: usize = 1024;

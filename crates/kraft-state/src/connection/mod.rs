@@ -15,6 +15,7 @@ pub(crate) mod waits;
 
 use std::net::SocketAddr;
 
+use kraft_net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams, TlsSession};
 use kraft_protocol::decode::EchoedSecrets;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{
@@ -35,7 +36,6 @@ use crate::connection::validation::Validation;
 use crate::facts::{ClientKey, ForwardedClient, PartitionKey, RequestInfo};
 use crate::latency::LatencyState;
 use crate::latency::tracker::LatencyTracker;
-use crate::net::{ExpectedPdus, InFlightRequests, MessageHash, Segment, Side, TcpStreams, TlsSession};
 use crate::thresholds::STALE;
 
 /// The data that is kept of a request until its response arrives.

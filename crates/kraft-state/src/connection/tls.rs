@@ -1,10 +1,10 @@
 //! The encryption of a connection.
 
+use kraft_net::tls::TlsReader;
+use kraft_net::{DecryptionStatus, Side, TcpEvent, TcpFrame, seen};
 use kraft_protocol::util::ConnectionId;
 
 use crate::State;
-use crate::net::tls::TlsReader;
-use crate::net::{DecryptionStatus, Side, TcpEvent, TcpFrame, seen};
 
 /// The TLS records of a connection, and whether their content is known.
 #[derive(Debug, Default)]

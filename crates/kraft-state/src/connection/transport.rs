@@ -1,9 +1,9 @@
 //! The byte streams of a connection.
 
+use kraft_net::{CaptureGaps, Framer, Side};
 use kraft_protocol::util::Timestamp;
 
 use crate::capture::coverage::ReadProgress;
-use crate::net::{CaptureGaps, Framer, Side};
 
 /// The state of a connection below its messages.
 #[derive(Debug, Default)]

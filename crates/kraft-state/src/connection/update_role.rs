@@ -1,5 +1,6 @@
 //! Decides whether the client of a connection is an application or a part of the cluster.
 
+use kraft_net::Side;
 use kraft_protocol::bytes::StructView;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::schema::{self, CONTROLLER_APIS};
@@ -12,7 +13,6 @@ use crate::connection::usage::is_regular_api;
 use crate::facts::Facts;
 use crate::facts::fetch::read_replica_id;
 use crate::facts::quorum;
-use crate::net::Side;
 
 /// The APIs with which the controller of a ZooKeeper cluster sends its decisions to the brokers.
 const CONTROL_APIS: [i16; 3] = [

@@ -1,9 +1,8 @@
 //! How far the client of a connection has got: to ApiVersions, through authentication and bootstrapping, or to its work.
 
+use kraft_net::MAX_API_KEY;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{FrameRef, Name, PduId, PduRef, Timestamp};
-
-use crate::net::MAX_API_KEY;
 
 /// The API keys that a client uses before it produces or consumes.
 const BOOTSTRAP_APIS: [i16; 9] = [

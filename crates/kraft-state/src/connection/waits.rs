@@ -2,12 +2,12 @@
 //!
 //! A client that waits cannot send its next request. A server cannot respond to a request that still waits for its ACK.
 
+use kraft_net::{Exchange, Framer};
 use kraft_protocol::util::{Endpoint, Timestamp};
 
 use super::{Connection, PendingRequest};
 use crate::State;
 use crate::facts::ClientKey;
-use crate::net::{Exchange, Framer};
 use crate::thresholds::{LATE_RESPONSE, LONG, STALE};
 
 /// The packet that a client has waited for.

@@ -3,9 +3,8 @@
 use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
+use kraft_net::without_search_domains;
 use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, NameKind, NameTable, PduRef, is_loopback};
-
-use crate::net::without_search_domains;
 
 use crate::occurrences::Occurrences;
 

@@ -3,11 +3,11 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use foldhash::HashSet;
+use kraft_net::{DnsKind, DnsMessage, without_search_domains};
 use kraft_protocol::util::{Cache, FrameRef};
 
 use crate::client::encrypted::lookup_key;
 use crate::endpoint::advertised::hash_host_name;
-use crate::net::{DnsKind, DnsMessage, without_search_domains};
 use crate::occurrences::Occurrences;
 use crate::thresholds::SHORTEST_CONNECT_TIMEOUT;
 

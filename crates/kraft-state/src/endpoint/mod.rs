@@ -11,6 +11,8 @@ pub(crate) mod unidentified;
 
 use std::net::SocketAddr;
 
+use kraft_net::TlsSession;
+use kraft_net::ports::{is_common_broker_port, resembles_default_port};
 use kraft_protocol::util::{Endpoint, Name, NameKind, is_loopback};
 
 use crate::State;
@@ -20,8 +22,6 @@ use crate::endpoint::hosts::RelatedHosts;
 use crate::endpoint::lookups::Lookups;
 use crate::endpoint::server::Servers;
 use crate::endpoint::survey::Survey;
-use crate::net::TlsSession;
-use crate::net::ports::{is_common_broker_port, resembles_default_port};
 
 /// The facts about addresses, across all connections to them.
 #[derive(Debug, Default)]

@@ -1,10 +1,10 @@
 //! The state of the addresses at which Kafka listens, or at which clients look for it.
 
+use kraft_net::ports::{is_common_broker_port, is_common_controller_port, is_variant_of, may_be_typo_of};
 use kraft_protocol::util::{BoundedMap, Cache, Endpoint, FrameRef, Name, NameTable, PduId, Timestamp, is_loopback};
 
 use crate::State;
 use crate::cluster::quorum_node::QuorumNodeId;
-use crate::net::ports::{is_common_broker_port, is_common_controller_port, is_variant_of, may_be_typo_of};
 use crate::thresholds::BRIEF;
 
 /// The maximum number of servers that are stored.

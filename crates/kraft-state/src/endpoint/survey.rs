@@ -7,11 +7,11 @@ use std::hash::BuildHasher;
 use std::net::{IpAddr, SocketAddr};
 
 use foldhash::quality::FixedState;
+use kraft_net::ports::{ASSUMED_PORTS, FIRST_EPHEMERAL_PORT, Ports, is_well_known_port, resembles_default_port};
+use kraft_net::tls::{TlsEvent, TlsFailure, starts_with_application_data, starts_with_client_hello};
+use kraft_net::{Side, TcpEvent, TcpHeader, TcpStream, TlsProbe, TrackedSegment, proxy};
 use kraft_protocol::util::{Cache, FrameRef};
 
-use crate::net::ports::{ASSUMED_PORTS, FIRST_EPHEMERAL_PORT, Ports, is_well_known_port, resembles_default_port};
-use crate::net::tls::{TlsEvent, TlsFailure, starts_with_application_data, starts_with_client_hello};
-use crate::net::{Side, TcpEvent, TcpHeader, TcpStream, TlsProbe, TrackedSegment, proxy};
 use crate::occurrences::Occurrences;
 
 /// The maximum number of servers that are stored, and of pairs of a client's host and a server.

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::net::{IpAddr, SocketAddr};
 
 use foldhash::HashSet;
+use kraft_net::ports::{ASSUMED_PORTS, is_well_known_port};
 use kraft_protocol::util::{Endpoint, Name, NameKind};
 
 use crate::State;
@@ -11,7 +12,6 @@ use crate::client::encrypted::{first_label, is_like_broker};
 use crate::connection::parties::ClientRole;
 use crate::endpoint::hosts::HostSet;
 use crate::endpoint::survey::{ClientAndServer, TlsServer};
-use crate::net::ports::{ASSUMED_PORTS, is_well_known_port};
 
 /// The reason why the TLS of a server may carry Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,11 +5,11 @@
 
 use std::ops::{Index, IndexMut};
 
+use kraft_net::{SegmentStats, StallFrames};
 use kraft_protocol::util::{Endpoint, PduRef, TimeDelta, Timestamp};
 use smallvec::SmallVec;
 
 use crate::facts::{ClientKey, FetchLimits};
-use crate::net::{SegmentStats, StallFrames};
 use crate::occurrences::Occurrences;
 
 /// An activity or wait that the time of a connection is attributed to.

@@ -9,6 +9,7 @@ pub(crate) mod patterns;
 pub(crate) mod tracker;
 pub mod update_latency;
 
+use kraft_net::RttEstimator;
 use kraft_protocol::util::{BoundedMap, Cache, Endpoint, Name, PduId, SearchCursor, TimeDelta};
 
 use self::breakdown::{BreakdownKey, EncryptedBreakdown, LatencyBreakdown};
@@ -16,7 +17,6 @@ use self::followers::FollowerAcks;
 use self::patterns::ClientPatterns;
 use self::tracker::Timing;
 use crate::facts::ClientKey;
-use crate::net::RttEstimator;
 
 /// The maximum number of breakdowns that are stored, of clients with patterns, and of pairs of hosts.
 const MAX_BREAKDOWNS: usize = 100_000;

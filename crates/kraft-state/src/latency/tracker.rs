@@ -5,13 +5,13 @@
 
 use std::ops::Range;
 
+use kraft_net::{Side, StallCause, TcpStall, TcpTiming};
 use kraft_protocol::util::{TimeDelta, Timestamp};
 
 use super::breakdown::{ConnectionRole, Phase, PhaseTimes};
 use super::followers::SlowestFollower;
 use super::patterns::CommitProgress;
 use crate::facts::FetchedPartition;
-use crate::net::{Side, StallCause, TcpStall, TcpTiming};
 
 /// The totals of a Fetch response to a consumer.
 #[derive(Clone, Copy, Debug, Default)]

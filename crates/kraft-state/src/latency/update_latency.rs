@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use kraft_net::{Exchange, Side, StallFrames, TimedSegment, WindowScale};
 use kraft_protocol::decode::records::batch_headers;
 use kraft_protocol::schema::messages::*;
 use kraft_protocol::util::{ConnectionId, FrameRef, PduRef, TimeDelta, Timestamp};
@@ -19,7 +20,6 @@ use crate::connection::fetch::is_fetch_api;
 use crate::connection::usage::{is_regular_api, is_workload_api};
 use crate::connection::{Connection, PendingRequest};
 use crate::facts::{FetchConfig, PartitionEntry};
-use crate::net::{Exchange, Side, StallFrames, TimedSegment, WindowScale};
 use crate::occurrences::Occurrences;
 use crate::thresholds::{BUSY_PAUSE, NOTICEABLE_DELAY};
 

@@ -1,16 +1,11 @@
 //! The durations and counts by which health is judged and causes are recognized, each with its reason.
 
+pub use kraft_net::thresholds::{LATE_RESPONSE, PATIENCE, SHORTEST_CONNECT_TIMEOUT, TRANSIT};
 use kraft_protocol::util::TimeDelta;
-
-/// A response is late if it takes this much longer than the wait that its request allows. A broker on a busy machine
-/// needs up to a second.
-pub const LATE_RESPONSE: TimeDelta = TimeDelta::from_secs(2);
 
 /// An episode that is shorter than this counts as a blip. Normal elections, leader changes and rebalances take less
 /// time.
 pub const BRIEF: TimeDelta = TimeDelta::from_secs(5);
-/// A message crosses even a slow link within this time, and TCP has retransmitted a lost segment several times by then.
-pub(crate) const TRANSIT: TimeDelta = TimeDelta::from_secs(5);
 
 /// An observation, such as a failure or a fetch, is out of date after this time. Clients and nodes retry at shorter
 /// intervals, so a condition that still holds would have been seen again.
@@ -21,10 +16,6 @@ pub const QUIET: TimeDelta = TimeDelta::from_secs(15);
 
 /// A component that has not worked for this long is failing. If it then recovers, the episode is still worth a warning.
 pub const LONG: TimeDelta = TimeDelta::from_secs(20);
-
-/// How long a normal wait may last before it is reported. This applies to records that wait for an application, and to
-/// steps whose duration depends on the size of the cluster.
-pub const PATIENCE: TimeDelta = TimeDelta::from_secs(30);
 
 /// A server responds within `request.timeout.ms` (30 s), if only with an error. Until then, a request is just pending.
 pub const RESPONSE_TIMEOUT: TimeDelta = TimeDelta::from_secs(35);
@@ -116,9 +107,6 @@ pub const VOTER_SILENCE: TimeDelta = TimeDelta::from_secs(3);
 
 /// Java clients give up a new connection after this time or later (`socket.connection.setup.timeout.ms`, with jitter).
 pub const CONNECT_TIMEOUT: TimeDelta = TimeDelta::from_millis(7500);
-
-/// No client gives up a new connection sooner than this. KafkaJS has the shortest timeout, 1 s.
-pub const SHORTEST_CONNECT_TIMEOUT: TimeDelta = TimeDelta::from_millis(900);
 
 /// A client that has timed out reconnects within this time. A program that was stopped takes longer to come back.
 pub const RECONNECT: TimeDelta = TimeDelta::from_millis(1200);

@@ -2,7 +2,6 @@
 
 mod clusters;
 mod eviction;
-mod net;
 mod roles;
 mod topic_names;
 mod unrelated;

@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
+use kraft_net::DnsKind;
 use kraft_protocol::util::{Endpoint, FindingId, Name, NameKind, is_loopback};
 use kraft_protocol::views::{MetadataResponse, View};
 use kraft_state::facts::{BrokerAddress, BrokerList, ClientKey, metadata};
-use kraft_state::net::DnsKind;
 use kraft_state::thresholds::{
     BOOTSTRAP_INTERVAL, BRIEF, GIVING_UP, LATE_RESPONSE, MAX_SEARCH_DOMAIN_DELAY, REPEATED, RESTART,
 };

@@ -1,9 +1,9 @@
 //! Connections work, but are closed again and again. A single close means nothing, so only a series is reported.
 
+use kraft_net::{IDLE_THRESHOLD, LOSS_TIMEOUT, SIZE_PREFIX_LENGTH, seen};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{FindingId, Timestamp};
 use kraft_state::facts::group::is_member_api;
-use kraft_state::net::{IDLE_THRESHOLD, LOSS_TIMEOUT, SIZE_PREFIX_LENGTH, seen};
 use kraft_state::thresholds::{BRIEF, MANY_BLIPS, NOTICEABLE_DELAY, REPEATED};
 use kraft_state::{Connection, State};
 

@@ -1,10 +1,10 @@
 //! A server closes the connection instead of responding. What was said on it before shows the cause.
 
+use kraft_net::ports::{ZOOKEEPER, is_common_broker_port, resembles_default_port};
+use kraft_net::seen;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::schema::removed_in_kafka_4;
 use kraft_protocol::util::{FindingId, TimeDelta};
-use kraft_state::net::ports::{ZOOKEEPER, is_common_broker_port, resembles_default_port};
-use kraft_state::net::seen;
 use kraft_state::thresholds::{EPISODE_GAP, FAILED_AUTHENTICATION_DELAY, REPEATED, SAME_EVENT};
 use kraft_state::{Connection, Occurrences, State, is_workload_api};
 

@@ -1,8 +1,8 @@
 //! The causes for a server that refuses connections, or does not respond to the SYN.
 
+use kraft_net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
+use kraft_net::{LOSS_TIMEOUT, TcpEvent};
 use kraft_protocol::util::{Endpoint, Timestamp, is_loopback};
-use kraft_state::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
-use kraft_state::net::{LOSS_TIMEOUT, TcpEvent};
 use kraft_state::thresholds::{BRIEF, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
 use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, is_ipv6};
 

@@ -1,7 +1,7 @@
 //! A server does not respond in Kafka's protocol.
 
+use kraft_net::ForeignProtocol;
 use kraft_protocol::util::Endpoint;
-use kraft_state::net::ForeignProtocol;
 
 use crate::{Finding, JoinStep, rules, say};
 

@@ -20,10 +20,10 @@ pub(crate) mod unanswered;
 pub(crate) mod unidentified;
 mod waiting;
 
+use kraft_net::{TcpEvent, TlsSession};
 use kraft_protocol::schema::messages::{FIND_COORDINATOR_RESPONSE, METADATA_RESPONSE};
 use kraft_protocol::util::FindingId;
 use kraft_state::State;
-use kraft_state::net::{TcpEvent, TlsSession};
 use kraft_state::thresholds::REPEATED;
 
 use crate::checks::context::{Context, EventContext};

@@ -1,7 +1,7 @@
 //! Something between a client and a server loses large packets, or forgets idle connections.
 
+use kraft_net::{Exchange, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, PduProgress, TcpEvent, seen};
 use kraft_protocol::util::FindingId;
-use kraft_state::net::{Exchange, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, PduProgress, TcpEvent, seen};
 use kraft_state::thresholds::{BRIEF, HANG, SAME_EVENT};
 use kraft_state::{Connection, PendingRequest, State};
 

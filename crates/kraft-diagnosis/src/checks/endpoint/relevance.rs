@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
+use kraft_net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, OrderBy, TimeDelta, is_loopback};
-use kraft_state::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use kraft_state::thresholds::{BRIEF, REPEATED, SAME_EVENT};
 use kraft_state::{Occurrences, State};
 

@@ -1,9 +1,9 @@
 //! Finds the [step] at which a new connection fails, and records it with its cause.
 
+use kraft_net::tls::{TlsEvent, TlsFailureCause};
+use kraft_net::{DnsKind, TcpEvent, seen};
 use kraft_protocol::util::{Endpoint, FindingId};
 use kraft_state::facts::ClientKey;
-use kraft_state::net::tls::{TlsEvent, TlsFailureCause};
-use kraft_state::net::{DnsKind, TcpEvent, seen};
 use kraft_state::thresholds::HANG;
 use kraft_state::{SaslTurn, State, is_workload_api};
 

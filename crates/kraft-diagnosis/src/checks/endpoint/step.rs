@@ -1,7 +1,7 @@
 //! The steps from a server's address to the first request that it serves, and the words for one that fails.
 
+use kraft_net::DnsKind;
 use kraft_protocol::util::{Endpoint, FrameRef, Name, NameTable};
-use kraft_state::net::DnsKind;
 use kraft_state::{LookupSeries, Occurrences};
 
 use crate::checks::words::NO_RESPONSE_OUTCOME;

@@ -1,9 +1,9 @@
 //! TLS handshakes that fail, and connections that cannot be decrypted.
 
+use kraft_net::Certificate;
+use kraft_net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
 use kraft_protocol::util::{Endpoint, NameKind, Timestamp};
 use kraft_state::Connection;
-use kraft_state::net::Certificate;
-use kraft_state::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
 
 use super::step::{Ending, FailedStep, Step};
 use crate::checks::context::{EventContext, NetworkEvent};

@@ -1,8 +1,8 @@
 //! A server responds late or not at all, or its client does not wait for the response.
 
+use kraft_net::{Exchange, Framer, LOSS_TIMEOUT};
 use kraft_protocol::util::{Endpoint, FindingId, FrameRef, PduRef, TimeDelta};
 use kraft_state::facts::{ClientKey, RequestInfo};
-use kraft_state::net::{Exchange, Framer, LOSS_TIMEOUT};
 use kraft_state::thresholds::{BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, REPEATED, RESPONSE_TIMEOUT, STALE};
 use kraft_state::{Awaited, Connection, Occurrences, PendingRequest, SaslTurn, State, is_fetch_api, is_workload_api};
 

@@ -7,11 +7,11 @@ use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
+use kraft_net::ports::PROMETHEUS;
+use kraft_net::tls::TlsEvent;
+use kraft_net::{DnsKind, Side};
 use kraft_protocol::util::{Endpoint, Name, NameKind, OrderBy};
 use kraft_state::facts::ClientKey;
-use kraft_state::net::ports::PROMETHEUS;
-use kraft_state::net::tls::TlsEvent;
-use kraft_state::net::{DnsKind, Side};
 use kraft_state::thresholds::{BRIEF, PATIENCE, REPEATED, SHORTEST_CONNECT_TIMEOUT};
 use kraft_state::{
     ClientAndServer, FailedHandshakes, Frontend, LookupSeries, Occurrences, State, TlsHint, UnidentifiedTls,

@@ -1,8 +1,8 @@
 //! Helpers for the request that is still pending when a connection ends.
 
+use kraft_net::{Exchange, LOSS_TIMEOUT};
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
 use kraft_protocol::util::Timestamp;
-use kraft_state::net::{Exchange, LOSS_TIMEOUT};
 use kraft_state::thresholds::HANG;
 use kraft_state::{Awaited, PendingRequest, is_fetch_api};
 

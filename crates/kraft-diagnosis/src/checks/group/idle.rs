@@ -1,11 +1,11 @@
 //! A group member has no partitions, or does not fetch the partitions that it has.
 
+use kraft_net::Exchange;
 use kraft_protocol::schema::messages::{
     FETCH_REQUEST, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST, SHARE_GROUP_HEARTBEAT_RESPONSE,
 };
 use kraft_protocol::util::{Name, NameKind, PduRef};
 use kraft_state::facts::{GroupResponse, PendingGroupRequest};
-use kraft_state::net::Exchange;
 use kraft_state::thresholds::{BRIEF, PATIENCE, STALE};
 use kraft_state::{Client, Connection, GroupMember, State};
 

@@ -1,8 +1,8 @@
 //! A rebalance takes long, does not end, or keeps coming back.
 
+use kraft_net::Exchange;
 use kraft_protocol::schema::messages::JOIN_GROUP_REQUEST;
 use kraft_protocol::util::Name;
-use kraft_state::net::Exchange;
 use kraft_state::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_REPEATS, PATIENCE, REPEATED, STALE};
 use kraft_state::{ClientOccurrences, ConsumerGroup, GroupMember, State};
 

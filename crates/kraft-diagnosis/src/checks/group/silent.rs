@@ -1,9 +1,9 @@
 //! A member stops without leaving its group: it keeps its connection open and sends nothing, or it disconnects.
 
+use kraft_net::Exchange;
 use kraft_protocol::util::Name;
 use kraft_state::facts::MemberId;
 use kraft_state::facts::group::REBALANCE_IN_PROGRESS;
-use kraft_state::net::Exchange;
 use kraft_state::thresholds::{LONG, PATIENCE};
 use kraft_state::{ConsumerGroup, GroupMember, State};
 

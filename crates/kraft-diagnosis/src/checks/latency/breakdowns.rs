@@ -1,8 +1,8 @@
 //! A client spends much of its time waiting for one thing. This file has what the bottlenecks in the other files share.
 
+use kraft_net::StallFrames;
 use kraft_protocol::util::{Endpoint, FindingId, TimeDelta};
 use kraft_state::facts::ClientKey;
-use kraft_state::net::StallFrames;
 use kraft_state::thresholds::{BRIEF, FAR, OFTEN, SHORTEST_BREAKDOWN};
 use kraft_state::{
     BreakdownKey, ConnectionRole, LatencyBreakdown, Occurrences, PacketLoss, Phase, PhaseTimes, SlowRequests, State,

@@ -1,8 +1,8 @@
 //! Something slows a connection down, whatever it carries.
 
+use kraft_net::{SegmentStats, StallFrames, WindowScale};
 use kraft_protocol::util::Endpoint;
 use kraft_state::facts::{ClientKey, Library};
-use kraft_state::net::{SegmentStats, StallFrames, WindowScale};
 use kraft_state::thresholds::{COSTLY_LOSS, FAR, LATE_RESPONSE, SHORTEST_BREAKDOWN};
 use kraft_state::{ConnectionRole, EncryptedBreakdown, PacketLoss, Phase, State};
 

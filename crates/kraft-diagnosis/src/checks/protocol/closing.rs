@@ -1,11 +1,11 @@
 //! The protocol checks at the end of a connection: size prefixes that are wrong (Kafka's `NetworkReceive`), and
 //! connections that end because of an earlier violation.
 
-use kraft_protocol::util::{Direction, FindingId};
-use kraft_state::net::{
+use kraft_net::{
     HEADER_TO_CLIENT_ID, LARGE_SEGMENT, LOSS_TIMEOUT, MAX_SIZE, PduProgress, SIZE_PREFIX_LENGTH, Side, TcpEvent,
     TcpFrame, seen,
 };
+use kraft_protocol::util::{Direction, FindingId};
 use kraft_state::{Connection, LastViolation};
 
 use crate::PeerReaction::Disconnects;

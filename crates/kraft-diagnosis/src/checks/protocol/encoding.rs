@@ -1,10 +1,10 @@
 //! Checks that a message can be parsed: Kafka's `RequestHeader`, `RequestContext`, `SaslServerAuthenticator` and the
 //! generated `read` of each message.
 
+use kraft_net::{RequestLikelihood, request_likelihood};
 use kraft_protocol::bytes::LocatedFault;
 use kraft_protocol::schema::{self, FieldSpec, header};
 use kraft_protocol::util::Direction;
-use kraft_state::net::{RequestLikelihood, request_likelihood};
 
 use super::context::CheckedPdu;
 use crate::PeerReaction::Disconnects;

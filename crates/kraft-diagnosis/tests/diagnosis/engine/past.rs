@@ -3,8 +3,8 @@
 use expect_test::expect;
 use kafka_protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use kafka_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse};
+use kraft_net::Side;
 use kraft_report::Verdict;
-use kraft_state::net::Side;
 use kraft_testing::consumer::Consumer;
 use kraft_testing::reports::{report, verbose};
 use kraft_testing::scenario::{ConnectionHandle, HOST_2, Scenario};

@@ -1,8 +1,8 @@
 //! Tests how problems begin and are resolved, and how the report lists them.
 
 use kraft_diagnosis::Certainty;
+use kraft_net::{Side, seen};
 use kraft_report::{NotReadReason, Report, Verdict};
-use kraft_state::net::{Side, seen};
 use kraft_testing::recordings::{cause_of, only_alarm, report_of_recording};
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{HOST_1, HOST_2, Scenario};

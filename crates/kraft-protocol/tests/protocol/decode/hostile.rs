@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_net::Side;
 use kraft_protocol::bytes::{MAX_EVENT_LIMIT, Tape, TapeEvent};
 use kraft_protocol::schema;
 use kraft_protocol::util::Direction;
-use kraft_state::net::Side;
 use kraft_testing::corpus::{captures, sample};
 use kraft_testing::damage::damaged;
 use kraft_testing::dissection::{DissectedPdu, pdus_of};

@@ -2,12 +2,12 @@
 //! framing. Each fault must be reported, its cost must be limited, and the next batch and message must not be affected.
 
 use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_net::Side;
 use kraft_protocol::bytes::{BatchDefect, Fault, FieldId, Severity, Tape, TapeEvent, WorkBudget};
 use kraft_protocol::decode::records::RECORD_BATCH;
 use kraft_protocol::decode::{Codec, DecompressOutcome, decompress};
 use kraft_protocol::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
 use kraft_protocol::util::Direction;
-use kraft_state::net::Side;
 use kraft_testing::batches::{batch, batch_with_payload, feature_level, fence, record};
 use kraft_testing::bombs::{self, FRAMINGS, Framing};
 use kraft_testing::corpus::captures;

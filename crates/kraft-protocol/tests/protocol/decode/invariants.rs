@@ -5,11 +5,11 @@ use std::iter;
 
 use kraft_analysis::{Dissection, Pass, Pdu};
 use kraft_export::DecodedMessage;
+use kraft_net::Side;
 use kraft_protocol::bytes::{BASE_EVENT_LIMIT, FieldValue, StopReason, Tape, TapeEvent};
 use kraft_protocol::schema::header;
 use kraft_protocol::util::{ConnectionId, Direction, Timestamp};
 use kraft_state::State;
-use kraft_state::net::Side;
 use kraft_testing::captured::{CapturedPdu, as_pdu};
 use kraft_testing::corpus::{captures, name};
 use kraft_testing::damage::damaged;

@@ -15,9 +15,9 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft_analysis::{Analysis, Dissection, Pass};
 use kraft_export::DecodedMessage;
+use kraft_net::Side;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::ConnectionId;
-use kraft_state::net::Side;
 use kraft_testing::envelopes::{create_topics, encoded, header, principal};
 use kraft_testing::rows::{RowValue, rows};
 use kraft_testing::standalone::pdu;

@@ -13,11 +13,11 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_net::Side;
 use kraft_protocol::bytes::{ByteReader, FieldId, Tape, TapeEvent};
 use kraft_protocol::decode::{Stopped, decode};
 use kraft_protocol::schema::{self, Api, FieldSpec, MessageSpec, header};
 use kraft_protocol::util::{ConnectionId, Direction};
-use kraft_state::net::Side;
 use kraft_testing::rows::{Row, RowValue, rows};
 use kraft_testing::standalone::pdu;
 use kraft_testing::tiling::assert_contiguous;

@@ -4,12 +4,12 @@
 use data_encoding::HEXLOWER;
 use kraft_analysis::{Analysis, Pass, Pdu};
 use kraft_export::{DecodedMessage, Message};
+use kraft_net::Side;
 use kraft_protocol::bytes::{FieldValue, StructView, Tape, TapeEvent, contains_hidden, node_events};
 use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::schema::{self, FieldType};
 use kraft_protocol::summary;
 use kraft_protocol::util::ConnectionId;
-use kraft_state::net::Side;
 use kraft_testing::expert_items::pdu_expert_items;
 use kraft_testing::secret_places::{SECRET, SecretCase, all_cases, find_leak};
 use kraft_testing::standalone;

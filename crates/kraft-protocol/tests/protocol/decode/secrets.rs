@@ -2,9 +2,9 @@
 
 use kraft_analysis::{Analysis, Pass, Pdu};
 use kraft_export::DecodedMessage;
+use kraft_net::Side;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::ConnectionId;
-use kraft_state::net::Side;
 use kraft_testing::secret_configs::{PASSWORD, SIZE, alter_configs, create_topics, with_unknown_version};
 use kraft_testing::standalone;
 

@@ -1,6 +1,6 @@
 //! Tests `kraft_diagnosis::checks::broker::request`.
 
-use kraft_state::net::Side;
+use kraft_net::Side;
 use kraft_testing::edit::bytes_before;
 use kraft_testing::findings::finding_texts;
 use kraft_testing::scenario::{ConnectionHandle, HOST_1, Scenario};

@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kraft_state::net::Side;
+use kraft_net::Side;
 use kraft_testing::batches::{batch_at_time, record};
 use kraft_testing::consumer::{Consumer, orders};
 use kraft_testing::reports::{first_cell, report};

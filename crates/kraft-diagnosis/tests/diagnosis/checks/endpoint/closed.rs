@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use kafka_protocol::messages::{ApiVersionsRequest, ListOffsetsRequest, MetadataRequest, SaslHandshakeRequest};
+use kraft_net::seen;
 use kraft_state::SaslTurn;
-use kraft_state::net::seen;
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::bundled;
 use kraft_testing::produce_v3::{request, response};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, MetadataRequest, MetadataResponse};
 use kraft_capture::report_from;
-use kraft_state::net::seen;
+use kraft_net::seen;
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::expert_items::connection_expert_items;
 use kraft_testing::files::in_repository;

@@ -1,8 +1,8 @@
 //! Tests `kraft_diagnosis::checks::endpoint::path`.
 
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
+use kraft_net::seen;
 use kraft_report::Verdict;
-use kraft_state::net::seen;
 use kraft_testing::recordings::{problem_rules, report_of_file};
 use kraft_testing::scenario::HOST_1;
 use kraft_testing::scenes::connections::{

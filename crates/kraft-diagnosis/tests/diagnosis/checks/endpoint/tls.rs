@@ -4,11 +4,11 @@ use std::ops::Range;
 
 use kraft_analysis::{Analysis, TlsSegment};
 use kraft_diagnosis::checks::{self, EventContext, NetworkEvent};
+use kraft_net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
+use kraft_net::{Certificate, Segment, Side};
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::util::{FrameRef, Timestamp};
 use kraft_state::facts::ClientKey;
-use kraft_state::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
-use kraft_state::net::{Certificate, Segment, Side};
 use kraft_testing::expert_items::{ExpertItem, connection_expert_items};
 use kraft_testing::findings::MAX_TEXT_LEN;
 

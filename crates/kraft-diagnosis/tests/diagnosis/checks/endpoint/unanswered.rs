@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use kafka_protocol::messages::{FetchRequest, JoinGroupRequest, MetadataRequest, MetadataResponse};
 use kafka_protocol::protocol::Request;
+use kraft_net::seen;
 use kraft_report::Verdict;
-use kraft_state::net::seen;
 use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::frames::frames_in;
 use kraft_testing::produce_v3::{request, response};

@@ -3,7 +3,7 @@
 use kafka_protocol::messages::{
     ApiVersionsRequest, FindCoordinatorRequest, FindCoordinatorResponse, HeartbeatResponse,
 };
-use kraft_state::net::Side;
+use kraft_net::Side;
 use kraft_testing::consumer::Consumer;
 use kraft_testing::reports::{first_cell, report};
 use kraft_testing::scenario::{CONTROLLER_2, HOST_1, HOST_2, Scenario};

@@ -6,7 +6,7 @@ use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupRequest,
     LeaveGroupRequest, MetadataRequest,
 };
-use kraft_state::net::Side;
+use kraft_net::Side;
 use kraft_testing::findings::finding_texts;
 use kraft_testing::reports::{first_cell, report, timeline};
 use kraft_testing::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};

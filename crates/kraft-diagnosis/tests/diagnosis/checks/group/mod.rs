@@ -7,7 +7,7 @@ mod rebalances;
 mod silent;
 mod unassigned;
 
-use kraft_state::net::Side;
+use kraft_net::Side;
 
 use super::example::Example;
 use super::pair::Pair;

@@ -4,7 +4,7 @@ use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::{
     HeartbeatResponse, LeaveGroupRequest, LeaveGroupResponse, SyncGroupRequest, SyncGroupResponse,
 };
-use kraft_state::net::Side;
+use kraft_net::Side;
 use kraft_testing::consumer::{Consumer, billing};
 use kraft_testing::recordings::report_of_recording;
 use kraft_testing::reports::{first_cell, report};

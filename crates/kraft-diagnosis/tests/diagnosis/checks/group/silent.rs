@@ -1,7 +1,7 @@
 //! Tests `kraft_diagnosis::checks::group::silent`.
 
 use kafka_protocol::messages::{ApiVersionsRequest, HeartbeatRequest, HeartbeatResponse};
-use kraft_state::net::Side;
+use kraft_net::Side;
 use kraft_testing::consumer::{Consumer, billing};
 use kraft_testing::reports::report;
 use kraft_testing::scenario::{HOST_2, Scenario};

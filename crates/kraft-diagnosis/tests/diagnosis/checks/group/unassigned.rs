@@ -1,6 +1,6 @@
 //! Tests `kraft_diagnosis::checks::group::unassigned`.
 
-use kraft_state::net::Side;
+use kraft_net::Side;
 use kraft_testing::consumer::Consumer;
 use kraft_testing::scenario::{CONTROLLER, CONTROLLER_2, Scenario};
 use kraft_testing::scenes::progress::{

@@ -5,12 +5,12 @@ use kafka_protocol::messages::{
     ApiVersionsRequest, ApiVersionsResponse, CreateTopicsRequest, CreateTopicsResponse, JoinGroupRequest,
     JoinGroupResponse,
 };
+use kraft_net::Side;
 use kraft_protocol::schema::error_codes::{ClientReaction, ErrorCode};
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::values::ValueNames;
 use kraft_protocol::schema::{self, Api, FieldSpec, FieldType, header};
 use kraft_report::Verdict;
-use kraft_state::net::Side;
 use kraft_testing::consumer::orders;
 use kraft_testing::encoder::encode_message;
 use kraft_testing::reports::{problem_rules, report};

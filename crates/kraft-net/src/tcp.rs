@@ -93,7 +93,7 @@ pub struct TcpHeader {
     /// Whether the payload starts like a TLS record.
     pub is_tls: bool,
     /// The length in bytes of the PROXY protocol header at the start of the payload, or 0.
-    pub(crate) proxy_header: u32,
+    pub proxy_header: u32,
     /// Whether the first four bytes of the payload are the length of its rest, as if it were one Kafka message.
     pub(crate) is_size_prefixed: bool,
 }

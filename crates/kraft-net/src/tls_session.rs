@@ -51,7 +51,7 @@ pub struct TlsSession {
     /// The side of the client.
     pub client: Side,
     /// The server name in the ClientHello (SNI).
-    pub(crate) host: Option<Box<str>>,
+    pub host: Option<Box<str>>,
     /// Whether the ClientHello was captured.
     pub has_client_hello: bool,
     /// The time of the first captured record.
@@ -70,7 +70,7 @@ pub struct TlsSession {
     /// Whether a request or a response was too short to be HTTP.
     pub has_short_record: bool,
     /// Whether a segment was captured only in part, so that records may be missing.
-    pub(crate) is_truncated: bool,
+    pub is_truncated: bool,
     /// Whether the server's first encrypted record may be a session ticket.
     pub(crate) may_send_tickets: bool,
     /// Whether the client has sent a record after the handshake.
@@ -204,7 +204,7 @@ impl TlsSession {
 
     /// Whether messages may have been sent. They need no visible response: with acks=0, in a capture of one direction,
     /// or in truncated packets.
-    pub(crate) const fn may_hide_messages(&self) -> bool {
+    pub const fn may_hide_messages(&self) -> bool {
         /// OpenSSL sends two unsolicited session tickets.
         const MAX_TICKETS: u32 = 2;
         self.responses > 0 || self.has_client_data || self.server_records > MAX_TICKETS || self.is_truncated

@@ -135,7 +135,7 @@ impl SnapshotReassembler {
     }
 
     /// Evicts the data that is only needed to dissect a response again.
-    pub(crate) fn forget_responses(&mut self) {
+    pub fn forget_responses(&mut self) {
         self.beginnings.clear();
         self.stored_bytes = self.transfers.values().map(SnapshotTransfer::stored_bytes).sum();
     }

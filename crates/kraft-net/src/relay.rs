@@ -118,7 +118,7 @@ pub struct RelayedRequests {
 
 impl RelayedRequests {
     /// Records a request that its server may forward. Identical ones that a close has left without a response are evicted.
-    pub(crate) fn add_inbound(&mut self, request: WatchedRequest, is_open: impl Fn(ConnectionId) -> bool) {
+    pub fn add_inbound(&mut self, request: WatchedRequest, is_open: impl Fn(ConnectionId) -> bool) {
         let identical = self.requests.entry((request.receiver, request.hash));
         identical.inbound.retain(|inbound| is_open(inbound.connection));
         identical.outbound.retain(|outbound| is_open(outbound.connection));

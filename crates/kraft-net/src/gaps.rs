@@ -62,7 +62,7 @@ impl CaptureGaps {
     }
 
     /// Whether only one side was captured. The other side may be down.
-    pub(crate) fn is_one_sided(&self) -> bool {
+    pub fn is_one_sided(&self) -> bool {
         self.stream
             .is_some_and(|stream| stream.captured_sides[Side::A as usize] != stream.captured_sides[Side::B as usize])
     }
@@ -78,7 +78,7 @@ impl CaptureGaps {
     }
 
     /// Whether the capture lacks a part of the connection throughout, and not only single packets.
-    pub(crate) fn is_partial(&self) -> bool {
+    pub fn is_partial(&self) -> bool {
         self.is_truncated || self.lacks_tcp || self.lacks_direction()
     }
 }

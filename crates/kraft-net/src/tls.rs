@@ -419,13 +419,13 @@ impl TlsReader {
     }
 
     /// Whether any TLS record was captured on the connection.
-    pub(crate) const fn has_started(&self) -> bool {
+    pub const fn has_started(&self) -> bool {
         !matches!(self.state, TlsState::New)
     }
 
     /// The traffic pattern of the connection. Returns `None` before the first record, if the handshake has failed, and
     /// if the connection carries another protocol.
-    pub(crate) fn session(&self) -> Option<&TlsSession> {
+    pub fn session(&self) -> Option<&TlsSession> {
         match &self.state {
             TlsState::Active { session, .. } => Some(session),
             TlsState::New | TlsState::Done => None,
@@ -434,7 +434,7 @@ impl TlsReader {
 
     /// Processes `length` bytes of decrypted data. If their record has the length of an alert, it was mistaken for one,
     /// and that alert is withdrawn.
-    pub(crate) fn on_plaintext(&mut self, sender: Side, length: usize) {
+    pub fn on_plaintext(&mut self, sender: Side, length: usize) {
         let looks_like_alert = length == ALERT_LENGTH || length == ALERT_LENGTH + JAVA_PADDING;
         if let (TlsState::Active { session, .. }, true) = (&mut self.state, looks_like_alert) {
             session.alert.take_if(|(alert_sender, _)| *alert_sender == sender);

@@ -24,7 +24,7 @@ pub const SIZE_PREFIX_LENGTH: u32 = 4;
 
 /// The largest API key and version that a client's first request can have, with a margin for newer releases. Many
 /// protocols start with a length as Kafka does, but differ in the bytes after it.
-pub(crate) const MAX_API_KEY: i16 = 127;
+pub const MAX_API_KEY: i16 = 127;
 const MAX_API_VERSION: i16 = 63;
 
 /// A full-sized segment has more payload bytes than this. IPv6 requires an MTU of 1280 bytes (RFC 8200), and IPv4 has
@@ -294,12 +294,12 @@ pub struct Framer {
     /// Without sequence numbers: the size prefix of the PDU that continues after the last segment.
     partial_size: Option<u32>,
     /// Whether any segment has started after the expected sequence number.
-    pub(crate) has_skipped: bool,
+    pub has_skipped: bool,
 }
 
 impl Framer {
     /// Records that the first bytes to be passed may not be the first ones that were sent.
-    pub(crate) fn doubt_start(&mut self) {
+    pub fn doubt_start(&mut self) {
         if self.state == FramingState::New {
             self.state = FramingState::MidStream;
         }
@@ -357,7 +357,7 @@ impl Framer {
     }
 
     /// Whether the sequence numbers show that the last PDU is incomplete.
-    pub(crate) const fn is_inside_message(&self) -> bool {
+    pub const fn is_inside_message(&self) -> bool {
         self.partial_pdu.is_some()
     }
 
@@ -368,7 +368,7 @@ impl Framer {
 
     /// Processes the next segment, and returns the offset of the first PDU that starts in it, or `None` if none does.
     /// This changes the state, so call it only in the first pass.
-    pub(crate) fn advance(&mut self, segment: &Segment, expected: &ExpectedPdus) -> Option<u32> {
+    pub fn advance(&mut self, segment: &Segment, expected: &ExpectedPdus) -> Option<u32> {
         if self.advance_in_sync(segment) {
             return Some(0);
         }
@@ -557,11 +557,11 @@ struct PlausibleHeader {
 }
 
 /// The PDUs that may come next in one direction.
-pub(crate) struct ExpectedPdus<'a> {
+pub struct ExpectedPdus<'a> {
     /// Whether the sender is the client. `None` if its role is unknown.
-    pub(crate) from_client: Option<bool>,
+    pub from_client: Option<bool>,
     /// Returns the API key and version of the pending request with a correlation id, if there is one.
-    pub(crate) pending_api: &'a dyn Fn(i32) -> Option<(i16, i16)>,
+    pub pending_api: &'a dyn Fn(i32) -> Option<(i16, i16)>,
 }
 
 impl ExpectedPdus<'_> {

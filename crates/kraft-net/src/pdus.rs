@@ -174,7 +174,7 @@ impl PduIndex {
     }
 
     /// Evicts all PDUs that are not in `needed`.
-    pub(crate) fn keep_only(&mut self, needed: &HashSet<PduId>) {
+    pub fn keep_only(&mut self, needed: &HashSet<PduId>) {
         self.records.retain(|id, _| needed.contains(&PduId(id)));
         self.forwarded.retain(|id, _| needed.contains(id));
         self.dropped_partitions.clear();

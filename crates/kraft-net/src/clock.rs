@@ -75,7 +75,7 @@ impl CaptureClock {
     }
 
     /// The first frame after the last interruption. Returns `None` if there has been none.
-    pub(crate) const fn resumed_at(&self) -> Option<FrameRef> {
+    pub const fn resumed_at(&self) -> Option<FrameRef> {
         self.resumed_at
     }
 

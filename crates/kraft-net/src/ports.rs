@@ -11,7 +11,7 @@ const DEFAULT_CONTROLLER_PORT: u16 = 9093;
 const MSK_PORTS: [u16; 3] = [9094, 9096, 9098];
 
 /// The ports that are assumed to be Kafka's in a capture without a readable request: those of Strimzi and Amazon MSK.
-pub(crate) const ASSUMED_PORTS: RangeInclusive<u16> = 9090..=9098;
+pub const ASSUMED_PORTS: RangeInclusive<u16> = 9090..=9098;
 
 /// The lowest port that Linux gives to clients.
 pub const FIRST_EPHEMERAL_PORT: u16 = 32_768;
@@ -52,7 +52,7 @@ impl Default for Ports {
 
 impl Ports {
     /// Records that Kafka was decrypted on `port`. On a port such as 443, that says nothing about other servers.
-    pub(crate) fn add_decrypted(&mut self, port: u16) {
+    pub fn add_decrypted(&mut self, port: u16) {
         if !is_well_known_port(port) {
             self.decrypted.insert(port);
         }
@@ -84,7 +84,7 @@ impl Ports {
 
 /// Whether controllers often use `port`. Kafka's samples have 9093, and people who need more ports take 9094, 19093,
 /// 9193 and the like. 9093 itself is excluded, because the user can configure whether it is a controller port.
-pub(crate) const fn is_common_controller_port(port: u16) -> bool {
+pub const fn is_common_controller_port(port: u16) -> bool {
     let may_be_random = port >= FIRST_EPHEMERAL_PORT && !resembles_default_port(port);
     port > 9000 && port % 100 >= 90 && !may_be_random && !is_common_broker_port(port) && port != DEFAULT_CONTROLLER_PORT
 }
@@ -112,7 +112,7 @@ pub fn may_be_typo_of(port: u16, controller_port: u16) -> bool {
 }
 
 /// Whether `port` is well known for another protocol: a system port, or that of a service which often runs beside Kafka.
-pub(crate) const fn is_well_known_port(port: u16) -> bool {
+pub const fn is_well_known_port(port: u16) -> bool {
     let is_https = matches!(port, 8080..=8083 | 8200 | 8443 | 9443);
     let is_database = matches!(port, 3306 | 5432 | 6379 | 9200 | 9300 | 27_017);
     let is_messaging = matches!(port, 5671 | 8883);

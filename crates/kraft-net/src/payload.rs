@@ -12,22 +12,22 @@ pub struct SentPayload {
     /// The number of sequence numbers that were used. A FIN takes one.
     sequence_numbers: u64,
     /// The time of the first byte.
-    pub(crate) first_at: Timestamp,
+    pub first_at: Timestamp,
     /// The time of the last byte.
-    pub(crate) last_at: Timestamp,
+    pub last_at: Timestamp,
     /// The number of bytes within [`TRANSIT`] of the first one.
-    pub(crate) early_bytes: u32,
+    pub early_bytes: u32,
     /// The number of first bytes that may be the end of one message: they came without a long pause and within
     /// [`PATIENCE`], and no segment was a whole message.
-    pub(crate) first_run: u32,
+    pub first_run: u32,
     /// The time of the last segment that was one whole message.
-    pub(crate) last_whole_at: Timestamp,
+    pub last_whole_at: Timestamp,
     /// The length in bytes of the PROXY protocol header at the start, or 0.
-    pub(crate) proxy_header: u32,
+    pub proxy_header: u32,
     /// Whether the receiver advertises a zero window.
-    pub(crate) is_blocked: bool,
+    pub is_blocked: bool,
     /// Whether a segment was captured after later ones, or overlaps earlier ones.
-    pub(crate) is_out_of_order: bool,
+    pub is_out_of_order: bool,
     has_fin: bool,
 }
 

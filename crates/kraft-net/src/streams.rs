@@ -512,7 +512,7 @@ impl TcpStreams {
     }
 
     /// Evicts the connections for which `is_live` is false. If one resumes, it is treated as a new connection.
-    pub(crate) fn retain(&mut self, is_live: impl Fn(u32) -> bool) {
+    pub fn retain(&mut self, is_live: impl Fn(u32) -> bool) {
         self.indexes.retain(|_, index| is_live(*index));
         self.streams.retain(|index, stream| {
             stream.tcp.shrink();

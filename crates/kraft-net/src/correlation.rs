@@ -112,7 +112,7 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// The API key and version of the oldest pending request with this correlation id.
-    pub(crate) fn api_of(&self, correlation_id: i32) -> Option<(i16, i16)> {
+    pub fn api_of(&self, correlation_id: i32) -> Option<(i16, i16)> {
         let request = self.first_with_id(correlation_id)?;
         Some(self.pending.get(&(correlation_id, request))?.api)
     }
@@ -215,7 +215,7 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// The number of pending requests.
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.pending.len()
     }
 
@@ -225,13 +225,13 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// The PDUs of the pending requests, sorted by correlation id.
-    pub(crate) fn requests(&self) -> impl Iterator<Item = PduId> {
+    pub fn requests(&self) -> impl Iterator<Item = PduId> {
         self.pending.keys().map(|(_, request)| *request)
     }
 
     /// Evicts all but the `keep` newest requests and the [next expected](InFlightRequests::next_expected) one. Returns
     /// the number of evicted requests that could still have received a response.
-    pub(crate) fn evict_oldest(&mut self, keep: usize) -> usize {
+    pub fn evict_oldest(&mut self, keep: usize) -> usize {
         if self.len() <= keep {
             return 0;
         }
@@ -249,7 +249,7 @@ impl<F: Default> InFlightRequests<F> {
     }
 
     /// Frees the memory that is kept for the next request.
-    pub(crate) fn shrink(&mut self) {
+    pub fn shrink(&mut self) {
         self.spare = None;
         if self.is_empty() {
             self.pending = BTreeMap::new();

@@ -7,11 +7,11 @@ use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
+use kraft_net::{SenderRole, is_kafka_connection};
 use kraft_protocol::bytes::{ByteReader, FieldValue, Tape, TapeEvent};
 use kraft_protocol::decode::decode;
 use kraft_protocol::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HEADER};
 use kraft_protocol::schema::{APIS, Api, header};
-use kraft_state::net::{SenderRole, is_kafka_connection};
 use kraft_testing::captured::CapturedPdu;
 use kraft_testing::corpus::{captures, is_well_formed, name};
 use kraft_testing::dissection::pdus_of;

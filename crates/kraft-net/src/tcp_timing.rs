@@ -35,7 +35,7 @@ pub struct TimedSegment<'a> {
 
 /// The reason why a direction makes no progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum StallCause {
+pub enum StallCause {
     /// A segment was lost, and has not been retransmitted yet.
     Loss,
     /// The receive window of this side is closed.
@@ -44,13 +44,13 @@ pub(crate) enum StallCause {
 
 /// A period in which a direction made no progress.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TcpStall {
+pub struct TcpStall {
     /// The reason for the stall.
-    pub(crate) cause: StallCause,
+    pub cause: StallCause,
     /// The start of the stall, which is never before the end of the previous one.
-    pub(crate) from: Timestamp,
+    pub from: Timestamp,
     /// The end of the stall.
-    pub(crate) to: Timestamp,
+    pub to: Timestamp,
 }
 
 /// The first frames that show stalls: retransmissions, and segments that close a receive window.
@@ -74,7 +74,7 @@ impl StallFrames {
     }
 
     /// Moves the frames of a connection here. Its `client` becomes side A, and the window of its server is left out.
-    pub(crate) fn take_from(&mut self, connection: &mut StallFrames, client: Side) {
+    pub fn take_from(&mut self, connection: &mut StallFrames, client: Side) {
         for (cause, at) in std::mem::take(&mut connection.0) {
             match cause {
                 StallCause::Loss => self.add(cause, at),
@@ -150,11 +150,11 @@ pub struct TcpTiming {
     /// Indexed by the sending [`Side`].
     halves: [SenderTiming; 2],
     /// The round trip from the capture point to each side. `None` until that side has acknowledged something.
-    pub(crate) round_trips: [Option<TimeDelta>; 2],
+    pub round_trips: [Option<TimeDelta>; 2],
     /// The stalls since the last response.
-    pub(crate) stalls: Vec<TcpStall>,
+    pub stalls: Vec<TcpStall>,
     /// The frames that show stalls, until a breakdown takes them.
-    pub(crate) stall_frames: StallFrames,
+    pub stall_frames: StallFrames,
     /// Whether the capture has missed bytes since the last response.
     pub has_missing_bytes: bool,
 }
@@ -162,7 +162,7 @@ pub struct TcpTiming {
 impl TcpTiming {
     /// Processes a segment, before the messages in it are decoded. `continues_message` is true if the sender's previous
     /// segment ended inside a message.
-    pub(crate) fn on_segment(&mut self, segment: &TimedSegment, continues_message: bool) {
+    pub fn on_segment(&mut self, segment: &TimedSegment, continues_message: bool) {
         // A keep-alive or a window probe has at most one byte.
         if segment.header.payload_range().length() > 1 {
             self.on_data(segment, continues_message);
@@ -224,7 +224,7 @@ impl TcpTiming {
 
     /// Whether a segment is large and was sent right after earlier segments were acknowledged. The sender has then
     /// probably been waiting for that ACK.
-    pub(crate) fn is_released_by_ack(&self, segment: &TimedSegment) -> bool {
+    pub fn is_released_by_ack(&self, segment: &TimedSegment) -> bool {
         let half = &self.halves[segment.sender as usize];
         let round_trip = self.round_trips[segment.sender as usize].unwrap_or_default();
         let is_large = segment.header.length >= LARGE_SEGMENT;
@@ -265,7 +265,7 @@ impl TcpTiming {
     }
 
     /// Adds a stall up to `now` for each window that is still closed.
-    pub(crate) fn flush_zero_windows(&mut self, now: Timestamp) {
+    pub fn flush_zero_windows(&mut self, now: Timestamp) {
         for sender in [Side::A, Side::B] {
             let half = &mut self.halves[sender as usize];
             if let Some(since) = half.zero_window_since {
@@ -276,12 +276,12 @@ impl TcpTiming {
     }
 
     /// Returns and resets the statistics of a side.
-    pub(crate) fn take_stats(&mut self, sender: Side) -> SegmentStats {
+    pub fn take_stats(&mut self, sender: Side) -> SegmentStats {
         std::mem::take(&mut self.halves[sender as usize].stats)
     }
 
     /// Frees unused capacity.
-    pub(crate) fn shrink(&mut self) {
+    pub fn shrink(&mut self) {
         self.stalls.shrink_to_fit();
     }
 
@@ -385,7 +385,7 @@ impl SenderTiming {
 /// is the second or third shortest of many, because the retransmission of an uncaptured segment gives a sample that is
 /// too short.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RttEstimator {
+pub struct RttEstimator {
     /// The shortest sample from connections that were captured from their start.
     shortest_reliable: TimeDelta,
     /// The three shortest samples of all, in ascending order.
@@ -405,12 +405,12 @@ impl Default for RttEstimator {
 
 impl RttEstimator {
     /// Whether any sample is from a connection that was captured from its start, when hosts do not delay their ACKs.
-    pub(crate) fn is_reliable(&self) -> bool {
+    pub fn is_reliable(&self) -> bool {
         self.shortest_reliable < TimeDelta::MAX
     }
 
     /// Adds a sample and returns the new estimate. `is_captured_from_start` describes the sample's connection.
-    pub(crate) fn add_sample(&mut self, sample: TimeDelta, is_captured_from_start: bool) -> TimeDelta {
+    pub fn add_sample(&mut self, sample: TimeDelta, is_captured_from_start: bool) -> TimeDelta {
         const SAMPLES_PER_OUTLIER: u8 = 16;
 
         if is_captured_from_start {

@@ -119,7 +119,7 @@ fn next_record<'a>(bytes: &mut &'a [u8]) -> Option<([u8; 2], &'a [u8])> {
 }
 
 /// A queried name, and then each name that it may be with a search domain: `a.b.c`, `a.b` and `a`.
-pub(crate) fn without_search_domains(name: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub fn without_search_domains(name: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::successors(Some(name), |name| {
         Some(&name[..name.iter().rposition(|byte| *byte == b'.')?])
     })

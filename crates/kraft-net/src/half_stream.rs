@@ -66,7 +66,7 @@ pub struct AckAnalysis {
     /// Whether the ACK completes a segment that was in flight.
     pub(crate) completes_segment: bool,
     /// The time from the newest acknowledged segment to the ACK, unless that segment was retransmitted or missing.
-    pub(crate) rtt_sample: Option<TimeDelta>,
+    pub rtt_sample: Option<TimeDelta>,
     /// Whether the ACK covers a hole, which is therefore missing only from the capture.
     pub(crate) covers_hole: bool,
     /// Whether the ACK goes beyond the last captured byte.

@@ -10,9 +10,9 @@ use super::tls::{TlsEvent, TlsReader, record_length, starts_with_record};
 
 /// Reads TLS records from TCP segments that are complete and in order. Arrays are indexed by the sending [`Side`].
 #[derive(Debug, Default)]
-pub(crate) struct TlsProbe {
+pub struct TlsProbe {
     /// The reader of the complete records.
-    pub(crate) reader: TlsReader,
+    pub reader: TlsReader,
     /// The sequence number of the next byte.
     next_seq: [Option<u32>; 2],
     /// The start of a record that continues in the next segment.
@@ -21,18 +21,12 @@ pub(crate) struct TlsProbe {
 
 impl TlsProbe {
     /// Whether a segment continues the bytes of its sender.
-    pub(crate) fn is_next(&self, header: &TcpHeader, sender: Side) -> bool {
+    pub fn is_next(&self, header: &TcpHeader, sender: Side) -> bool {
         self.next_seq[sender as usize].is_none_or(|next| next == header.payload_seq())
     }
 
     /// Reads the payload of the next segment. Returns the event that it causes, if any.
-    pub(crate) fn read(
-        &mut self,
-        header: &TcpHeader,
-        payload: &[u8],
-        sender: Side,
-        now: Timestamp,
-    ) -> Option<TlsEvent> {
+    pub fn read(&mut self, header: &TcpHeader, payload: &[u8], sender: Side, now: Timestamp) -> Option<TlsEvent> {
         self.next_seq[sender as usize] = Some(header.payload_range().end);
         let partial = &mut self.partial[sender as usize];
         partial.extend_from_slice(payload);

@@ -1,0 +1,61 @@
+//! The transport layer: TCP streams, PDU framing, the recognition of Kafka, the matching of responses to requests, and what
+//! TLS records and DNS reveal about a connection.
+//!
+//! This crate only observes. `kraft-state` keeps its trackers for each connection, and `kraft-diagnosis` judges what they see.
+
+#![forbid(unsafe_code)]
+
+mod certificate;
+mod clock;
+mod correlation;
+mod decryption;
+mod dns;
+mod framing;
+mod gaps;
+mod half_stream;
+mod payload;
+mod pdus;
+pub mod ports;
+pub mod proxy;
+mod recent;
+mod recognize;
+mod relay;
+mod route;
+mod sequence;
+mod snapshots;
+mod streams;
+mod tcp;
+mod tcp_timing;
+mod tcp_tracker;
+pub mod thresholds;
+pub mod tls;
+mod tls_probe;
+mod tls_session;
+
+pub use certificate::Certificate;
+pub use clock::{CaptureClock, MAX_DISORDER};
+pub use correlation::{CorrelationIdPrefix, Exchange, InFlightRequests, api_waits_for_group};
+pub use decryption::{DecryptionFailure, DecryptionOutcome};
+pub use dns::{DnsKind, DnsMessage, RecentDnsMessages, without_search_domains};
+pub use framing::{
+    ExpectedPdus, ForeignProtocol, Framer, MAX_API_KEY, MAX_SIZE, PduLength, PduProgress, SIZE_PREFIX_LENGTH, Segment,
+    SnapLength, detect_foreign_protocol, may_start_request, pdu_length, starts_with_http_request,
+};
+pub use gaps::{CaptureGaps, StreamGaps};
+pub use payload::SentPayload;
+pub use pdus::{ForwardedHeader, NamedBroker, PduHeader, PduIndex, PduKind};
+pub use recognize::{
+    HEADER_TO_CLIENT_ID, RequestLikelihood, SenderRole, Side, client_id_likelihood, direction, find_produce,
+    is_anonymous_request, is_kafka_connection, is_kerberos_token, request_likelihood,
+};
+pub use relay::{MessageHash, ProxyHost, RelayOutcome, RelayedRequests, WatchedRequest};
+pub use route::Route;
+pub use sequence::{MAX_RETRANSMISSION_DISTANCE, SeqRange, seq_distance};
+pub use snapshots::{ChunkBeginning, SnapshotChunk, SnapshotKey, SnapshotReassembler, bytes_to_complete_batch};
+pub use streams::{StreamKey, TcpStream, TcpStreams, TrackedSegment};
+pub use tcp::{
+    IDLE_THRESHOLD, IpHeader, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, TcpHeader, WindowScale, seen,
+};
+pub use tcp_timing::{RttEstimator, SegmentStats, StallCause, StallFrames, TcpStall, TcpTiming, TimedSegment};
+pub use tls_probe::TlsProbe;
+pub use tls_session::{DecryptionStatus, MAX_SHORT_RECORD, TlsSession};
