@@ -13,10 +13,13 @@ use super::plugin::with_plugin;
 use super::sys;
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection".
+///
+/// # Safety
+/// `packet` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_add_connection(packet: *const sys::kraft_packet) -> u32 {
+unsafe extern "C" fn kraft_add_connection(packet: *const sys::kraft_packet) -> u32 {
     let id = with_plugin(|plugin| {
-        // SAFETY: the shim passes its own struct with the addresses of this packet.
+        // SAFETY: as the caller promises.
         let route = unsafe { (*packet).route() };
         plugin.analysis.add_connection(&route)
     });
@@ -27,12 +30,15 @@ extern "C" fn kraft_add_connection(packet: *const sys::kraft_packet) -> u32 {
 }
 
 /// Records a TCP segment of any protocol in the first pass. Returns what the shim has to prepare for.
+///
+/// # Safety
+/// `packet` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> sys::kraft_tcp_hint {
-    // SAFETY: the shim passes its own struct.
+unsafe extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> sys::kraft_tcp_hint {
+    // SAFETY: as the caller promises.
     let packet = unsafe { &*packet };
     let hint = with_plugin(|plugin| {
-        // SAFETY: the addresses and the bytes are those of this packet.
+        // SAFETY: as the caller promises.
         let Some((header, payload)) = (unsafe { packet.tcp_segment() }) else {
             return sys::KRAFT_NO_HINT;
         };
@@ -89,25 +95,34 @@ extern "C" fn kraft_is_tls_port(port: u16) -> c_int {
 }
 
 /// Whether a segment begins with the header of a TLS record.
+///
+/// # Safety
+/// `segment` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_begins_tls_record(segment: *const sys::kraft_segment) -> c_int {
-    // SAFETY: the shim passes its own struct with the bytes of this packet.
+unsafe extern "C" fn kraft_begins_tls_record(segment: *const sys::kraft_segment) -> c_int {
+    // SAFETY: as the caller promises.
     let is_record = catch_panic(|| starts_with_record(unsafe { (*segment).as_segment() }.captured));
     is_record.unwrap_or(false).into()
 }
 
 /// Reads a segment with TLS records in the first pass. Returns whether later segments of the connection are still of
 /// interest.
+///
+/// # Safety
+/// `packet` and `segment` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_on_tls_segment(packet: *const sys::kraft_packet, segment: *const sys::kraft_segment) -> c_int {
-    // SAFETY: the shim passes its own struct.
+unsafe extern "C" fn kraft_on_tls_segment(
+    packet: *const sys::kraft_packet,
+    segment: *const sys::kraft_segment,
+) -> c_int {
+    // SAFETY: as the caller promises.
     let packet = unsafe { &*packet };
     let wants_more = with_plugin(|plugin| {
         let Some(connection) = packet.connection() else {
             return false;
         };
         plugin.analysis.on_tls_segment(&TlsSegment {
-            // SAFETY: the shim passes its own struct with the bytes of this packet.
+            // SAFETY: as the caller promises.
             segment: unsafe { (*segment).as_segment() },
             connection,
             frame: packet.frame_ref(),
@@ -118,14 +133,17 @@ extern "C" fn kraft_on_tls_segment(packet: *const sys::kraft_packet, segment: *c
 }
 
 /// Reads a DNS message in the first pass.
+///
+/// # Safety
+/// `packet` and `message` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_on_dns_message(packet: *const sys::kraft_packet, message: *const sys::kraft_segment) {
+unsafe extern "C" fn kraft_on_dns_message(packet: *const sys::kraft_packet, message: *const sys::kraft_segment) {
     with_plugin(|plugin| {
-        // SAFETY: the shim passes its own struct.
+        // SAFETY: as the caller promises.
         let packet = unsafe { &*packet };
-        // SAFETY: the addresses are those of this packet.
+        // SAFETY: as the caller promises.
         let route = unsafe { packet.route() };
-        // SAFETY: the shim passes its own struct with the bytes of this packet.
+        // SAFETY: as the caller promises.
         let message = unsafe { (*message).as_segment() };
 
         let sides = [route.sender, route.sender.other()];
@@ -137,20 +155,26 @@ extern "C" fn kraft_on_dns_message(packet: *const sys::kraft_packet, message: *c
 }
 
 /// A quick test whether it is worth calling [`kraft_starts_kafka`] for a segment.
+///
+/// # Safety
+/// `captured` must be null or valid for reads of `length` bytes.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_may_start_kafka(captured: *const u8, length: u32) -> c_int {
-    // SAFETY: the shim passes the captured bytes of this packet.
+unsafe extern "C" fn kraft_may_start_kafka(captured: *const u8, length: u32) -> c_int {
+    // SAFETY: as the caller promises.
     let may_start = catch_panic(|| may_start_kafka(unsafe { byte_slice(captured, length) }));
     may_start.unwrap_or(false).into()
 }
 
 /// Whether a connection that no dissector has claimed carries Kafka from this segment on.
+///
+/// # Safety
+/// `packet` and `segment` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_starts_kafka(packet: *const sys::kraft_packet, segment: *const sys::kraft_segment) -> c_int {
+unsafe extern "C" fn kraft_starts_kafka(packet: *const sys::kraft_packet, segment: *const sys::kraft_segment) -> c_int {
     let is_kafka = with_plugin(|plugin| {
-        // SAFETY: the shim passes its own struct with the addresses of this packet.
+        // SAFETY: as the caller promises.
         let route = unsafe { (*packet).route() };
-        // SAFETY: the shim passes its own struct with the bytes of this packet.
+        // SAFETY: as the caller promises.
         let segment = unsafe { (*segment).as_segment() };
         plugin.analysis.starts_kafka(&route, &segment, &mut plugin.tape)
     });
@@ -168,13 +192,16 @@ extern "C" fn kraft_set_client(connection: u32, sender_is_b: c_int) {
 }
 
 /// Determines the protocol of a segment, and the length of a PROXY header at its start.
+///
+/// # Safety
+/// `incoming` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_classify_segment(incoming: *const sys::kraft_incoming_segment) -> sys::kraft_classification {
-    // SAFETY: the shim passes its own struct.
+unsafe extern "C" fn kraft_classify_segment(incoming: *const sys::kraft_incoming_segment) -> sys::kraft_classification {
+    // SAFETY: as the caller promises.
     let incoming = unsafe { &*incoming };
     let result = with_plugin(|plugin| {
         plugin.analysis.classify_segment(&IncomingSegment {
-            // SAFETY: the bytes are those of this packet.
+            // SAFETY: as the caller promises.
             segment: unsafe { incoming.segment.as_segment() },
             connection: connection_id(incoming.connection),
             sender: sender_side(incoming.sender_is_b),

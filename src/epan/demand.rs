@@ -107,10 +107,13 @@ pub(super) fn warn_of_unnamed_topic(pdu: &Pdu, plugin: &Plugin) {
 }
 
 /// Whether the result of a display filter may change when the marks appear.
+///
+/// # Safety
+/// `filter` must point to a NUL-terminated string.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_filter_reads_marks(filter: *const c_char) -> c_int {
+unsafe extern "C" fn kraft_filter_reads_marks(filter: *const c_char) -> c_int {
     let reads_marks = catch_panic(|| {
-        // SAFETY: the shim passes Wireshark's filter, which ends with NUL.
+        // SAFETY: as the caller promises.
         let filter = unsafe { CStr::from_ptr(filter) }.to_string_lossy();
         // Wireshark's own fields include those of expert items and columns.
         filter.contains("_ws.") || MARK_FIELDS.iter().any(|name| filter.contains(name))

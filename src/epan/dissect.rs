@@ -28,8 +28,11 @@ const PLAIN_SPLIT: sys::kraft_split = sys::kraft_split {
 };
 
 /// Resets the state when a capture file is opened. The `count` ranges are the controller ports from the preference.
+///
+/// # Safety
+/// `ranges` must point to `count` initialized ranges. It may be null if `count` is 0.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
+unsafe extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     with_plugin(|plugin| {
         plugin.analysis = Analysis::new();
         plugin.analysis.state.capture.coverage.session_resets = demand::session_resets();
@@ -39,7 +42,7 @@ extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
         plugin.taps = Taps::default();
         plugin.evidence = EvidenceLog::default();
 
-        // SAFETY: the shim passes the ranges of the preference.
+        // SAFETY: as the caller promises.
         let ranges = (0..count as usize).map(|index| unsafe { &*ranges.add(index) });
         plugin.analysis.state.capture.ports.controllers =
             ranges.map(|range| range.low as u16..=range.high as u16).collect();
@@ -58,12 +61,15 @@ extern "C" fn kraft_set_preferences(session_timeout_ms: u32, verifies_all_record
 }
 
 /// Sets the folder with the Avro schemas of the open file. `folder` is null if there is none.
+///
+/// # Safety
+/// `folder` must be null or point to a NUL-terminated string.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_set_schema_folder(folder: *const c_char) {
+unsafe extern "C" fn kraft_set_schema_folder(folder: *const c_char) {
     with_plugin(|plugin| {
         plugin.paint.avro = None;
         if !folder.is_null() {
-            // SAFETY: the shim passes the text of the preference, which ends with NUL.
+            // SAFETY: as the caller promises.
             let folder = unsafe { CStr::from_ptr(folder) }.to_string_lossy();
             plugin.paint.avro = Some(AvroDecoder::new(Path::new(&*folder)));
         }
@@ -111,10 +117,13 @@ extern "C" fn kraft_has_failure(frame: u32) -> c_int {
 }
 
 /// Shows the findings of a frame about its connection.
+///
+/// # Safety
+/// `packet` must be [paintable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {
+unsafe extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {
     with_plugin(|plugin| {
-        // SAFETY: the shim has passed the struct to this call.
+        // SAFETY: as the caller promises. The `Packet` is dropped within this call.
         let packet = unsafe { Packet::new(packet, &plugin.item_text) };
         paint::paint_connection(&packet, &plugin.analysis, &plugin.frames);
     });
@@ -137,10 +146,13 @@ extern "C" fn kraft_compute_marks() -> c_int {
 }
 
 /// Shows for which problems and warnings a frame is evidence.
+///
+/// # Safety
+/// `packet` must be [paintable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_paint_marks(packet: *mut sys::kraft_pdu) {
+unsafe extern "C" fn kraft_paint_marks(packet: *mut sys::kraft_pdu) {
     with_plugin(|plugin| {
-        // SAFETY: the shim has passed the struct to this call.
+        // SAFETY: as the caller promises. The `Packet` is dropped within this call.
         let packet = unsafe { Packet::new(packet, &plugin.item_text) };
         paint::paint_marks(&packet, &plugin.analysis, &plugin.marks);
     });
@@ -167,9 +179,16 @@ extern "C" fn kraft_frame_has_pdus(frame: u32) -> c_int {
 }
 
 /// Determines how a segment is split into PDUs. Later passes use what the first pass has recorded.
+///
+/// # Safety
+/// `next` and `segment` must be [readable](super#pointers-from-c). `next` must also be valid for writes, and nothing
+/// else may access it during the call.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_split_segment(next: *mut sys::kraft_pdu, segment: *const sys::kraft_segment) -> sys::kraft_split {
-    // SAFETY: the shim passes its own structs, with the bytes of this packet.
+unsafe extern "C" fn kraft_split_segment(
+    next: *mut sys::kraft_pdu,
+    segment: *const sys::kraft_segment,
+) -> sys::kraft_split {
+    // SAFETY: as the caller promises.
     let split = with_plugin(|plugin| unsafe { split_segment(plugin, &mut *next, &(*segment).as_segment()) });
     split.unwrap_or(PLAIN_SPLIT)
 }
@@ -225,11 +244,15 @@ fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segme
 }
 
 /// Decodes and analyzes a PDU, and tells the shim which bytes are missing. Does not call epan.
+///
+/// # Safety
+/// `packet` must be [readable](super#pointers-from-c). It must also be valid for writes, and nothing else may access it
+/// during the call.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_decode(packet: *mut sys::kraft_pdu) {
-    // SAFETY: the shim passes its own struct, which nobody else uses.
+unsafe extern "C" fn kraft_decode(packet: *mut sys::kraft_pdu) {
+    // SAFETY: as the caller promises.
     let packet = unsafe { &mut *packet };
-    // SAFETY: `captured` is epan's memory for this packet.
+    // SAFETY: as the caller promises.
     with_plugin(|plugin| unsafe { decode(packet, plugin) });
 }
 
@@ -267,12 +290,15 @@ unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
 }
 
 /// Shows the result of [`kraft_decode`].
+///
+/// # Safety
+/// `packet` must be [paintable](super#pointers-from-c). It must be the PDU that [`kraft_decode`] has dissected last.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
+unsafe extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
     let result = with_plugin(|plugin| {
-        // SAFETY: the shim has passed the struct to this call.
+        // SAFETY: as the caller promises. The `Packet` is dropped within this call.
         let packet = unsafe { Packet::new(packet, &plugin.item_text) };
-        // SAFETY: `captured` is epan's memory for this packet.
+        // SAFETY: as the caller promises.
         let pdu = unsafe { packet.as_pdu() };
         let Some(dissection) = &plugin.dissection else {
             return paint::paint_failure(&packet);
@@ -282,7 +308,7 @@ extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
         panic_for_test(pdu.captured, b"panic in paint");
     });
     if result.is_none() {
-        // SAFETY: the shim has passed the struct to this call.
+        // SAFETY: as the caller promises. The `Packet` is dropped within this call.
         catch_panic(|| paint::paint_failure(&unsafe { Packet::new(packet, &TextBuffer::default()) }));
     }
 }

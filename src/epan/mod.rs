@@ -14,6 +14,18 @@
 //!                                                        │       └──► kraft_paint ──► proto_tree.rs ──► guard.c ──► epan
 //!                                                        └── throws what was caught, or requests missing bytes
 //! ```
+//!
+//! # Pointers from C
+//!
+//! An entry point that takes a pointer is `unsafe`. What its Safety section requires must hold until it returns. Each
+//! pointer must be aligned, and C must not change the strings, bytes and structs of `ffi.h` that it has passed.
+//!
+//! - A pointer to a struct of `ffi.h` is *readable* if it is not null, the struct is initialized, and each pointer to
+//!   bytes in it, or in a struct that it contains, is null or valid for reads: `captured` for `captured_length` bytes,
+//!   and `addresses`, `source` and `destination` for `address_length` bytes each.
+//! - A pointer to a `kraft_pdu` is *paintable* if it is readable, and its other pointers are those of the dissection
+//!   in progress. `tvb` and `pinfo` must not be null, nor `frame_state` for `kraft_paint`. `tree`, `columns` and `json`
+//!   may be null.
 
 #![allow(unsafe_code)]
 

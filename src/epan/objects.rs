@@ -6,24 +6,30 @@ use super::plugin::{Plugin, with_plugin};
 use super::{demand, sys};
 
 /// Stores the batches of the PDU that `kraft_decode` has dissected last.
+///
+/// # Safety
+/// `packet` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_objects_pdu(packet: *const sys::kraft_pdu) {
-    // SAFETY: the shim passes its own struct.
+unsafe extern "C" fn kraft_objects_pdu(packet: *const sys::kraft_pdu) {
+    // SAFETY: as the caller promises.
     let packet = unsafe { &*packet };
     with_plugin(|plugin| {
         let Some(dissection) = &plugin.dissection else { return };
-        // SAFETY: the bytes are epan's for this packet.
+        // SAFETY: as the caller promises.
         let pdu = unsafe { packet.as_pdu() };
         plugin.objects.on_pdu(dissection, &pdu, &plugin.tape, &plugin.analysis);
     });
 }
 
 /// Lists the records whose outcome is known after this frame.
+///
+/// # Safety
+/// `list` must point to the `export_object_list_t` of an export that is still open.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_objects_packet(list: *mut c_void, frame: u32) {
+unsafe extern "C" fn kraft_objects_packet(list: *mut c_void, frame: u32) {
     let warning = with_plugin(|plugin| {
         plugin.objects.on_tapped_frame(frame, &plugin.analysis);
-        // SAFETY: the list exists while its listener is called.
+        // SAFETY: as the caller promises.
         unsafe { add_objects(list, plugin) }
     });
     if let Some(warning) = warning.flatten() {
@@ -31,13 +37,16 @@ extern "C" fn kraft_objects_packet(list: *mut c_void, frame: u32) {
     }
 }
 
-/// Lists the remaining records. In tshark, also reports what could not be read. `list` is null if no frame was tapped.
+/// Lists the remaining records. In tshark, also reports what could not be read.
+///
+/// # Safety
+/// `list` must point to the `export_object_list_t` of an export that is still open. It may be null only if
+/// [`kraft_objects_packet`] has not been called.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_objects_finish(list: *mut c_void) {
+unsafe extern "C" fn kraft_objects_finish(list: *mut c_void) {
     let warning = with_plugin(|plugin| {
         plugin.objects.finish(&plugin.analysis);
-        // SAFETY: the list exists while its listener is called, and tshark never frees it. Without a tapped frame,
-        // there is nothing to add.
+        // SAFETY: as the caller promises. If `list` is null, no frame was tapped, so there are no rows.
         let warning = unsafe { add_objects(list, plugin) };
         for message in plugin.objects.not_read(&plugin.analysis) {
             demand::warn_in_tshark(&format!("--export-objects: {message}"));
@@ -49,7 +58,11 @@ extern "C" fn kraft_objects_finish(list: *mut c_void) {
     }
 }
 
-/// Adds the new rows to a list that exists. Returns a message if this reaches a limit.
+/// Adds the new rows to a list. Returns a message if this reaches a limit.
+///
+/// # Safety
+/// `list` must point to the `export_object_list_t` of an export that is still open. It may be null if there are no new
+/// rows.
 unsafe fn add_objects(list: *mut c_void, plugin: &mut Plugin) -> Option<String> {
     plugin.objects.drain(|frame, file| {
         let shown = plugin.frames.shown(frame).unwrap_or(frame);

@@ -48,10 +48,10 @@ impl Deref for Packet<'_> {
 
 impl<'p> Packet<'p> {
     /// # Safety
-    /// `raw` must be the argument of a call from the shim, and the result must be dropped before that call returns.
+    /// `raw` must be [paintable](super#pointers-from-c), and the result must be dropped before the call from C returns.
     pub(super) unsafe fn new(raw: *const sys::kraft_pdu, text: &TextBuffer) -> Packet<'p> {
         Packet {
-            // SAFETY: the shim does not touch its struct during the call.
+            // SAFETY: as the caller promises.
             raw: unsafe { &*raw },
             text: Rc::clone(text),
             registry: registry().expect("epan registers before it dissects"),

@@ -17,12 +17,15 @@ extern "C" fn kraft_has_second_pass() -> c_int {
 }
 
 /// Queues the header of a TCP segment. Returns false if the shim has to call `kraft_on_tcp_segment`.
+///
+/// # Safety
+/// `packet` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_queue_header(packet: *const sys::kraft_ip_packet) -> c_int {
-    // SAFETY: the shim passes its own struct.
+unsafe extern "C" fn kraft_queue_header(packet: *const sys::kraft_ip_packet) -> c_int {
+    // SAFETY: as the caller promises.
     let packet = unsafe { &*packet };
     let is_queued = without_running_queue(|plugin| {
-        // SAFETY: the addresses and the bytes are those of this packet.
+        // SAFETY: as the caller promises.
         let segment = unsafe { packet.tcp_segment() };
         segment.is_some_and(|(header, _)| plugin.queue.add_header(&header, packet.frame_ref(), &plugin.analysis))
     });
@@ -30,10 +33,13 @@ extern "C" fn kraft_queue_header(packet: *const sys::kraft_ip_packet) -> c_int {
 }
 
 /// Queues the bytes that TCP passes up. Returns false if the shim has to dissect them.
+///
+/// # Safety
+/// `segment` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_queue_payload(connection: u32, segment: *const sys::kraft_segment) -> c_int {
+unsafe extern "C" fn kraft_queue_payload(connection: u32, segment: *const sys::kraft_segment) -> c_int {
     let is_queued = without_running_queue(|plugin| {
-        // SAFETY: the shim passes its own struct with the bytes of this packet.
+        // SAFETY: as the caller promises.
         let segment = unsafe { (*segment).as_segment() };
         plugin
             .queue

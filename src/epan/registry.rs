@@ -182,19 +182,22 @@ impl Registry {
 
     /// Whether a filter, column or output option needs this field, or a field that can occur inside it.
     pub(crate) fn is_subtree_referenced(&self, id: FieldId, field: &FieldSpec) -> bool {
-        is_any_referenced(self.field_flags.get(subtree_range(id, field)).unwrap_or_default())
+        // SAFETY: the flags point to registered fields or constants, which are never freed.
+        unsafe { is_any_referenced(self.field_flags.get(subtree_range(id, field)).unwrap_or_default()) }
     }
 
     /// Whether a filter, column or output option needs this field itself.
     #[inline]
     pub(crate) fn is_value_referenced(&self, id: FieldId) -> bool {
         let index = field_index(id);
-        is_any_referenced(self.field_flags.get(index..=index).unwrap_or_default())
+        // SAFETY: the flags point to registered fields or constants, which are never freed.
+        unsafe { is_any_referenced(self.field_flags.get(index..=index).unwrap_or_default()) }
     }
 
     /// Whether a filter, column or output option needs a field that can occur anywhere, such as `kraft.null`.
     pub(crate) fn is_ubiquitous_field_referenced(&self) -> bool {
-        is_any_referenced(&self.ubiquitous_flags)
+        // SAFETY: the flags point to registered fields or constants, which are never freed.
+        unsafe { is_any_referenced(&self.ubiquitous_flags) }
     }
 
     /// Whether a filter, column or output option needs a field that can occur in the records of any topic.
@@ -250,12 +253,15 @@ fn subtree_range(id: FieldId, field: &FieldSpec) -> Range<usize> {
 }
 
 /// Whether epan has set one of these flags. Nearly always, none is set, so it is faster to read all than to stop early.
+///
+/// # Safety
+/// Each pointer in `flags` must be valid for reads.
 #[inline]
-fn is_any_referenced(flags: &[ReferenceFlag]) -> bool {
+unsafe fn is_any_referenced(flags: &[ReferenceFlag]) -> bool {
     const { assert!(sys::HF_REF_TYPE_NONE == 0) };
     let mut combined = sys::HF_REF_TYPE_NONE;
     for flag in flags {
-        // SAFETY: registered fields and the constants are never freed.
+        // SAFETY: as the caller promises.
         combined |= unsafe { **flag };
     }
     combined != sys::HF_REF_TYPE_NONE

@@ -123,9 +123,12 @@ fn tap_of(table: u32) -> TapId {
 }
 
 /// Passes the PDU that `kraft_decode` has dissected last to [`Plugin::tap`].
+///
+/// # Safety
+/// `packet` must be [readable](super#pointers-from-c).
 #[unsafe(no_mangle)]
-extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
-    // SAFETY: the shim passes its own struct, with epan's bytes for this packet.
+unsafe extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
+    // SAFETY: as the caller promises.
     with_plugin(|plugin| unsafe { plugin.tap(&(*packet).as_pdu(), (*packet).first_pass != 0) });
 }
 
@@ -183,8 +186,11 @@ fn show_message(table: u32, message: String) {
 }
 
 /// Prints the report of a tap to standard output, or else says why it cannot. `name` is that of its option.
+///
+/// # Safety
+/// `name` must point to a NUL-terminated string.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_print_report(name: *const c_char, tap: u32) {
+unsafe extern "C" fn kraft_print_report(name: *const c_char, tap: u32) {
     let result = with_plugin(|plugin| {
         let request = REPORT_REQUESTS.lock().ok().and_then(|all| all.get(&tap).cloned());
         let request = request.unwrap_or_default();
@@ -202,7 +208,7 @@ extern "C" fn kraft_print_report(name: *const c_char, tap: u32) {
         Some(Err(error)) => format!("The report could not be printed: {error}"),
         None => INTERNAL_ERROR.summary.to_owned(),
     };
-    // SAFETY: the shim passes the name that was registered.
+    // SAFETY: as the caller promises.
     unsafe { warn_about_option(name, &message) };
 }
 
@@ -229,7 +235,10 @@ fn take_report(plugin: &mut Plugin, tap: u32, narrowing: &Narrowing) -> io::Resu
     Ok(tap.report_on(&scope, &plugin.analysis, evidence))
 }
 
-/// Prints `-z kraft,json: MESSAGE` on standard error. `name` must end with NUL.
+/// Prints `-z kraft,json: MESSAGE` on standard error.
+///
+/// # Safety
+/// `name` must point to a NUL-terminated string.
 unsafe fn warn_about_option(name: *const c_char, message: &str) {
     // SAFETY: as the caller promises.
     let name = unsafe { CStr::from_ptr(name) }.to_string_lossy();
@@ -267,26 +276,29 @@ fn show_sections(table: u32, mut sections: Vec<TableSection>) {
 
 /// Starts the option with this `name`. tshark has opened the file, but has not read a frame. `arguments` follow the name.
 /// Returns the offset of the display filter in them and sets its length, or returns -1 after it has said what is wrong.
+///
+/// # Safety
+/// `name` and `arguments` must point to NUL-terminated strings. `filter_length` must be valid for a write.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_option_start(
+unsafe extern "C" fn kraft_option_start(
     name: *const c_char,
     listener: u32,
     arguments: *const c_char,
     filter_length: *mut c_int,
 ) -> c_int {
     let offset = with_plugin(|plugin| {
-        // SAFETY: the shim passes the end of an argument of tshark, which ends with NUL.
+        // SAFETY: as the caller promises.
         let text = unsafe { CStr::from_ptr(arguments) }.to_str();
         let text = text.map_err(|_| "The arguments are not UTF-8".to_owned())?;
         let filter = start_option(listener, text, plugin)?;
-        // SAFETY: the shim passes the address of its own variable.
+        // SAFETY: as the caller promises.
         unsafe { filter_length.write(filter.len() as c_int) };
         Ok(filter.start as c_int)
     });
     offset
         .unwrap_or_else(|| Err(INTERNAL_ERROR.summary.to_owned()))
         .unwrap_or_else(|message| {
-            // SAFETY: the shim passes the name that was registered.
+            // SAFETY: as the caller promises.
             unsafe { warn_about_option(name, &message) };
             -1
         })
@@ -332,11 +344,14 @@ extern "C" fn kraft_records_packet(frame: u32) {
 }
 
 /// Prints the rest of the export with this `name`, and reports what could not be read.
+///
+/// # Safety
+/// `name` must point to a NUL-terminated string.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_export_finish(name: *const c_char, listener: u32) {
+unsafe extern "C" fn kraft_export_finish(name: *const c_char, listener: u32) {
     let messages = with_plugin(|plugin| plugin.exports.finish(listener, &plugin.analysis));
     for message in messages.unwrap_or_else(|| vec![INTERNAL_ERROR.summary.to_owned()]) {
-        // SAFETY: the shim passes the name that was registered.
+        // SAFETY: as the caller promises.
         unsafe { warn_about_option(name, &message) };
     }
 }

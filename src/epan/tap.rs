@@ -33,8 +33,11 @@ const SRT_ROWS: i16 = 128;
 const LONG_POLL_ROW: i16 = SRT_ROWS - 1;
 
 /// Describes the PDU that `kraft_decode` has dissected last in `out`. Returns false if that has failed, or if it is a copy.
+///
+/// # Safety
+/// `packet` must be [readable](super#pointers-from-c). `out` must be valid for a write, and may be uninitialized.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_count_message(packet: *const sys::kraft_pdu, out: *mut sys::kraft_counted_message) -> c_int {
+unsafe extern "C" fn kraft_count_message(packet: *const sys::kraft_pdu, out: *mut sys::kraft_counted_message) -> c_int {
     let message = with_plugin(|plugin| {
         let dissection = plugin.dissection.as_ref()?;
         // epan's counters cannot be taken back, and nothing tells them that the capture ends. So a PDU that is only
@@ -50,28 +53,35 @@ extern "C" fn kraft_count_message(packet: *const sys::kraft_pdu, out: *mut sys::
             has_api: dissection.api.is_some().into(),
             api_key,
             api_version,
-            // SAFETY: the shim passes its own struct.
+            // SAFETY: as the caller promises.
             time_ns: unsafe { (*packet).time_ns },
             response_time_ns: dissection.response_time.map_or(-1, |time| (time + timing.sending).0),
             long_poll_ns: timing.long_poll.0,
         })
     });
     let Some(message) = message.flatten() else { return 0 };
-    // SAFETY: the shim has allocated the memory.
+    // SAFETY: as the caller promises.
     unsafe { out.write(message) };
     1
 }
 
 /// Starts or resets a statistics tree.
+///
+/// # Safety
+/// `tree` must point to a statistics tree that epan has created.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_tree_init(tree: *mut sys::stats_tree) {
-    // SAFETY: epan has created the tree.
+unsafe extern "C" fn kraft_tree_init(tree: *mut sys::stats_tree) {
+    // SAFETY: as the caller promises.
     catch_panic(|| unsafe { sys::kraft_tree_row(tree, MESSAGES.as_ptr(), ROOT, 0) });
 }
 
 /// Counts a message in a statistics tree.
+///
+/// # Safety
+/// `tree` must point to a statistics tree that epan has created. `message` must point to a struct that
+/// [`kraft_count_message`] has filled.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_tree_packet(
+unsafe extern "C" fn kraft_tree_packet(
     tree: *mut sys::stats_tree,
     _: *mut sys::packet_info,
     _: *mut sys::epan_dissect_t,
@@ -79,7 +89,7 @@ extern "C" fn kraft_tree_packet(
     _: sys::tap_flags_t,
 ) -> sys::tap_packet_status {
     with_plugin(|plugin| {
-        // SAFETY: epan passes a tree that exists and what the shim has queued. Each name ends with NUL, and is copied.
+        // SAFETY: as the caller promises. Each name ends with NUL, and is copied.
         unsafe {
             let message = &*message.cast::<sys::kraft_counted_message>();
             if message.is_other_data != 0 {
@@ -115,24 +125,30 @@ fn write_path(message: &sys::kraft_counted_message, path: &mut String) {
 }
 
 /// Starts a table of service response times. epan hides rows without values.
+///
+/// # Safety
+/// `tables` must point to epan's array of `srt_stat_table` pointers.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_srt_init(_: *mut sys::register_srt, tables: *mut sys::GArray) {
+unsafe extern "C" fn kraft_srt_init(_: *mut sys::register_srt, tables: *mut sys::GArray) {
     with_plugin(|plugin| {
         if !plugin.analysis.engine.depth.diagnoses() {
             warn_in_tshark(&describe_analysis_off("the response times include long polls").to_string());
         }
-        // SAFETY: epan has created the array.
+        // SAFETY: as the caller promises.
         unsafe { add_srt_table(tables, &mut plugin.text) }
     });
 }
 
 /// Adds the table with its rows to epan's array `tables`. `text` is a scratch buffer.
+///
+/// # Safety
+/// `tables` must point to epan's array of `srt_stat_table` pointers.
 unsafe fn add_srt_table(tables: *mut sys::GArray, text: &mut String) {
     let name = c"Kafka KRaft";
     let short_name = c"KRaft";
     let column = c"API";
     let filter = c"kraft.api_key";
-    // SAFETY: the caller passes an array of epan, and the texts are static.
+    // SAFETY: as the caller promises. The texts are static.
     let table = unsafe {
         sys::init_srt_table(
             name.as_ptr(),
@@ -158,22 +174,29 @@ unsafe fn add_srt_table(tables: *mut sys::GArray, text: &mut String) {
 }
 
 /// Adds the response time of a request to its table.
+///
+/// # Safety
+/// `data` must point to an `srt_data_t` whose first table is from [`kraft_srt_init`], and `pinfo` to the current
+/// packet. `message` must point to a struct that [`kraft_count_message`] has filled.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_srt_packet(
+unsafe extern "C" fn kraft_srt_packet(
     data: *mut c_void,
     pinfo: *mut sys::packet_info,
     _: *mut sys::epan_dissect_t,
     message: *const c_void,
     _: sys::tap_flags_t,
 ) -> sys::tap_packet_status {
-    // SAFETY: epan passes what the shim has queued.
+    // SAFETY: as the caller promises.
     let message = unsafe { &*message.cast() };
-    // SAFETY: epan passes the data of the only table, and the current packet.
+    // SAFETY: as the caller promises.
     let status = catch_panic(|| unsafe { add_response_time(data.cast(), pinfo, message) });
     status.unwrap_or(sys::TAP_PACKET_DONT_REDRAW)
 }
 
-/// Adds the response time of a PDU, if it is a response. `data` must be that of the table from [`add_srt_table`].
+/// Adds the response time of a PDU, if it is a response.
+///
+/// # Safety
+/// `data` must point to an `srt_data_t` whose first table is from [`add_srt_table`], and `pinfo` to the current packet.
 unsafe fn add_response_time(
     data: *mut sys::srt_data_t,
     pinfo: *mut sys::packet_info,

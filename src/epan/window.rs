@@ -74,12 +74,15 @@ extern "C" fn kraft_window_view(is_masked: c_int) -> sys::kraft_view {
 
 /// Saves the report as HTML in a new file, and returns a status message. `capture` is the path of the capture file, or
 /// empty. Both paths are UTF-8.
+///
+/// # Safety
+/// `path` and `capture` must point to NUL-terminated strings.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_window_save(path: *const c_char, capture: *const c_char, is_masked: c_int) -> *const c_char {
+unsafe extern "C" fn kraft_window_save(path: *const c_char, capture: *const c_char, is_masked: c_int) -> *const c_char {
     let status = with_plugin(|plugin| {
-        // SAFETY: the path is a string of the dialog, which lives until this returns.
+        // SAFETY: as the caller promises.
         let path = unsafe { CStr::from_ptr(path) }.to_string_lossy();
-        // SAFETY: Wireshark keeps the path while the file is open, and cannot close it before this returns.
+        // SAFETY: as the caller promises.
         let capture = unsafe { CStr::from_ptr(capture) }.to_string_lossy();
         let capture = if capture.is_empty() {
             None

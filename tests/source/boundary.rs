@@ -1,4 +1,4 @@
-//! Tests that no panic can reach C.
+//! Tests that no panic can reach C, and that entry points say what they require of pointers from C.
 
 use kraft_testing::files::in_repository;
 
@@ -22,4 +22,24 @@ fn each_function_that_c_calls_catches_panics() {
         }
     }
     assert!(count > 30, "only {count} entry points were found");
+}
+
+/// Clippy checks this only for public functions, and the entry points are private.
+#[test]
+fn each_function_that_gets_a_pointer_from_c_is_unsafe_and_has_a_safety_section() {
+    let mut count = 0;
+    for file in rust_files(&in_repository("src/epan")) {
+        for paragraph in without_tests(&file).split("\n\n") {
+            let Some((head, rest)) = paragraph.split_once("extern \"C\" fn ") else {
+                continue;
+            };
+            let (signature, _) = rest.split_once(')').expect("a function has parameters");
+            if signature.contains('*') {
+                assert!(head.ends_with("unsafe "), "{signature}) is not unsafe");
+                assert!(head.contains("/// # Safety\n"), "{signature}) has no Safety section");
+                count += 1;
+            }
+        }
+    }
+    assert!(count > 20, "only {count} entry points with pointers were found");
 }
