@@ -101,6 +101,8 @@ or run ./install.sh. (kraftshark alone does not need it: cargo build --no-defaul
             .allowlist_function(FUNCTIONS)
             .allowlist_var(VARIABLES)
             .allowlist_type(TYPES)
+            // Newer headers have a flexible array in `range_t`, for which bindgen generates unsafe methods.
+            .wrap_unsafe_ops(true)
             .opaque_type(OPAQUE)
             .blocklist_item("_packet_info__bindgen_ty_1")
             .prepend_enum_name(false)

@@ -11,7 +11,7 @@ use criterion::measurement::{Measurement, ValueFormatter, WallTime};
 use criterion::{BatchSize, Throughput};
 use kafka_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::Decodable;
-use kraft_analysis::{Dissection, Pass, Pdu};
+use kraft_analysis::{Dissection, Pass, Pdu, write_info};
 use kraft_net::Side;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
@@ -130,7 +130,7 @@ fn text(criterion: &mut Criterion) {
         group.throughput(Throughput::Bytes(bytes.len() as u64));
         let pdu = pdu(&bytes, direction);
         write(&mut group, &format!("info/{name}"), |out| {
-            dissection.write_info(pdu.captured, black_box(&tape), &state, out);
+            write_info(&dissection, pdu.captured, black_box(&tape), &state, out);
         });
     }
     group.finish();
@@ -197,7 +197,7 @@ fn conversation(criterion: &mut Criterion) {
     let id = again.id.expect("the request should be recorded");
     let frame = load
         .analysis
-        .state
+        .state()
         .capture
         .pdus
         .frame_ref(id)

@@ -50,7 +50,7 @@ unsafe extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -
         analysis.survey_segment(payload.captured);
         if header.is_syn
             && analysis
-                .state
+                .state()
                 .capture
                 .ports
                 .may_be_server_port(header.destination.port())
@@ -75,22 +75,16 @@ extern "C" fn kraft_route_payload(connection: u32) -> u32 {
     }
 }
 
-/// Adds a range of the preference `kraft.tls.port`.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_add_tls_ports(low: u16, high: u16) {
-    with_plugin(|plugin| plugin.analysis.state.capture.ports.tls.push(low..=high));
-}
-
 /// Adds a port that the user has given to Wireshark's built-in Kafka dissector.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_add_builtin_port(port: u16) {
-    with_plugin(|plugin| plugin.analysis.state.capture.ports.builtin.push(port));
+    with_plugin(|plugin| plugin.analysis.on_builtin_port(port));
 }
 
 /// Whether TLS on this port is assumed to carry Kafka.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_tls_port(port: u16) -> c_int {
-    let is_tls = with_plugin(|plugin| plugin.analysis.state.capture.ports.is_tls_only_port(port));
+    let is_tls = with_plugin(|plugin| plugin.analysis.state().capture.ports.is_tls_only_port(port));
     is_tls.unwrap_or(false).into()
 }
 

@@ -7,7 +7,7 @@ use std::env;
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::sync::{LazyLock, Once};
 
-use kraft_analysis::Pdu;
+use kraft_analysis::{AnalysisScope, Pdu};
 use kraft_diagnosis::AnalysisDepth;
 use kraft_protocol::schema::generated::MARK_FIELDS;
 use kraft_report::describe_first_unnamed_topic;
@@ -135,7 +135,7 @@ extern "C" fn kraft_warn_of_early_marks() {
         };
         if let Some(name) = MARK_FIELDS.into_iter().find(is_used_early) {
             // Without the analysis, a second pass would not help.
-            if !plugin.analysis.engine.depth.diagnoses() {
+            if !plugin.analysis.engine().depth.diagnoses() {
                 warn(&describe_analysis_off(&format!("{name} is empty")).to_string());
                 return;
             }
@@ -193,15 +193,18 @@ extern "C" fn kraft_set_depth(analyzes: c_int, may_ask_for_report: c_int) {
     // SAFETY: the function only looks for a listener.
     let exports_objects = unsafe { sys::kraft_exports_objects() } != 0;
     with_plugin(|plugin| {
-        plugin.analysis.engine.depth = match (analyzes != 0, may_ask_for_report != 0) {
+        let depth = match (analyzes != 0, may_ask_for_report != 0) {
             (true, true) => AnalysisDepth::Report,
             (true, false) => AnalysisDepth::MessageRules,
             // An export needs the state: the fetch offset decides which records a consumer has received.
             (false, _) if exports_objects || plugin.exports.is_running() => AnalysisDepth::State,
             (false, _) => AnalysisDepth::Decoding,
         };
-        plugin.analysis.state.latency.is_skipped = analyzes == 0;
-        plugin.analysis.state.groups.skips_histories = may_ask_for_report == 0;
+        plugin.analysis.set_scope(AnalysisScope {
+            depth,
+            skips_latency: analyzes == 0,
+            skips_group_histories: may_ask_for_report == 0,
+        });
     });
 }
 
@@ -218,10 +221,11 @@ extern "C" fn kraft_skip_unused_analysis(shows_findings: c_int) {
         if options.has_two_passes || options.may_read_everything {
             return;
         }
-        let analysis = &mut plugin.analysis;
-        analysis.state.latency.is_skipped |= !registry.is_latency_referenced();
+        let mut scope = plugin.analysis.scope();
+        scope.skips_latency |= !registry.is_latency_referenced();
         if shows_findings == 0 && !registry.is_finding_referenced() {
-            analysis.engine.depth = analysis.engine.depth.min(AnalysisDepth::ConnectionRules);
+            scope.depth = scope.depth.min(AnalysisDepth::ConnectionRules);
         }
+        plugin.analysis.set_scope(scope);
     });
 }

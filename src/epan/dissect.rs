@@ -1,10 +1,12 @@
 //! The entry points that the C shim calls for each file, frame, segment and PDU.
 
 use std::ffi::{CStr, c_char, c_int};
+use std::ops::RangeInclusive;
 use std::path::Path;
 
-use kraft_analysis::{Analysis, Pass};
+use kraft_analysis::{Analysis, AnalysisOptions, Pass};
 use kraft_net::Segment;
+use kraft_net::ports::Ports;
 use kraft_protocol::bytes::{DecodeStop, StopReason};
 use kraft_protocol::decode::avro::AvroDecoder;
 use kraft_protocol::util::{Direction, PduId, TimeDelta};
@@ -27,37 +29,57 @@ const PLAIN_SPLIT: sys::kraft_split = sys::kraft_split {
     is_deferred: 0,
 };
 
-/// Resets the state when a capture file is opened. The `count` ranges are the controller ports from the preference.
+/// Starts a new analysis with these preferences when a capture file is opened. Wireshark opens it again when they change.
 ///
 /// # Safety
-/// `ranges` must point to `count` initialized ranges. It may be null if `count` is 0.
+/// `controller_ports` and `tls_ports` must each be null, or point to a `range_t` of epan.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
+unsafe extern "C" fn kraft_file_opened(
+    controller_ports: *const sys::range_t,
+    tls_ports: *const sys::range_t,
+    session_timeout_ms: u32,
+    verifies_all_records: c_int,
+    reassembles: c_int,
+) {
     with_plugin(|plugin| {
-        plugin.analysis = Analysis::new();
-        plugin.analysis.state.capture.coverage.session_resets = demand::session_resets();
-        plugin.analysis.state.capture.coverage.frontend = demand::frontend();
+        let mut ports = Ports::default();
+        // SAFETY: as the caller promises.
+        unsafe {
+            ports.controllers = port_ranges(controller_ports);
+            ports.tls.extend(port_ranges(tls_ports));
+        }
+        plugin.analysis = Analysis::new(AnalysisOptions {
+            ports,
+            session_timeout: Some(TimeDelta::from_millis(session_timeout_ms.into())),
+            verifies_all_records: verifies_all_records != 0,
+            is_reassembly_off: reassembles == 0,
+            frontend: demand::frontend(),
+            session_resets: demand::session_resets(),
+            ..AnalysisOptions::default()
+        });
         plugin.frames = FrameNumbers::default();
         plugin.fingerprints = Fingerprints::default();
         plugin.taps = Taps::default();
         plugin.evidence = EvidenceLog::default();
-
-        // SAFETY: as the caller promises.
-        let ranges = (0..count as usize).map(|index| unsafe { &*ranges.add(index) });
-        plugin.analysis.state.capture.ports.controllers =
-            ranges.map(|range| range.low as u16..=range.high as u16).collect();
     });
 }
 
-/// Applies preferences to the open file. Wireshark opens it again when they change.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_set_preferences(session_timeout_ms: u32, verifies_all_records: c_int, reassembles: c_int) {
-    with_plugin(|plugin| {
-        let analysis = &mut plugin.analysis;
-        analysis.state.cluster.assumed_timeout = Some(TimeDelta::from_millis(session_timeout_ms.into()));
-        analysis.verify_all_records(verifies_all_records != 0);
-        analysis.is_reassembly_off = reassembles == 0;
-    });
+/// Copies the ports of a preference.
+///
+/// # Safety
+/// `list` must be null, or point to a `range_t` of epan.
+unsafe fn port_ranges(list: *const sys::range_t) -> Vec<RangeInclusive<u16>> {
+    if list.is_null() {
+        return Vec::new();
+    }
+    // SAFETY: epan allocates `nranges` elements, whatever length its header declares for the array. A raw borrow is not
+    // limited to that length.
+    let ranges: &[sys::range_admin_t] =
+        unsafe { std::slice::from_raw_parts((&raw const (*list).ranges).cast(), (*list).nranges as usize) };
+    ranges
+        .iter()
+        .map(|range| range.low as u16..=range.high as u16)
+        .collect()
 }
 
 /// Sets the folder with the Avro schemas of the open file. `folder` is null if there is none.
@@ -105,14 +127,14 @@ extern "C" fn kraft_on_frame(frame: sys::kraft_frame_time) {
 /// Whether a frame has findings about its connection.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_has_findings(frame: u32) -> c_int {
-    let has_findings = with_plugin(|plugin| !plugin.analysis.engine.log.items_in(frame).is_empty());
+    let has_findings = with_plugin(|plugin| !plugin.analysis.engine().log.items_in(frame).is_empty());
     has_findings.unwrap_or(false).into()
 }
 
 /// Whether a connection has failed in a frame. A filter that excludes the frame excludes that failure from a report.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_has_failure(frame: u32) -> c_int {
-    let has_failure = with_plugin(|plugin| plugin.analysis.engine.has_failure_in(frame));
+    let has_failure = with_plugin(|plugin| plugin.analysis.engine().has_failure_in(frame));
     has_failure.unwrap_or(false).into()
 }
 
@@ -163,7 +185,7 @@ unsafe extern "C" fn kraft_paint_marks(packet: *mut sys::kraft_pdu) {
 extern "C" fn kraft_revisit_frame(frame: u32) -> u32 {
     let first = with_plugin(|plugin| {
         plugin.begin_packet();
-        plugin.analysis.state.capture.pdus.first_of_frame(frame)
+        plugin.analysis.state().capture.pdus.first_of_frame(frame)
     });
     match first.flatten() {
         Some(PduId(id)) => id + 1,
@@ -174,7 +196,7 @@ extern "C" fn kraft_revisit_frame(frame: u32) -> u32 {
 /// Whether the first pass has found Kafka PDUs in a frame.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_frame_has_pdus(frame: u32) -> c_int {
-    let first = with_plugin(|plugin| plugin.analysis.state.capture.pdus.first_of_frame(frame));
+    let first = with_plugin(|plugin| plugin.analysis.state().capture.pdus.first_of_frame(frame));
     first.flatten().is_some().into()
 }
 
@@ -199,7 +221,7 @@ fn infer_sender(plugin: &mut Plugin, pdu: &mut sys::kraft_pdu, captured: &[u8]) 
     let analysis = &mut plugin.analysis;
     let direction = match pdu.pass() {
         Pass::First => Some(analysis.infer_direction(pdu.connection(), captured, &mut plugin.tape)),
-        Pass::Again(id) => id.and_then(|id| analysis.state.capture.pdus.direction(id)),
+        Pass::Again(id) => id.and_then(|id| analysis.state().capture.pdus.direction(id)),
     };
     pdu.sender_is_b = (direction == Some(Direction::Response)).into();
 }
@@ -209,8 +231,9 @@ fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segme
         infer_sender(plugin, next, segment.captured);
     }
     if next.pass() == Pass::First && next.is_decrypted != 0 {
-        let state = &mut plugin.analysis.state;
-        state.record_decrypted(next.connection(), next.sender(), segment.length);
+        plugin
+            .analysis
+            .on_decrypted(next.connection(), next.sender(), segment.length);
     }
     let stray = match next.pass() {
         Pass::First => match plugin.record_segment(next.connection(), next.sender(), next.frame, segment) {
@@ -224,7 +247,7 @@ fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segme
         },
         Pass::Again(Some(id)) => plugin
             .analysis
-            .state
+            .state()
             .capture
             .pdus
             .stray_bytes(id, next.frame, segment.length),
@@ -233,7 +256,7 @@ fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segme
     let analysis = &plugin.analysis;
     let will_be_cut = segment
         .slice_from(stray)
-        .is_some_and(|rest| analysis.snap.will_truncate(&rest, next.frame));
+        .is_some_and(|rest| analysis.state().capture.snap.will_truncate(&rest, next.frame));
     let is_candidate = next.pass() == Pass::First && analysis.has_candidate(next.connection(), next.sender());
     sys::kraft_split {
         stray,

@@ -134,7 +134,7 @@ impl Exports {
     pub(super) fn finish(&mut self, listener: u32, analysis: &Analysis) -> Vec<String> {
         // SAFETY: the function only flushes a stream of the C library.
         unsafe { sys::kraft_flush_stdout() };
-        let state = &analysis.state;
+        let state = analysis.state();
         let loss = if listener == sys::KRAFT_BASELINE {
             ResetLoss::EarlierFrames
         } else {
@@ -197,7 +197,7 @@ impl RecordPrinter {
             self.transfers.clear();
         }
         self.transfers
-            .extend(self.export.read_pdu(dissection, pdu, tape, &analysis.state));
+            .extend(self.export.read_pdu(dissection, pdu, tape, analysis.state()));
         self.print();
     }
 
@@ -205,7 +205,7 @@ impl RecordPrinter {
     pub(super) fn on_filter_match(&mut self, frame: u32, analysis: &Analysis) {
         for transfer in self.transfers.drain(..) {
             if transfer.frame == frame {
-                self.export.add(transfer, &analysis.state);
+                self.export.add(transfer, analysis.state());
             }
         }
         self.print();

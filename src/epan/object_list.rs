@@ -38,7 +38,7 @@ impl ObjectList {
     /// Processes the PDU that was dissected last.
     pub(super) fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         self.transfers
-            .extend(self.export.read_pdu(dissection, pdu, tape, &analysis.state));
+            .extend(self.export.read_pdu(dissection, pdu, tape, analysis.state()));
     }
 
     /// Adds the batches of the current packet. If the frame number has not increased, a new pass has begun, and the
@@ -53,13 +53,13 @@ impl ObjectList {
             return;
         }
         for transfer in transfers {
-            self.export.add(transfer, &analysis.state);
+            self.export.add(transfer, analysis.state());
         }
     }
 
     /// Stops waiting for outstanding Produce responses, so that the records of these requests can be listed.
     pub(super) fn finish(&mut self, analysis: &Analysis) {
-        self.export.finish(&analysis.state);
+        self.export.finish(analysis.state());
     }
 
     /// Passes each value whose outcome is known to `add`, with its frame. Returns a message if this reaches a limit.
@@ -91,9 +91,9 @@ impl ObjectList {
 
     /// Describes everything that may hide records.
     pub(super) fn not_read(&self, analysis: &Analysis) -> Vec<String> {
-        let resets = not_read::describe_session_resets(ResetLoss::EarlierFrames, &analysis.state);
+        let resets = not_read::describe_session_resets(ResetLoss::EarlierFrames, analysis.state());
         let of_capture = not_read::without_report(analysis, Vec::from_iter(resets));
-        let entries = self.export.not_read(of_capture, &analysis.state);
+        let entries = self.export.not_read(of_capture, analysis.state());
         entries.iter().map(ToString::to_string).collect()
     }
 }

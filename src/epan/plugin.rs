@@ -90,21 +90,14 @@ impl Plugin {
         if self.segment_frame != frame {
             self.segment_frame = frame;
             self.begin_packet();
-            self.analysis.state.capture.pdus.begin_frame();
+            self.analysis.begin_frame();
         }
-        let analysis = &mut self.analysis;
-        analysis.on_segment(connection, segment);
-        let stray = analysis.stray_bytes(connection, sender, segment)?;
-        if 0 < stray && stray < segment.length {
-            analysis.state.capture.pdus.set_next_stray_bytes(stray);
-        }
-        analysis.snap.observe(segment, frame);
-        Some(stray)
+        self.analysis.record_segment(connection, sender, frame, segment)
     }
 
     /// Stores the tape and the dissection of a PDU. After a panic, there is no dissection, but later PDUs keep their ids.
     pub(super) fn dissect(&mut self, pdu: &Pdu, pass: Pass) {
-        let next_id = self.analysis.state.capture.pdus.next_id();
+        let next_id = self.analysis.state().capture.pdus.next_id();
         let pass = match pass {
             Pass::First => {
                 self.fingerprints.record(next_id, pdu);
@@ -119,7 +112,7 @@ impl Plugin {
             dissection
         });
         if self.dissection.is_none() && pass == Pass::First {
-            self.analysis.state.capture.pdus.record_undissected(next_id, pdu.frame);
+            self.analysis.on_undissected(next_id, pdu.frame);
         }
     }
 
@@ -129,11 +122,11 @@ impl Plugin {
         let Some(dissection) = &self.dissection else { return };
         self.exports
             .on_pdu(dissection, pdu, is_first_pass, &self.tape, &self.analysis);
-        if !self.analysis.engine.depth.diagnoses() {
+        if !self.analysis.engine().depth.diagnoses() {
             return;
         }
-        if let Some(tapped) = TappedPdu::new(dissection, pdu, &self.tape, &self.analysis.state) {
-            if is_first_pass && self.analysis.engine.depth.prepares_report() {
+        if let Some(tapped) = TappedPdu::new(dissection, pdu, &self.tape, self.analysis.state()) {
+            if is_first_pass && self.analysis.engine().depth.prepares_report() {
                 self.evidence.add_pdu(&tapped, &self.analysis);
             }
             self.taps.add_pdu(tapped, &self.analysis);
@@ -153,7 +146,7 @@ impl Plugin {
                 QueuedInput::Payload(payload) => self.run_payload(payload, &queue.segment_of(payload)),
                 QueuedInput::FrameEnd(at, capture_start) => {
                     self.analysis.on_frame(*at, *capture_start);
-                    let findings = self.analysis.engine.log.items_in(at.frame);
+                    let findings = self.analysis.engine().log.items_in(at.frame);
                     keep_worst(
                         findings.iter().map(|finding| &finding.rule.info),
                         &mut self.worst_queued_expert,
@@ -248,13 +241,13 @@ pub(super) fn closed_sessions() -> u64 {
 extern "C" fn kraft_file_closed(keeps_marks: c_int) {
     let exports = catch_panic(|| {
         let closed = *PLUGIN.0.take()?;
-        if closed.analysis.state.capture.coverage.frames > 0 {
+        if closed.analysis.state().capture.coverage.frames > 0 {
             CLOSED_SESSIONS.fetch_add(1, Ordering::Relaxed);
         }
         if keeps_marks != 0 {
             with_plugin(|plugin| plugin.marks = closed.marks);
         }
-        closed.exports.for_next_session(&closed.analysis.state)
+        closed.exports.for_next_session(closed.analysis.state())
     });
     if let Some(exports) = exports.flatten() {
         with_plugin(|plugin| plugin.exports = exports);

@@ -151,7 +151,7 @@ extern "C" fn kraft_table_show(table: u32) {
     let result = with_plugin(|plugin| {
         // Free the tape of the last message, so that the diagnosis can reuse its memory.
         plugin.tape = Tape::new();
-        if !plugin.analysis.engine.depth.diagnoses() {
+        if !plugin.analysis.engine().depth.diagnoses() {
             show_message(table, describe_analysis_off("nothing was counted").to_string());
         } else if let Some(tap) = plugin.taps.get_mut(tap_of(table)) {
             show_sections(table, tap.sections(&plugin.analysis));
@@ -174,7 +174,7 @@ extern "C" fn kraft_table_reset(table: u32) {
 
 /// The content of the tap with this index for an empty capture.
 fn empty_sections(index: usize) -> Vec<TableSection> {
-    Tap::new(index).sections(&Analysis::new())
+    Tap::new(index).sections(&Analysis::default())
 }
 
 /// Replaces the rows of a table with a message.
@@ -216,8 +216,8 @@ unsafe extern "C" fn kraft_print_report(name: *const c_char, tap: u32) {
 fn take_report(plugin: &mut Plugin, tap: u32, narrowing: &Narrowing) -> io::Result<Report> {
     // Free the tape of the last message, so that the report can reuse its memory.
     plugin.tape = Tape::new();
-    let scope = if plugin.analysis.engine.depth.diagnoses() {
-        Scope::new(narrowing, &plugin.analysis.state)?
+    let scope = if plugin.analysis.engine().depth.diagnoses() {
+        Scope::new(narrowing, plugin.analysis.state())?
     } else {
         // Without the analysis, no name would match.
         Scope::default()

@@ -42,7 +42,7 @@ unsafe extern "C" fn kraft_count_message(packet: *const sys::kraft_pdu, out: *mu
         let dissection = plugin.dissection.as_ref()?;
         // epan's counters cannot be taken back, and nothing tells them that the capture ends. So a PDU that is only
         // suspected to be a copy counts, as it does for the filter `not kraft.copy`.
-        if plugin.analysis.state.connections.copies.status(dissection.id?) == CopyStatus::Copy {
+        if plugin.analysis.state().connections.copies.status(dissection.id?) == CopyStatus::Copy {
             return None;
         }
         let (api_key, api_version) = dissection.api.unwrap_or_default();
@@ -131,7 +131,7 @@ fn write_path(message: &sys::kraft_counted_message, path: &mut String) {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn kraft_srt_init(_: *mut sys::register_srt, tables: *mut sys::GArray) {
     with_plugin(|plugin| {
-        if !plugin.analysis.engine.depth.diagnoses() {
+        if !plugin.analysis.engine().depth.diagnoses() {
             warn_in_tshark(&describe_analysis_off("the response times include long polls").to_string());
         }
         // SAFETY: as the caller promises.

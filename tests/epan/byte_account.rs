@@ -18,7 +18,7 @@ use crate::harness::tshark::{FileRequests, tshark};
 
 fn account_of(capture: impl AsRef<Path>) -> ByteAccount {
     let (_, analysis) = first_pass(Reader::new().file(capture));
-    analysis.state.byte_account()
+    analysis.state().byte_account()
 }
 
 /// The sequence numbers that one side of a connection has used.
@@ -292,12 +292,15 @@ fn http_is_only_counted_unless_it_has_a_port_of_kafka_or_turns_into_kafka() {
     }
     let file = tshark().write("account-http.pcap", &writer.finish());
     let (_, analysis) = first_pass(Reader::new().file(&file));
-    let streams = analysis.state.connections.streams.iter();
+    let streams = analysis.state().connections.streams.iter();
     assert_eq!(
         Vec::from_iter(streams.map(|(_, stream)| stream.is_skipped)),
         [true, false, false]
     );
-    assert_eq!(analysis.state.byte_account().foreign, 2 * (GET.len() + OK.len()) as u64);
+    assert_eq!(
+        analysis.state().byte_account().foreign,
+        2 * (GET.len() + OK.len()) as u64
+    );
     assert_eq!(
         tshark().run(&["-r", &file, "-Y", "kraft.response_to"]).lines().count(),
         2

@@ -101,7 +101,7 @@ fn tables(capture: &Path) -> String {
     let mut tables = tshark_report(capture).tables;
     let line = |cells: Vec<String>| format!("{} |\n", cells.join(" |"));
     let mut text = String::new();
-    for section in (0..EVENTS_TAP).flat_map(|number| Tap::new(number).sections(&Analysis::new())) {
+    for section in (0..EVENTS_TAP).flat_map(|number| Tap::new(number).sections(&Analysis::default())) {
         let rows = tables.remove(section.name).unwrap_or_default();
         if !rows.is_empty() {
             text += &format!("\n{}:\n", section.title);

@@ -196,7 +196,7 @@ impl<'a> ExpectedTree<'a> {
         let findings = dissected
             .dissection
             .id
-            .map(|id| analysis.engine.log.items_of(id))
+            .map(|id| analysis.engine().log.items_of(id))
             .unwrap_or_default();
         let mut tree = ExpectedTree {
             dissected,
@@ -366,14 +366,14 @@ impl<'a> ExpectedTree<'a> {
         if field.names != ValueNames::TopicIds {
             return;
         }
-        let names = &self.analysis.state.names;
+        let names = &self.analysis.state().names;
         match names.topic_name(id) {
             Some((name, source)) => {
                 let name = String::from_utf8_lossy(&names.bytes(name)).into_owned();
                 self.add("kraft.topic.name", 0, 0, name);
                 let source = self
                     .analysis
-                    .state
+                    .state()
                     .capture
                     .pdus
                     .frame_ref(source)
@@ -415,7 +415,7 @@ fn finding_items(finding: &ExpertItem, analysis: &Analysis) -> Vec<Item> {
     if rule.evidence == Evidence::Cause {
         if let Some(cause) = finding
             .evidence()
-            .and_then(|id| analysis.state.capture.pdus.frame_ref(id))
+            .and_then(|id| analysis.state().capture.pdus.frame_ref(id))
         {
             items.push(item("kraft.evidence", 0, 0, cause.frame.to_string()));
         }
@@ -439,7 +439,7 @@ fn link(finding: &ExpertItem, analysis: &Analysis) -> Option<Item> {
         0,
         0,
         analysis
-            .state
+            .state()
             .capture
             .pdus
             .frame_ref(finding.evidence()?)?
@@ -459,7 +459,7 @@ fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
         let names_broker = schema::api(innermost_key)
             .is_some_and(|api| api.request.root.children().iter().any(|field| field.name == "BrokerId"));
         let named = match dissection.id {
-            Some(id) if names_broker => analysis.state.capture.pdus.named_broker(id),
+            Some(id) if names_broker => analysis.state().capture.pdus.named_broker(id),
             _ => None,
         };
         if let Some(NamedBroker::Id(id)) = named {

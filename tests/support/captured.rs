@@ -46,8 +46,13 @@ impl PduObserver for Collector {
         if pdu.is_stray {
             return;
         }
-        let connection = analysis.state.connection(pdu.connection);
-        let address_of = |side: Side| analysis.state.names.socket_address(connection.endpoints[side as usize]);
+        let connection = analysis.state().connection(pdu.connection);
+        let address_of = |side: Side| {
+            analysis
+                .state()
+                .names
+                .socket_address(connection.endpoints[side as usize])
+        };
         let captured = CapturedPdu {
             frame: pdu.frame.frame,
             time: pdu.frame.time,

@@ -15,6 +15,7 @@ use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
 use super::captured::{CapturedPdu, as_pdu, first_pass, side_of};
 use super::corpus::{PerCapture, name};
 use super::frames::frames;
+use super::staging::state_mut;
 
 /// A capture whose connections begin with impossible sizes. They are only decoded with Wireshark's *Decode As*.
 pub const BAD_SIZE_PREFIX_CAPTURE: &str = "malformed-size-prefix.pcap";
@@ -133,9 +134,9 @@ pub fn analysis_with_connections_of<'a>(pdus: impl IntoIterator<Item = &'a Captu
     for pdu in pdus {
         ends.insert(pdu.connection.0, in_order(pdu.source, pdu.destination));
     }
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     for number in 0..ends.last_key_value().map_or(0, |(last, _)| last + 1) {
-        analysis.state.add_connection(ends.get(&number).copied());
+        state_mut(&mut analysis).add_connection(ends.get(&number).copied());
     }
     analysis
 }

@@ -26,7 +26,7 @@ pub struct ExpertItem {
 /// The expert items that rules have raised for a recorded PDU.
 pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
     analysis
-        .engine
+        .engine()
         .log
         .items_of(pdu)
         .iter()
@@ -41,7 +41,7 @@ pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
         Site::Pdu(_) => None,
     };
     analysis
-        .engine
+        .engine()
         .log
         .connection_items()
         .iter()

@@ -43,6 +43,7 @@ pub mod secret_places;
 pub mod secrets_capture;
 pub mod sections;
 pub mod sessions;
+pub mod staging;
 pub mod standalone;
 pub mod tiling;
 pub mod tls_twin;

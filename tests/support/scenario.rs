@@ -14,6 +14,7 @@ use kraft_report::TappedPdu;
 use kraft_state::Closing;
 
 use super::expert_items::{ExpertItem, pdu_expert_items};
+use super::staging::state_mut;
 
 /// A host, identified by the last bytes of its IPv6 address.
 pub type Address = u64;
@@ -80,7 +81,7 @@ impl Scenario {
     /// An empty scenario.
     pub fn new() -> Scenario {
         Scenario {
-            analysis: Analysis::new(),
+            analysis: Analysis::default(),
             messages: Vec::new(),
             client_id: "broker",
             connections: Vec::new(),
@@ -95,7 +96,7 @@ impl Scenario {
 
     /// Opens a connection from `client` to port 9093 of `server`.
     pub fn connect_to(&mut self, client: Address, server: Address) -> ConnectionHandle {
-        let id = self.analysis.state.add_connection(Some(endpoints(client, server)));
+        let id = state_mut(&mut self.analysis).add_connection(Some(endpoints(client, server)));
         self.connections.push(Connection {
             id,
             client,
@@ -110,14 +111,14 @@ impl Scenario {
     /// Records that a snap length has cut a segment of a connection.
     pub fn cut_segment(&mut self, handle: ConnectionHandle) {
         let id = self.connections[handle.0].id;
-        let state = &mut self.analysis.state;
+        let state = state_mut(&mut self.analysis);
         state.connection_mut(id).transport.gaps.is_truncated = true;
         state.record_gap(id, state.latest_frame());
     }
 
     /// Closes a connection from the given side.
     pub fn close(&mut self, handle: ConnectionHandle, by: Side) {
-        let connection = self.analysis.state.connection_mut(self.connections[handle.0].id);
+        let connection = state_mut(&mut self.analysis).connection_mut(self.connections[handle.0].id);
         connection.close(Closing {
             by,
             frame: self.messages.len() as u32,
@@ -269,8 +270,7 @@ impl Scenario {
             sequence,
             max_size: 1 << 20,
         };
-        self.analysis
-            .state
+        state_mut(&mut self.analysis)
             .connection_mut(self.connections[handle.0].id)
             .first_pdu(Side::B, &segment);
     }
@@ -349,8 +349,10 @@ impl Scenario {
             captured: &message.bytes,
             ..message.template
         };
-        message.dissection.set_name_origin(pdu.connection, &self.analysis.state);
-        TappedPdu::new(&message.dissection, &pdu, &message.tape, &self.analysis.state)
+        message
+            .dissection
+            .set_name_origin(pdu.connection, self.analysis.state());
+        TappedPdu::new(&message.dissection, &pdu, &message.tape, self.analysis.state())
             .expect("every message is recorded")
     }
 

@@ -12,6 +12,8 @@ use kraft_protocol::schema;
 use kraft_protocol::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, Timestamp};
 
+use super::staging::state_mut;
+
 /// The version of the Fetch responses in [`decode_fetch_response`].
 pub const FETCH_VERSION: i16 = 12;
 /// The length of the size prefix in bytes.
@@ -110,9 +112,9 @@ impl RegistrationLoad {
     /// Opens `connections` connections. They carry copies of `request` and `response` with other ids.
     #[inline]
     pub fn new(connections: usize, request: &[u8], response: &[u8]) -> RegistrationLoad {
-        let mut analysis = Analysis::new();
+        let mut analysis = Analysis::default();
         let connect = |number| Connection {
-            id: analysis.state.add_connection(Some(endpoints(number))),
+            id: state_mut(&mut analysis).add_connection(Some(endpoints(number))),
             next_seq: [1, 1],
         };
         let connections = (0..connections).map(connect).collect();
@@ -176,7 +178,7 @@ impl RegistrationLoad {
             start: first,
             end: next_seq[sender as usize],
         });
-        let first_pdu = self.analysis.state.connection_mut(*id).first_pdu(
+        let first_pdu = state_mut(&mut self.analysis).connection_mut(*id).first_pdu(
             sender,
             &Segment {
                 captured,

@@ -8,9 +8,9 @@ use kraft_net::{
 };
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint};
+use kraft_state::pdu::is_expected_response;
 
 use super::Analysis;
-use super::conversation::is_expected_response;
 
 /// The protocol of the data in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

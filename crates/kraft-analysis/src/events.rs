@@ -7,14 +7,15 @@ use kraft_diagnosis::Engine;
 use kraft_diagnosis::checks::{self, EventContext, NetworkEvent};
 use kraft_net::tls::{TlsEvent, has_application_data};
 use kraft_net::{
-    DnsMessage, ForeignProtocol, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, Segment, Side, TcpEvent, TcpFrame, seen,
+    DnsMessage, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, PduKind, Segment, Side, TcpEvent, TcpFrame,
+    detect_foreign_protocol, seen,
 };
-use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, PduId, Timestamp};
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, PduId, Timestamp};
 use kraft_state::facts::ClientKey;
+use kraft_state::pdu::{DecodedPdu, classify_client_hello};
 use kraft_state::{Closing, Connection, State};
 
-use super::pdu::Pdu;
-use super::{copies, encrypted};
+use super::encrypted;
 
 /// A TCP segment that begins with a TLS record.
 #[derive(Clone, Copy, Debug)]
@@ -208,7 +209,7 @@ fn request_lost_after_idle(connection: &Connection, now: Timestamp) -> Option<Pd
 pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut Engine) -> bool {
     let count_responses = |connection: &Connection| connection.undecrypted().map_or(0, |session| session.responses);
     let id = tls.connection;
-    copies::classify_client_hello(tls.segment.captured, id, tls.sender, state);
+    classify_client_hello(tls.segment.captured, id, tls.sender, state);
     let connection = state.connection_mut(id);
 
     let responses_before = count_responses(connection);
@@ -290,13 +291,28 @@ pub(crate) fn on_dns_response(
     }
 }
 
-/// Applies the checks to the PDU `id`, with which a server has responded in another protocol.
-pub(crate) fn on_foreign_response(protocol: ForeignProtocol, id: PduId, pdu: &Pdu, state: &State, engine: &mut Engine) {
+/// Applies the checks to a PDU if a server has responded with it in another protocol.
+pub(crate) fn check_foreign_response(decoded: &DecodedPdu, state: &State, engine: &mut Engine) {
+    let DecodedPdu { dissection, pdu, .. } = *decoded;
+    let is_stray_response = dissection.kind == PduKind::Stray && dissection.direction == Direction::Response;
+    if !is_stray_response || !may_be_other_protocol(state.connection(pdu.connection)) {
+        return;
+    }
+    let Some(protocol) = detect_foreign_protocol(pdu.captured) else {
+        return;
+    };
     let event = NetworkEvent::ForeignResponse(protocol);
     let endpoints = state.connection(pdu.connection).endpoints;
     let connection = Some(pdu.connection);
     let context = event_context(&event, pdu.frame, endpoints, pdu.sender.other(), connection, state);
-    checks::on_event(&context, connection, Some(id), engine);
+    checks::on_event(&context, connection, Some(decoded.new_pdu.id), engine);
+}
+
+/// Whether unexpected bytes may show the protocol of the server. After a gap, they may be any part of a record.
+fn may_be_other_protocol(connection: &Connection) -> bool {
+    !connection.exchanges.has_seen_response()
+        && !connection.transport.gaps.lacks_start
+        && connection.transport.gaps.holes == 0
 }
 
 /// Builds the input of the event checks. `endpoints` is indexed by side.

@@ -14,11 +14,12 @@ use kraft_protocol::schema::{self, ErrorCodeSet, FieldSubject, FilterId, FilterV
 use kraft_protocol::util::text::kafka_uuid;
 use kraft_protocol::util::{Direction, Name, NameKind, NameTable};
 use kraft_state::facts::HIGH_WATERMARK;
+use kraft_state::pdu::{Dissection, Pdu};
 use kraft_state::{CopyStatus, Timing};
 
 use self::Visibility::{ByName, Hidden, IfReferenced, Shown};
 use super::Analysis;
-use super::pdu::{Dissection, Pdu};
+use super::info::write_info_line;
 
 /// When the packet details show a generated field. Filters, columns and `-e` always find it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -79,8 +80,7 @@ impl SeenSubjects {
 impl<'a> AnnotatedPdu<'a> {
     /// Writes the text of the Info column.
     pub fn write_line(&self, out: &mut String) {
-        self.dissection
-            .write_line(self.pdu.captured, self.tape, self.analysis, out);
+        write_info_line(&self.dissection, self.pdu.captured, self.tape, self.analysis, out);
     }
 
     /// The names of topic ids, for labels.

@@ -6,117 +6,115 @@ use kraft_protocol::bytes::{Fault, Severity, StructView, Tape};
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
 use kraft_protocol::summary::{self, SentRecords, SummaryContext};
 use kraft_protocol::util::Direction;
+use kraft_state::pdu::Dissection;
 use kraft_state::{RequestAppends, State};
 
 use super::Analysis;
-use super::pdu::Dissection;
 
-impl Dissection {
-    /// Writes the line for the Info column: [`Dissection::write_info`], plus the cause of an error if the rest of the
-    /// capture shows it.
-    pub fn write_line(&self, pdu: &[u8], tape: &Tape, analysis: &Analysis, out: &mut String) {
-        self.write_info(pdu, tape, &analysis.state, out);
-        self.write_reason(analysis, out);
+/// Writes the line for the Info column: [`write_info`], plus the cause of an error if the rest of the
+/// capture shows it.
+pub fn write_info_line(dissection: &Dissection, pdu: &[u8], tape: &Tape, analysis: &Analysis, out: &mut String) {
+    write_info(dissection, pdu, tape, &analysis.state, out);
+    write_reason(dissection, analysis, out);
+}
+
+/// Writes the part of the line that describes the message: API, version, direction, and its identifying fields.
+/// `state` has the names of topic ids, and the number of records that a Produce response acknowledges.
+pub fn write_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, state: &State, out: &mut String) {
+    match dissection.kind {
+        PduKind::Message => write_message_info(dissection, pdu, tape, state, out),
+        PduKind::SaslToken => {
+            out.push_str("SASL token");
+            summary::sasl::write_token_claims(pdu.get(4..).unwrap_or_default(), out);
+        }
+        PduKind::Stray if has_fault(tape, |fault| matches!(fault, Fault::NotReassembled)) => {
+            out.push_str("Continuation, reassembly is off");
+        }
+        PduKind::Stray if has_fault(tape, |fault| matches!(fault, Fault::Unframed)) => out.push_str("Continuation"),
+        PduKind::Stray => out.push_str("Bytes outside of any known message"),
     }
+}
 
-    /// Writes the part of the line that describes the message: API, version, direction, and its identifying fields.
-    /// `state` has the names of topic ids, and the number of records that a Produce response acknowledges.
-    pub fn write_info(&self, pdu: &[u8], tape: &Tape, state: &State, out: &mut String) {
-        match self.kind {
-            PduKind::Message => self.write_message_info(pdu, tape, state, out),
-            PduKind::SaslToken => {
-                out.push_str("SASL token");
-                summary::sasl::write_token_claims(pdu.get(4..).unwrap_or_default(), out);
-            }
-            PduKind::Stray if has_fault(tape, |fault| matches!(fault, Fault::NotReassembled)) => {
-                out.push_str("Continuation, reassembly is off");
-            }
-            PduKind::Stray if has_fault(tape, |fault| matches!(fault, Fault::Unframed)) => out.push_str("Continuation"),
-            PduKind::Stray => out.push_str("Bytes outside of any known message"),
+/// Writes the cause of the main finding, if there is one: `: the broker supports metadata.version 1-19, but the
+/// finalized level is 21 (3.9-IV0)`.
+fn write_reason(dissection: &Dissection, analysis: &Analysis, out: &mut String) {
+    let Some(finding) = main_finding(dissection, analysis) else {
+        return;
+    };
+    out.push_str(": ");
+    let start = out.len();
+    match analysis.engine.log.get(finding.finding) {
+        // The text of a violation would repeat the sender and the API.
+        Some(explanation) if finding.rule.violation.is_none() => {
+            explanation.text.write(&analysis.state.names, out);
         }
+        _ => out.push_str(finding.rule.summary),
     }
+    lowercase_first_word(&mut out[start..]);
+}
 
-    /// Writes the cause of the main finding, if there is one: `: the broker supports metadata.version 1-19, but the
-    /// finalized level is 21 (3.9-IV0)`.
-    fn write_reason(&self, analysis: &Analysis, out: &mut String) {
-        let Some(finding) = self.main_finding(analysis) else {
-            return;
-        };
-        out.push_str(": ");
-        let start = out.len();
-        match analysis.engine.log.get(finding.finding) {
-            // The text of a violation would repeat the sender and the API.
-            Some(explanation) if finding.rule.violation.is_none() => {
-                explanation.text.write(&analysis.state.names, out);
-            }
-            _ => out.push_str(finding.rule.summary),
-        }
-        lowercase_first_word(&mut out[start..]);
-    }
-
-    /// The finding that explains the error in a response, or else the first finding with severity Error that does more
-    /// than repeat an error code.
-    fn main_finding<'a>(&self, analysis: &'a Analysis) -> Option<&'a ExpertItem> {
-        let findings = analysis.engine.log.items_of(self.id?);
-        if self.direction == Direction::Response {
-            if let Some(reason) = findings.iter().find(|finding| finding.is_reason()) {
-                return Some(reason);
-            }
-        }
-        findings
-            .iter()
-            .find(|finding| finding.rule.severity == Severity::Error && !finding.rule.repeats_error)
-    }
-
-    /// For a Produce response: the appends of its request, if that was captured.
-    fn request_appends<'a>(&self, state: &'a State) -> Option<RequestAppends<'a>> {
-        if self.body?.id != PRODUCE_RESPONSE.id {
-            return None;
-        }
-        Some(RequestAppends(state.partitions.appends.of_request(self.request?)))
-    }
-
-    fn write_message_info(&self, pdu: &[u8], tape: &Tape, state: &State, out: &mut String) {
-        if let Some(api) = self.api {
-            summary::write_api(api, out);
-            out.push(' ');
-        }
-        out.push_str(direction_name(self.direction));
-        if self.direction == Direction::Response && self.api.is_none() {
-            out.push_str(", its request was not captured");
-        }
-
-        let appends = self.request_appends(state);
-        let context = SummaryContext {
-            names: &state.names,
-            sent: appends.as_ref().map(|appends| appends as &dyn SentRecords),
-        };
-        if let Some(body) = self.body {
-            let view = StructView::new(tape.body(), pdu, body.id);
-            summary::write_message_summary(body, &view, &context, out);
-            summary::write_throttle(&view, out);
-        }
-        self.write_forwarded_info(pdu, tape, &context, out);
-        if has_fault(tape, |fault| matches!(fault, Fault::FrameLength { .. })) {
-            out.push_str(", framing lost");
-        } else if self.is_malformed {
-            out.push_str(", malformed");
+/// The finding that explains the error in a response, or else the first finding with severity Error that does more
+/// than repeat an error code.
+fn main_finding<'a>(dissection: &Dissection, analysis: &'a Analysis) -> Option<&'a ExpertItem> {
+    let findings = analysis.engine.log.items_of(dissection.id?);
+    if dissection.direction == Direction::Response {
+        if let Some(reason) = findings.iter().find(|finding| finding.is_reason()) {
+            return Some(reason);
         }
     }
+    findings
+        .iter()
+        .find(|finding| finding.rule.severity == Severity::Error && !finding.rule.repeats_error)
+}
 
-    /// Writes the message inside an Envelope: `: CreateTopics v7 Request, ...`.
-    fn write_forwarded_info(&self, pdu: &[u8], tape: &Tape, context: &SummaryContext, out: &mut String) {
-        let Some(inner) = self.inner else { return };
-        let Some(view) = StructView::nested(tape.events(), pdu, inner.message.id) else {
-            return;
-        };
+/// For a Produce response: the appends of its request, if that was captured.
+fn request_appends<'a>(dissection: &Dissection, state: &'a State) -> Option<RequestAppends<'a>> {
+    if dissection.body?.id != PRODUCE_RESPONSE.id {
+        return None;
+    }
+    Some(RequestAppends(state.partitions.appends.of_request(dissection.request?)))
+}
 
-        out.push_str(": ");
-        summary::write_api(inner.api, out);
+fn write_message_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, state: &State, out: &mut String) {
+    if let Some(api) = dissection.api {
+        summary::write_api(api, out);
         out.push(' ');
-        out.push_str(direction_name(self.direction));
-        summary::write_message_summary(inner.message, &view, context, out);
     }
+    out.push_str(direction_name(dissection.direction));
+    if dissection.direction == Direction::Response && dissection.api.is_none() {
+        out.push_str(", its request was not captured");
+    }
+
+    let appends = request_appends(dissection, state);
+    let context = SummaryContext {
+        names: &state.names,
+        sent: appends.as_ref().map(|appends| appends as &dyn SentRecords),
+    };
+    if let Some(body) = dissection.body {
+        let view = StructView::new(tape.body(), pdu, body.id);
+        summary::write_message_summary(body, &view, &context, out);
+        summary::write_throttle(&view, out);
+    }
+    write_forwarded_info(dissection, pdu, tape, &context, out);
+    if has_fault(tape, |fault| matches!(fault, Fault::FrameLength { .. })) {
+        out.push_str(", framing lost");
+    } else if dissection.is_malformed {
+        out.push_str(", malformed");
+    }
+}
+
+/// Writes the message inside an Envelope: `: CreateTopics v7 Request, ...`.
+fn write_forwarded_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, context: &SummaryContext, out: &mut String) {
+    let Some(inner) = dissection.inner else { return };
+    let Some(view) = StructView::nested(tape.events(), pdu, inner.message.id) else {
+        return;
+    };
+
+    out.push_str(": ");
+    summary::write_api(inner.api, out);
+    out.push(' ');
+    out.push_str(direction_name(dissection.direction));
+    summary::write_message_summary(inner.message, &view, context, out);
 }
 
 fn direction_name(direction: Direction) -> &'static str {

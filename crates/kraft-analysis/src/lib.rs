@@ -6,6 +6,7 @@
 //!
 //! # Invariants
 //!
+//! - **Hosts only read.** They configure an [`Analysis`] with [`AnalysisOptions`], and change it only through its methods.
 //! - **Checks see the state before the message.** Where one message takes many steps, such as a response with metadata
 //!   records, the update lists them as `Transition`s, which are checked afterwards.
 //! - **Nobody reads a message that follows its receiver's close** (`Pdu::is_too_late`). It is no success, delivers no records,
@@ -14,19 +15,17 @@
 #![forbid(unsafe_code)]
 
 mod classify;
-mod conversation;
-mod copies;
 mod departed;
 mod diagnose;
 mod encrypted;
 mod events;
 mod fired;
 mod generated;
+mod host;
 mod info;
-mod pdu;
+mod options;
 mod queue;
 mod read;
-mod settle;
 mod snapshot;
 mod tcp;
 mod violations;
@@ -35,19 +34,22 @@ pub use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
 pub use events::TlsSegment;
 pub use fired::RuleWords;
 pub use generated::{AnnotatedPdu, FieldSink, Visibility, topic_ids};
-pub use pdu::{Dissection, Pass, Pdu};
+pub use info::{write_info, write_info_line};
+pub use kraft_state::pdu::{Dissection, Pass, Pdu};
+pub use options::{AnalysisOptions, AnalysisScope};
 pub use queue::{Queue, QueuedInput, QueuedPayload};
 
 use std::net::IpAddr;
 
 use foldhash::HashSet;
 use kraft_diagnosis::checks::{self, BatchChecker, outstanding_request};
-use kraft_diagnosis::{AnalysisDepth, Engine, Evidence, ExpertItem, JudgedCapture, Site};
-use kraft_net::{DnsKind, DnsMessage, RecentDnsMessages, SnapLength};
+use kraft_diagnosis::{Engine, Evidence, ExpertItem, JudgedCapture, Site};
+use kraft_net::{DnsKind, DnsMessage, RecentDnsMessages};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, PduRef, TextSink, Timestamp};
 use kraft_protocol::views::View;
+use kraft_state::pdu::identify;
 use kraft_state::{Occurrences, State, may_be_sought_name};
 
 use self::tcp::CurrentSegment;
@@ -55,50 +57,79 @@ use self::tcp::CurrentSegment;
 /// Everything that is known about a capture. The first pass fills it.
 #[derive(Debug, Default)]
 pub struct Analysis {
-    /// The state of the clusters, clients and connections.
-    pub state: State,
-    /// The episodes and findings.
-    pub engine: Engine,
+    state: State,
+    engine: Engine,
     /// The checker of record batches, whose violations only a report shows.
     batches: BatchChecker,
-    /// Whether the user has turned off the reassembly of messages from TCP segments.
-    pub is_reassembly_off: bool,
-    /// The snap length, for a caller that cannot reassemble truncated segments.
-    pub snap: SnapLength,
+    /// See [`AnalysisOptions::is_reassembly_off`].
+    is_reassembly_off: bool,
     /// The TCP segment of the current frame, in the first pass.
     segment: Option<CurrentSegment>,
     /// The last DNS messages, to recognize their duplicates.
     recent_dns: RecentDnsMessages,
-    /// Whether departed clients and empty groups are evicted. The plugin keeps them, because a later pass reads them.
-    pub evicts_departed: bool,
+    /// See [`AnalysisOptions::evicts_departed`].
+    evicts_departed: bool,
     /// The [population](State::population) above which `limit_departed` next looks for departed clients and empty
     /// groups.
     population_to_check: usize,
 }
 
 impl Analysis {
-    /// Creates an empty analysis.
-    pub fn new() -> Analysis {
-        Analysis::default()
+    /// Creates an analysis that has seen no frames.
+    pub fn new(options: AnalysisOptions) -> Analysis {
+        let mut analysis = Analysis {
+            is_reassembly_off: options.is_reassembly_off,
+            evicts_departed: options.evicts_departed,
+            ..Analysis::default()
+        };
+        analysis.set_scope(options.scope);
+        analysis.batches.checks_all_records = options.verifies_all_records;
+        analysis.state.cluster.assumed_timeout = options.session_timeout;
+        let capture = &mut analysis.state.capture;
+        capture.ports = options.ports;
+        capture.coverage.frontend = options.frontend;
+        capture.coverage.session_resets = options.session_resets;
+        analysis
     }
 
-    /// Sets whether a report checks the records of all batches, and not only of a sample.
-    pub fn verify_all_records(&mut self, is_on: bool) {
-        self.batches.checks_all_records = is_on;
+    /// Changes the scope, for a host that only learns what its user needs after it has opened the capture. Call this
+    /// before the first PDU.
+    pub fn set_scope(&mut self, scope: AnalysisScope) {
+        self.engine.depth = scope.depth;
+        self.state.latency.is_skipped = scope.skips_latency;
+        self.state.groups.skips_histories = scope.skips_group_histories;
     }
 
-    /// Skips the report and the latency breakdown, which no export shows. The rules stay on: *Not read* depends on them.
-    pub fn limit_to_export(&mut self) {
-        self.engine.depth = AnalysisDepth::MessageRules;
-        self.state.latency.is_skipped = true;
-        self.state.groups.skips_histories = true;
+    /// The parts of the analysis that run.
+    pub const fn scope(&self) -> AnalysisScope {
+        AnalysisScope {
+            depth: self.engine.depth,
+            skips_latency: self.state.latency.is_skipped,
+            skips_group_histories: self.state.groups.skips_histories,
+        }
+    }
+
+    /// The state of the clusters, clients and connections.
+    pub const fn state(&self) -> &State {
+        &self.state
+    }
+
+    /// The episodes and findings.
+    pub const fn engine(&self) -> &Engine {
+        &self.engine
+    }
+
+    /// Lets a test set up a state without the packets that lead to it. `clippy.toml` forbids any other use.
+    #[doc(hidden)]
+    pub const fn parts_for_tests(&mut self) -> (&mut State, &mut Engine) {
+        (&mut self.state, &mut self.engine)
     }
 
     /// Dissects one PDU in three steps: places it in its conversation, decodes its bytes onto `tape`, and applies the
     /// rules. The first pass records the PDU; later passes only decode it.
     pub fn dissect(&mut self, pdu: &Pdu, pass: Pass, tape: &mut Tape) -> Dissection {
         tape.begin_message(pdu.captured.len());
-        let (mut dissection, new_pdu) = conversation::identify(pdu, pass, &mut self.state);
+        let (mut dissection, new_pdu) = identify(pdu, pass, &mut self.state);
         read::decode_pdu(
             &mut dissection,
             pdu,
@@ -112,15 +143,7 @@ impl Analysis {
         }
         dissection.set_name_origin(pdu.connection, &self.state);
         if let Some(new_pdu) = new_pdu {
-            diagnose::diagnose(
-                &dissection,
-                &new_pdu,
-                pdu,
-                tape,
-                &mut self.state,
-                &mut self.engine,
-                &mut self.batches,
-            );
+            self.diagnose(&dissection, &new_pdu, pdu, tape);
         }
         dissection
     }

@@ -115,8 +115,8 @@ impl Queue {
         let Some((key, sender, frame)) = self.current else {
             return false;
         };
-        let is_plain =
-            proxy::header_length(segment.captured) == 0 && !analysis.snap.will_truncate(segment, frame.frame);
+        let is_plain = proxy::header_length(segment.captured) == 0
+            && !analysis.state.capture.snap.will_truncate(segment, frame.frame);
         if self.is_full() || !(1..=MAX_PAYLOAD).contains(&segment.length) || !is_plain {
             return false;
         }

@@ -10,9 +10,9 @@ use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::Direction;
 use kraft_protocol::views::View;
 use kraft_state::State;
+use kraft_state::pdu::{Dissection, Pass, Pdu, first_fatal_fault};
 use smallvec::SmallVec;
 
-use super::pdu::{Dissection, Pass, Pdu, first_fatal_fault};
 use super::snapshot;
 
 /// Decodes the bytes of a PDU onto the tape, and adds the decoded message types to `dissection`.

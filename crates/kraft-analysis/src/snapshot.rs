@@ -7,8 +7,7 @@ use kraft_protocol::decode::ChunkStart;
 use kraft_protocol::util::PduId;
 use kraft_protocol::views::FetchSnapshotResponse;
 use kraft_state::State;
-
-use super::pdu::{Pass, Pdu};
+use kraft_state::pdu::{Pass, Pdu};
 
 /// Finds the chunk in a FetchSnapshot response. Kafka requests only one partition at a time.
 ///

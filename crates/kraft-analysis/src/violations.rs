@@ -4,263 +4,237 @@ use kraft_diagnosis::checks::protocol::{self, encoding, metadata, order, partiti
 use kraft_diagnosis::checks::{BatchChecker, CheckedPdu};
 use kraft_diagnosis::{Engine, Finding, PeerReaction};
 use kraft_net::PduKind;
-use kraft_protocol::bytes::{DecodeStop, Fault, StopReason, StructView, Tape};
+use kraft_protocol::bytes::{Fault, StructView};
 use kraft_protocol::decode::records::{BatchOrigin, RecordSample};
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
-use kraft_protocol::util::{Direction, FindingId, PduRef};
+use kraft_protocol::util::Direction;
 use kraft_protocol::views::Body;
 use kraft_state::facts::PartitionEntry;
+use kraft_state::pdu::{DecodedPdu, first_fatal_fault};
 use kraft_state::{LastViolation, PendingRequest, RequestedPartitions, State};
 
-use super::conversation::NewPdu;
-use super::pdu::{Dissection, Pdu, first_fatal_fault};
+/// Checks everything but the batches. For a request, fills in what the check of its response needs.
+pub(crate) fn check(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &mut State, engine: &mut Engine) {
+    if decoded.dissection.kind == PduKind::Stray {
+        return check_stray_bytes(decoded, state, engine);
+    }
+    track_framing(decoded, pending, state);
+    if !engine.depth.checks_messages() {
+        return;
+    }
+    if decoded.dissection.is_malformed && !may_blame_sender(decoded, pending, state) {
+        return;
+    }
 
-/// A PDU that the first pass has just decoded.
-#[derive(Clone, Copy)]
-pub(crate) struct DecodedPdu<'a> {
-    pub(crate) dissection: &'a Dissection,
-    pub(crate) new_pdu: &'a NewPdu,
-    pub(crate) pdu: &'a Pdu<'a>,
-    pub(crate) tape: &'a Tape,
-    /// The partitions in a Produce or Fetch message, which are read once for all checks and updates.
-    pub(crate) partitions: &'a [PartitionEntry<'a>],
+    let checked = context(decoded, state);
+    let violation = match decoded.dissection.direction {
+        Direction::Request => check_request(decoded, &checked, pending),
+        Direction::Response => check_response(decoded, &checked),
+    };
+    let Some(violation) = violation else { return };
+    let reaction = violation.rule.violation;
+    let is_invalid = !violation.rule.needs_reaction;
+    // In the middle of a stream, the payload of a record may be taken for a message.
+    if !checked.connection.transport.gaps.is_in_step() {
+        pending.is_doubtful = is_invalid;
+        return;
+    }
+    pending.is_invalid = is_invalid;
+    pending.violation = Some(protocol::report(violation, &checked, decoded.pdu_ref(), engine));
+    if reaction == Some(PeerReaction::Disconnects) {
+        let connection = state.connection_mut(decoded.pdu.connection);
+        connection.validation.fatal_violation = pending.violation;
+        connection.validation.last_violation = Some(LastViolation::Reported(decoded.dissection.direction));
+    }
 }
 
-impl DecodedPdu<'_> {
-    /// Checks everything but the batches. For a request, fills in what the check of its response needs.
-    pub(crate) fn check(&self, pending: &mut PendingRequest, state: &mut State, engine: &mut Engine) {
-        if self.dissection.kind == PduKind::Stray {
-            return self.check_stray_bytes(state, engine);
-        }
-        self.track_framing(pending, state);
-        if !engine.depth.checks_messages() {
-            return;
-        }
-        if self.dissection.is_malformed && !self.may_blame_sender(pending, state) {
-            return;
-        }
+/// Checks bytes that start no message. Unless they are a message without its size prefix, the framing is lost.
+fn check_stray_bytes(decoded: &DecodedPdu, state: &mut State, engine: &mut Engine) {
+    let checked = context(decoded, state);
+    let violation = if engine.depth.diagnoses() {
+        encoding::check_missing_size(&checked, decoded.pdu.captured)
+    } else {
+        None
+    };
+    let reported = violation.map(|violation| protocol::report(violation, &checked, decoded.pdu_ref(), engine));
 
-        let checked = self.context(state);
-        let violation = match self.dissection.direction {
-            Direction::Request => self.check_request(&checked, pending),
-            Direction::Response => self.check_response(&checked),
-        };
-        let Some(violation) = violation else { return };
-        let reaction = violation.rule.violation;
-        let is_invalid = !violation.rule.needs_reaction;
-        // In the middle of a stream, the payload of a record may be taken for a message.
-        if !checked.connection.transport.gaps.is_in_step() {
-            pending.is_doubtful = is_invalid;
-            return;
+    let connection = state.connection_mut(decoded.pdu.connection);
+    connection.transport.gaps.count_hole();
+    if reported.is_some() {
+        connection.validation.fatal_violation = reported;
+        connection.validation.last_violation = Some(LastViolation::Reported(decoded.dissection.direction));
+    }
+}
+
+/// Records whether the connection is still read correctly, and whether it has recovered from a violation.
+fn track_framing(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &mut State) {
+    let connection = state.connection_mut(decoded.pdu.connection);
+    pending.holes = connection.transport.gaps.holes;
+    if let (Some(exchange), false) = (&decoded.new_pdu.exchange, decoded.dissection.is_malformed) {
+        connection.validation.last_violation = None;
+        connection.validation.fatal_violation = None;
+        if exchange.fact.is_complete && pending.is_complete {
+            connection.transport.gaps.holes_at_last_exchange = Some(exchange.fact.holes);
         }
-        pending.is_invalid = is_invalid;
-        pending.violation = Some(self.report(violation, &checked, engine));
-        if reaction == Some(PeerReaction::Disconnects) {
-            let connection = state.connection_mut(self.pdu.connection);
-            connection.validation.fatal_violation = pending.violation;
-            connection.validation.last_violation = Some(LastViolation::Reported(self.dissection.direction));
+        if exchange.fact.is_unlisted {
+            let server = connection.endpoints[decoded.pdu.sender as usize];
+            state.endpoints.servers.all.entry(server).accepts_unlisted = true;
         }
     }
+}
 
-    /// Checks bytes that start no message. Unless they are a message without its size prefix, the framing is lost.
-    fn check_stray_bytes(&self, state: &mut State, engine: &mut Engine) {
-        let checked = self.context(state);
-        let violation = if engine.depth.diagnoses() {
-            encoding::check_missing_size(&checked, self.pdu.captured)
-        } else {
-            None
-        };
-        let reported = violation.map(|violation| self.report(violation, &checked, engine));
-
-        let connection = state.connection_mut(self.pdu.connection);
-        connection.transport.gaps.count_hole();
-        if reported.is_some() {
-            connection.validation.fatal_violation = reported;
-            connection.validation.last_violation = Some(LastViolation::Reported(self.dissection.direction));
-        }
+/// Whether a malformed message is to be reported now. If not, records why.
+fn may_blame_sender(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &mut State) -> bool {
+    let connection = state.connection_mut(decoded.pdu.connection);
+    // After a wrong size prefix, the next message is read from the wrong place.
+    if connection.validation.last_violation.is_some() && decoded.new_pdu.exchange.is_none() {
+        return false;
     }
-
-    /// Records whether the connection is still read correctly, and whether it has recovered from a violation.
-    fn track_framing(&self, pending: &mut PendingRequest, state: &mut State) {
-        let connection = state.connection_mut(self.pdu.connection);
-        pending.holes = connection.transport.gaps.holes;
-        if let (Some(exchange), false) = (&self.new_pdu.exchange, self.dissection.is_malformed) {
-            connection.validation.last_violation = None;
-            connection.validation.fatal_violation = None;
-            if exchange.fact.is_complete && pending.is_complete {
-                connection.transport.gaps.holes_at_last_exchange = Some(exchange.fact.holes);
-            }
-            if exchange.fact.is_unlisted {
-                let server = connection.endpoints[self.pdu.sender as usize];
-                state.endpoints.servers.all.entry(server).accepts_unlisted = true;
-            }
-        }
+    // If nothing on the connection has looked like Kafka, the client may speak another protocol.
+    let is_kafka = connection.client.is_some() || connection.usage.first_request_at.is_some();
+    if !connection.transport.gaps.is_in_step() {
+        pending.is_doubtful = true;
+        return false;
     }
-
-    /// Whether a malformed message is to be reported now. If not, records why.
-    fn may_blame_sender(&self, pending: &mut PendingRequest, state: &mut State) -> bool {
-        let connection = state.connection_mut(self.pdu.connection);
-        // After a wrong size prefix, the next message is read from the wrong place.
-        if connection.validation.last_violation.is_some() && self.new_pdu.exchange.is_none() {
-            return false;
+    if let Some(Fault::FrameLength { size }) = first_fatal_fault(decoded.tape).map(|first| first.fault) {
+        if is_kafka {
+            connection.validation.last_violation =
+                Some(LastViolation::ImplausibleSize(decoded.dissection.direction, size));
         }
-        // If nothing on the connection has looked like Kafka, the client may speak another protocol.
-        let is_kafka = connection.client.is_some() || connection.usage.first_request_at.is_some();
-        if !connection.transport.gaps.is_in_step() {
-            pending.is_doubtful = true;
-            return false;
-        }
-        if let Some(Fault::FrameLength { size }) = first_fatal_fault(self.tape).map(|first| first.fault) {
-            if is_kafka {
-                connection.validation.last_violation =
-                    Some(LastViolation::ImplausibleSize(self.dissection.direction, size));
-            }
-            return false;
-        }
-        is_kafka
+        return false;
     }
+    is_kafka
+}
 
-    fn check_request(&self, request: &CheckedPdu, pending: &mut PendingRequest) -> Option<Finding> {
-        let connection = request.connection;
-        if connection.transport.gaps.is_in_step() && connection.validation.last_violation.is_none() {
-            if self.dissection.kind == PduKind::SaslToken && !connection.session.sasl_tokens {
-                return Some(encoding::bare_token(request));
-            }
-            if let Some(violation) = versions::check(request) {
-                pending.is_unlisted = true;
-                return Some(violation);
-            }
+fn check_request(decoded: &DecodedPdu, request: &CheckedPdu, pending: &mut PendingRequest) -> Option<Finding> {
+    let connection = request.connection;
+    if connection.transport.gaps.is_in_step() && connection.validation.last_violation.is_none() {
+        if decoded.dissection.kind == PduKind::SaslToken && !connection.session.sasl_tokens {
+            return Some(encoding::bare_token(request));
         }
-        if self.dissection.is_malformed {
-            return Some(encoding::malformed(request, first_fatal_fault(self.tape)?));
-        }
-
-        let view = self.complete_body()?;
-        let mut requested = RequestedPartitions::new();
-        let in_partitions = match Body::new(view) {
-            Body::ProduceRequest(view) => {
-                partitions::check_produce_request(request, view, self.partitions, &mut requested)
-            }
-            Body::FetchRequest(view) => partitions::check_fetch_request(request, view, self.partitions, &mut requested),
-            Body::SaslAuthenticateRequest(_) => return encoding::check_sasl_authenticate(request),
-            _ => None,
-        };
-        if !requested.is_empty() {
-            pending.partitions = Some(Box::new(requested));
-        }
-        values::check(request, view).or(in_partitions)
-    }
-
-    fn check_response(&self, response: &CheckedPdu) -> Option<Finding> {
-        if self.dissection.is_malformed {
-            return Some(encoding::malformed(response, first_fatal_fault(self.tape)?));
-        }
-        let exchange = self.new_pdu.exchange.as_ref();
-        let request = exchange.map(|exchange| exchange.request);
-        if let Some(violation) = order::check(response, self.new_pdu.correlation_id?, request) {
+        if let Some(violation) = versions::check(request) {
+            pending.is_unlisted = true;
             return Some(violation);
         }
-
-        let requested = exchange?
-            .fact
-            .partitions
-            .as_deref()
-            .map_or(&[][..], |partitions| partitions);
-        let view = self.complete_body()?;
-        match Body::new(view) {
-            _ if !response.connection.transport.gaps.is_in_step() => None,
-            Body::ProduceResponse(_) => partitions::check_same_partitions(response, view, self.partitions, requested),
-            Body::FetchResponse(_) => partitions::check_same_partitions(response, view, self.partitions, requested)
-                .or_else(|| partitions::check_fetched_records(response, self.partitions)),
-            Body::MetadataResponse(view) => metadata::check(response, view),
-            _ => None,
-        }
+    }
+    if decoded.dissection.is_malformed {
+        return Some(encoding::malformed(request, first_fatal_fault(decoded.tape)?));
     }
 
-    /// Checks the batches in the message, if it has any. Only a report needs this. Returns whether records that should
-    /// have been checked exceed the budget of the message.
-    pub(crate) fn check_batches(
-        &self,
-        checker: &mut BatchChecker,
-        pending: &mut PendingRequest,
-        state: &mut State,
-        engine: &mut Engine,
-    ) -> bool {
-        if self.partitions.is_empty() {
-            return false;
+    let view = complete_body(decoded)?;
+    let mut requested = RequestedPartitions::new();
+    let in_partitions = match Body::new(view) {
+        Body::ProduceRequest(view) => {
+            partitions::check_produce_request(request, view, decoded.partitions, &mut requested)
         }
-        let Some(message) = self.complete_body().map(|view| view.message()) else {
-            return false;
-        };
-        if message == PRODUCE_RESPONSE.id {
-            // The next batches may have the mistake that the error is about.
-            if self.partitions.iter().any(PartitionEntry::has_error) {
-                state.connection_mut(self.pdu.connection).validation.sample = RecordSample::FIRST_BATCHES;
+        Body::FetchRequest(view) => partitions::check_fetch_request(request, view, decoded.partitions, &mut requested),
+        Body::SaslAuthenticateRequest(_) => return encoding::check_sasl_authenticate(request),
+        _ => None,
+    };
+    if !requested.is_empty() {
+        pending.partitions = Some(Box::new(requested));
+    }
+    values::check(request, view).or(in_partitions)
+}
+
+fn check_response(decoded: &DecodedPdu, response: &CheckedPdu) -> Option<Finding> {
+    if decoded.dissection.is_malformed {
+        return Some(encoding::malformed(response, first_fatal_fault(decoded.tape)?));
+    }
+    let exchange = decoded.new_pdu.exchange.as_ref();
+    let request = exchange.map(|exchange| exchange.request);
+    if let Some(violation) = order::check(response, decoded.new_pdu.correlation_id?, request) {
+        return Some(violation);
+    }
+
+    let requested = exchange?
+        .fact
+        .partitions
+        .as_deref()
+        .map_or(&[][..], |partitions| partitions);
+    let view = complete_body(decoded)?;
+    match Body::new(view) {
+        _ if !response.connection.transport.gaps.is_in_step() => None,
+        Body::ProduceResponse(_) => partitions::check_same_partitions(response, view, decoded.partitions, requested),
+        Body::FetchResponse(_) => partitions::check_same_partitions(response, view, decoded.partitions, requested)
+            .or_else(|| partitions::check_fetched_records(response, decoded.partitions)),
+        Body::MetadataResponse(view) => metadata::check(response, view),
+        _ => None,
+    }
+}
+
+/// Checks the batches in the message, if it has any. Only a report needs this. Returns whether records that should
+/// have been checked exceed the budget of the message.
+pub(crate) fn check_batches(
+    decoded: &DecodedPdu,
+    checker: &mut BatchChecker,
+    pending: &mut PendingRequest,
+    state: &mut State,
+    engine: &mut Engine,
+) -> bool {
+    if decoded.partitions.is_empty() {
+        return false;
+    }
+    let Some(message) = complete_body(decoded).map(|view| view.message()) else {
+        return false;
+    };
+    if message == PRODUCE_RESPONSE.id {
+        // The next batches may have the mistake that the error is about.
+        if decoded.partitions.iter().any(PartitionEntry::has_error) {
+            state.connection_mut(decoded.pdu.connection).validation.sample = RecordSample::FIRST_BATCHES;
+        }
+        return false;
+    }
+
+    let origin = BatchOrigin::of(message, decoded.dissection.body_version);
+    let mut sample = state.connection(decoded.pdu.connection).validation.sample;
+    checker.begin_message(decoded.pdu.captured.len());
+    for partition in decoded.partitions {
+        if partition.batches().is_empty() {
+            continue;
+        }
+        let checked = context(decoded, state);
+        let verdict = checker.check(&checked, origin, partition, &mut sample);
+        match verdict.violation {
+            Some(violation) if checked.connection.transport.gaps.is_in_step() => {
+                pending
+                    .violation
+                    .get_or_insert(protocol::report(violation, &checked, decoded.pdu_ref(), engine));
             }
-            return false;
-        }
-
-        let origin = BatchOrigin::of(message, self.dissection.body_version);
-        let mut sample = state.connection(self.pdu.connection).validation.sample;
-        checker.begin_message(self.pdu.captured.len());
-        for partition in self.partitions {
-            if partition.batches().is_empty() {
-                continue;
+            Some(_) => {
+                pending.is_doubtful = true;
+                break;
             }
-            let checked = self.context(state);
-            let verdict = checker.check(&checked, origin, partition, &mut sample);
-            match verdict.violation {
-                Some(violation) if checked.connection.transport.gaps.is_in_step() => {
-                    pending
-                        .violation
-                        .get_or_insert(self.report(violation, &checked, engine));
-                }
-                Some(_) => {
-                    pending.is_doubtful = true;
-                    break;
-                }
-                None => {}
-            }
-            if verdict.is_dropped_silently {
-                state.connection_mut(self.pdu.connection).validation.fatal_violation = pending.violation;
-                state
-                    .capture
-                    .pdus
-                    .add_dropped_partition(self.new_pdu.id, partition.view.range().at);
-            }
+            None => {}
         }
-        state.connection_mut(self.pdu.connection).validation.sample = sample;
-        checker.has_skipped_records()
-    }
-
-    /// Whether a limit has kept fields or metadata records from being decoded, which the analysis would have read.
-    pub(crate) fn exceeds_limits(&self) -> bool {
-        let is_limit = |stop: DecodeStop| matches!(stop.reason, StopReason::Fault(fault) if fault.is_limit());
-        self.tape.lacks_metadata_records || self.tape.stop().is_some_and(is_limit)
-    }
-
-    /// The fields of the body. Returns `None` unless it was decoded to its end.
-    fn complete_body(&self) -> Option<StructView<'_>> {
-        if self.tape.stop().is_some() {
-            return None;
-        }
-        self.dissection.evidence(self.pdu.captured, self.tape)
-    }
-
-    fn context<'s>(&self, state: &'s State) -> CheckedPdu<'s> {
-        let connection = state.connection(self.pdu.connection);
-        let client_side = self.dissection.client_side(self.pdu.sender);
-        CheckedPdu {
-            direction: self.dissection.direction,
-            api: self.dissection.api,
-            client: connection.client_key(client_side, self.dissection.request.unwrap_or(self.new_pdu.id)),
-            server: connection.endpoints[client_side.other() as usize],
-            connection,
-            state,
+        if verdict.is_dropped_silently {
+            state.connection_mut(decoded.pdu.connection).validation.fatal_violation = pending.violation;
+            state
+                .capture
+                .pdus
+                .add_dropped_partition(decoded.new_pdu.id, partition.view.range().at);
         }
     }
+    state.connection_mut(decoded.pdu.connection).validation.sample = sample;
+    checker.has_skipped_records()
+}
 
-    fn report(&self, violation: Finding, checked: &CheckedPdu, engine: &mut Engine) -> FindingId {
-        protocol::report(violation, checked, PduRef::new(self.new_pdu.id, self.pdu.frame), engine)
+/// The fields of the body. Returns `None` unless it was decoded to its end.
+fn complete_body<'a>(decoded: &DecodedPdu<'a>) -> Option<StructView<'a>> {
+    if decoded.tape.stop().is_some() {
+        return None;
+    }
+    decoded.dissection.evidence(decoded.pdu.captured, decoded.tape)
+}
+
+fn context<'s>(decoded: &DecodedPdu, state: &'s State) -> CheckedPdu<'s> {
+    let connection = state.connection(decoded.pdu.connection);
+    CheckedPdu {
+        direction: decoded.dissection.direction,
+        api: decoded.dissection.api,
+        client: decoded.client(connection),
+        server: decoded.server(connection),
+        connection,
+        state,
     }
 }

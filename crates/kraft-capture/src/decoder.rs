@@ -2,8 +2,7 @@
 
 use std::io::{self, ErrorKind};
 
-use kraft_analysis::{Analysis, Dissection, Pass, Pdu};
-use kraft_diagnosis::{AnalysisDepth, Engine};
+use kraft_analysis::{Analysis, AnalysisOptions, AnalysisScope, Dissection, Pass, Pdu};
 use kraft_export::{Decoded, DecodedKind, DecodedMessage, Diagnostic, find_api};
 use kraft_net::{MAX_SIZE, Side};
 use kraft_protocol::bytes::{ByteRange, FieldValue, Severity, Tape, TapeEvent, payload};
@@ -11,7 +10,7 @@ use kraft_protocol::decode::{RecordsWanted, sasl};
 use kraft_protocol::object_tree::TREE_BUDGET;
 use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::text::is_plausible_name;
-use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, NameKind, Timestamp};
+use kraft_protocol::util::{ConnectionId, FrameRef, Timestamp};
 
 use super::guess::{self, PREFIX_LENGTH};
 
@@ -149,17 +148,13 @@ struct PastedConversation {
 
 impl PastedConversation {
     fn new(options: Decoder, input: &[u8]) -> PastedConversation {
-        let mut analysis = Analysis::new();
-
-        let connection = analysis.state.add_connection(None);
+        let mut analysis = Analysis::new(AnalysisOptions {
+            scope: AnalysisScope::EXPORT,
+            ..AnalysisOptions::default()
+        });
+        // The texts of violations name the client and the server.
+        let connection = analysis.add_named_connection([b"its host", b"the server"]);
         analysis.set_client(connection, CLIENT);
-        // The texts of violations name the parties.
-        let party = |name: &[u8]| Endpoint::host_only(analysis.state.names.intern(NameKind::Host, name));
-        let client = party(b"its host");
-        let server = party(b"the server");
-        let endpoints = &mut analysis.state.connection_mut(connection).endpoints;
-        endpoints[CLIENT as usize] = client;
-        endpoints[SERVER as usize] = server;
 
         let guess = || guess::has_size_prefixes(input, options.response_api);
         PastedConversation {
@@ -233,7 +228,7 @@ impl PastedConversation {
 
     /// The API of the pending request whose correlation id is at the start of `content`.
     fn pending_api(&self, content: &[u8]) -> Option<(i16, i16)> {
-        let state = &self.analysis.state;
+        let state = self.analysis.state();
         let exchanges = &state.connection(self.connection).exchanges;
         state
             .capture
@@ -293,10 +288,9 @@ impl PastedConversation {
         let is_response = matches!(next, NextMessage::Response | NextMessage::NamedResponse(_));
         let mut pdu = self.next_pdu(bytes, length, if is_response { SERVER } else { CLIENT });
         pdu.is_stray = next == NextMessage::Unknown;
-        self.analysis.state.connection_mut(self.connection).session.sasl_tokens = next == NextMessage::SaslToken;
-        // Each message gets its own findings, even if an earlier one has had the same.
-        self.analysis.engine = Engine::default();
-        self.analysis.engine.depth = AnalysisDepth::MessageRules;
+        self.analysis
+            .expect_sasl_token(self.connection, next == NextMessage::SaslToken);
+        self.analysis.forget_findings();
         let dissection = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         hide_foreign_bytes(&mut self.tape, bytes);
 
@@ -314,7 +308,7 @@ impl PastedConversation {
     fn add_violations(&self, dissection: &Dissection, message: &mut DecodedMessage) {
         let findings = dissection
             .id
-            .map_or(&[][..], |id| self.analysis.engine.log.items_of(id));
+            .map_or(&[][..], |id| self.analysis.engine().log.items_of(id));
         for finding in findings.iter().filter(|finding| finding.rule.violation.is_some()) {
             let mut text = String::new();
             self.analysis.write_finding(finding, &mut text);
@@ -350,7 +344,7 @@ impl PastedConversation {
         ]
         .concat();
         let pdu = self.next_pdu(&start, PREFIX_LENGTH + SIZE as usize, CLIENT);
-        self.analysis.state.connection_mut(self.connection).session.sasl_tokens = false;
+        self.analysis.expect_sasl_token(self.connection, false);
         self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
     }
 

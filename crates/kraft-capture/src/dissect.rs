@@ -209,7 +209,7 @@ impl StreamDissector {
     pub(crate) fn flush(&mut self, sink: &mut DynSink) {
         let client = self
             .connection()
-            .and_then(|id| sink.analysis.state.connection(id).client);
+            .and_then(|id| sink.analysis.state().connection(id).client);
         let client = client.unwrap_or(self.state.route.sender);
         for sender in [client, client.other()] {
             let (buffers, mut splitter) = self.direction(sender, sink);
@@ -300,7 +300,7 @@ impl PduSplitter<'_, '_> {
 
     fn count_evicted_message(&mut self) {
         if let Some(id) = self.stream.connection {
-            self.sink.analysis.state.connection_mut(id).transport.read[self.sender as usize].evicted_messages += 1;
+            self.sink.analysis.on_evicted_message(id, self.sender);
         }
     }
 
@@ -389,7 +389,7 @@ impl PduSplitter<'_, '_> {
             DissectAs::KafkaByPort(port) => [sender.other(), sender]
                 .into_iter()
                 .find(|side| self.stream.route.ports[*side as usize] == port),
-            DissectAs::Tls => analysis.state.connection(connection).expected_client.map(Side::other),
+            DissectAs::Tls => analysis.state().connection(connection).expected_client.map(Side::other),
             _ => None,
         };
         let pdu = Pdu {
@@ -405,7 +405,7 @@ impl PduSplitter<'_, '_> {
         let dissection = analysis.dissect(&pdu, Pass::First, tape);
         if name_search.is_some() && observer.shows_topics(&dissection, &pdu, analysis) {
             if let Some(id) = analysis.unnamed_topic_id(&pdu, tape) {
-                analysis.state.final_names = name_search.take().and_then(|search| search(id, pdu.frame.frame));
+                analysis.set_final_names(name_search.take().and_then(|search| search(id, pdu.frame.frame)));
             }
         }
         observer.on_pdu(&dissection, &pdu, tape, analysis);
@@ -476,8 +476,7 @@ impl PduSplitter<'_, '_> {
             return;
         }
         if let (Some(id), true) = (self.stream.connection, tls.decryptor.follows_loss(record, self.sender)) {
-            let connection = self.sink.analysis.state.connection_mut(id);
-            connection.latency.wire.on_unread_bytes(self.sender);
+            self.sink.analysis.on_lost_records(id, self.sender);
         }
         let mut buffer = std::mem::take(&mut self.sink.plaintext);
         if let Some(data) = tls
@@ -490,7 +489,7 @@ impl PduSplitter<'_, '_> {
             }
             tls.reassemblers[self.sender as usize] = reassembler;
             if let (Some(id), DissectAs::Tls) = (self.stream.connection, self.stream.dissect_as) {
-                self.sink.analysis.state.record_decrypted(id, self.sender, data.length);
+                self.sink.analysis.on_decrypted(id, self.sender, data.length);
             }
         }
         self.sink.plaintext = buffer;
@@ -507,7 +506,10 @@ impl PduSplitter<'_, '_> {
 
     /// Like [`split`](PduSplitter::split), for decrypted data.
     fn split_plaintext(&mut self, chunk: StreamChunk, tls: &mut TlsStream) -> Option<PartialPdu> {
-        let known = self.stream.connection.map(|id| self.sink.analysis.state.connection(id));
+        let known = self
+            .stream
+            .connection
+            .map(|id| self.sink.analysis.state().connection(id));
         let is_undecided = known.is_none_or(|connection| connection.client.is_none());
         if is_undecided && self.starts_other_protocol(chunk, tls) {
             self.release_tls();
@@ -520,9 +522,11 @@ impl PduSplitter<'_, '_> {
             None => self.recognize_plaintext(chunk, tls)?,
         };
 
-        let connection = self.sink.analysis.state.connection_mut(id);
-        let transport = &mut connection.transport;
-        transport.gaps.lacks_start |= tls.decryptor.lacks_start(self.sender) || tls.decryptor.has_skipped;
+        if tls.decryptor.lacks_start(self.sender) || tls.decryptor.has_skipped {
+            self.sink.analysis.on_missed_start(id);
+        }
+        let connection = self.sink.analysis.state().connection(id);
+        let transport = &connection.transport;
         let is_start_of_client = !transport.gaps.lacks_start && connection.expected_client == Some(self.sender);
         if is_start_of_client
             && transport.flows[self.sender as usize].starts_with_other_protocol(&chunk.to_segment(), true)
@@ -531,7 +535,7 @@ impl PduSplitter<'_, '_> {
             self.release_tls();
             return None;
         }
-        connection.tls.is_decrypted = true;
+        self.sink.analysis.on_plaintext_start(id);
         self.split_kafka(id, chunk)
     }
 

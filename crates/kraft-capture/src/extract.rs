@@ -123,9 +123,9 @@ pub(crate) struct ExtractPlanner {
 
 impl PduObserver for ExtractPlanner {
     fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if let Some(tapped) = TappedPdu::new(dissection, pdu, tape, &analysis.state) {
+        if let Some(tapped) = TappedPdu::new(dissection, pdu, tape, analysis.state()) {
             self.tap.add_pdu(&tapped, analysis);
-            self.map.add_pdu(&tapped, dissection, pdu, tape, &analysis.state);
+            self.map.add_pdu(&tapped, dissection, pdu, tape, analysis.state());
         }
     }
 
@@ -155,7 +155,7 @@ pub(crate) fn run(
     let mut selection = StreamSelection {
         map: &sink.observer.map,
         judged: &judged,
-        state: &sink.analysis.state,
+        state: sink.analysis.state(),
         streams: StreamSet::default(),
     };
     let problems = selection.add_target(target, &source)?;

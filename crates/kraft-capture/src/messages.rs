@@ -69,7 +69,7 @@ impl<'a> Messages<'a> {
             for undecided in sink
                 .observer
                 .originals
-                .release_all(&sink.analysis.state.connections.copies)
+                .release_all(&sink.analysis.state().connections.copies)
             {
                 sink.observer.push(undecided);
             }
@@ -86,7 +86,7 @@ impl Iterator for Messages<'_> {
             assert_complete(&self.not_read());
         }
         let sink = &mut self.pipeline.processor.sink;
-        sink.observer.pop(self.is_finished, &sink.analysis.state)
+        sink.observer.pop(self.is_finished, sink.analysis.state())
     }
 }
 
@@ -174,7 +174,7 @@ impl PduObserver for MessageQueue {
     }
 
     fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        let copies = &analysis.state.connections.copies;
+        let copies = &analysis.state().connections.copies;
         // The PDU may have shown that earlier ones are no copies.
         while let Some(released) = self.originals.next_released(copies) {
             self.push(released);

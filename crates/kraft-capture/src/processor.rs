@@ -1,6 +1,6 @@
 //! Numbers the frames of a capture, dispatches them by protocol, and evicts old state at intervals.
 
-use kraft_analysis::Analysis;
+use kraft_analysis::{Analysis, AnalysisOptions};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::{FrameRef, Timestamp};
 
@@ -42,11 +42,11 @@ pub struct FrameProcessor<O> {
 
 impl<O: PduObserver> FrameProcessor<O> {
     /// Creates a processor that has seen no frames.
-    pub(crate) fn new(mut analysis: Analysis, secrets: TlsSecrets, observer: O) -> FrameProcessor<O> {
-        analysis.evicts_departed = observer.evicts_departed();
+    pub(crate) fn new(mut options: AnalysisOptions, secrets: TlsSecrets, observer: O) -> FrameProcessor<O> {
+        options.evicts_departed = observer.evicts_departed();
         FrameProcessor {
             sink: PduSink {
-                analysis,
+                analysis: Analysis::new(options),
                 tape: Tape::new(),
                 observer,
                 secrets,
@@ -75,7 +75,7 @@ impl<O: PduObserver> FrameProcessor<O> {
         });
 
         let memory_before = self.estimated_memory();
-        let state = &self.sink.analysis.state;
+        let state = self.sink.analysis.state();
         let payload = self.parser.parse(packet, number, &state.capture.ports);
         if self
             .lookahead
@@ -108,12 +108,7 @@ impl<O: PduObserver> FrameProcessor<O> {
             frame: frames.last.frame + 1,
             time: next_time,
         };
-        self.sink
-            .analysis
-            .state
-            .capture
-            .clock
-            .on_interruption(frames.last, next);
+        self.sink.analysis.on_interruption(frames.last, next);
     }
 
     /// Processes the queued frames that need not wait any longer. None has to wait `at_end` of the capture.
@@ -121,7 +116,7 @@ impl<O: PduObserver> FrameProcessor<O> {
         let Some(frames) = self.frames else { return };
         while let Some(queued) = self
             .lookahead
-            .pop(&self.sink.analysis.state.connections.streams, at_end)
+            .pop(&self.sink.analysis.state().connections.streams, at_end)
         {
             dispatch(queued.payload(), queued.frame, &mut self.streams, &mut self.sink);
             self.sink.analysis.on_frame(queued.frame, frames.first_time);
@@ -129,7 +124,7 @@ impl<O: PduObserver> FrameProcessor<O> {
     }
 
     fn pdu_count(&self) -> u32 {
-        self.sink.analysis.state.capture.pdus.next_id().0
+        self.sink.analysis.state().capture.pdus.next_id().0
     }
 
     /// The estimated bytes for all PDUs so far and for the current connections. Only differences are meaningful.
@@ -158,7 +153,7 @@ impl<O: PduObserver> FrameProcessor<O> {
         self.streams.flush(&mut self.sink);
         if let Some(frames) = self.frames {
             self.parser
-                .finish(frames.last.frame, &self.sink.analysis.state.capture.ports);
+                .finish(frames.last.frame, &self.sink.analysis.state().capture.ports);
             self.sink.analysis.catch_up();
         }
     }

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use kraft_analysis::{Analysis, Dissection, Pdu};
+use kraft_analysis::{Analysis, AnalysisOptions, AnalysisScope, Dissection, Pdu};
 use kraft_export::{
     Baseline, BaselineBuilder, BaselineOptions, MessageExport, RecordDirection, RecordExport, RecordFilter, find_api,
 };
@@ -84,7 +84,7 @@ pub fn baseline(path: impl AsRef<Path>) -> io::Result<Baseline> {
 pub struct Reader<'a> {
     sources: Vec<CaptureSource<'a>>,
     key_logs: Vec<PathBuf>,
-    analysis: Analysis,
+    options: AnalysisOptions,
     mask: Option<NameMasker>,
     record_filter: RecordFilter,
     schema_folder: Option<PathBuf>,
@@ -128,28 +128,27 @@ impl<'a> Reader<'a> {
     /// Adds a broker port, in addition to 9092. Plaintext Kafka is detected on any port by its first request, so this
     /// is only needed for connections that start before the capture, that fail, or that use TLS without keys.
     pub fn port(mut self, port: u16) -> Self {
-        self.analysis.state.capture.ports.brokers.push(port);
+        self.options.ports.brokers.push(port);
         self
     }
 
     /// Adds a controller port, in addition to 9093.
     pub fn controller_port(mut self, port: u16) -> Self {
-        self.analysis.state.capture.ports.controllers.push(port..=port);
+        self.options.ports.controllers.push(port..=port);
         self
     }
 
     /// Sets the controllers' `broker.session.timeout.ms`, if it is not the default of 9 s. A value in the metadata log
     /// takes precedence.
     pub fn session_timeout(mut self, timeout: Duration) -> Self {
-        self.analysis.state.cluster.assumed_timeout =
-            Some(TimeDelta(timeout.as_nanos().try_into().unwrap_or(i64::MAX)));
+        self.options.session_timeout = Some(TimeDelta(timeout.as_nanos().try_into().unwrap_or(i64::MAX)));
         self
     }
 
     /// Decompresses and checks the records of every batch. By default, the header and the checksum of every batch are
     /// checked, but the records only in the first 256 KiB of each connection, and again after a producer's error.
     pub fn verify(mut self) -> Self {
-        self.analysis.verify_all_records(true);
+        self.options.verifies_all_records = true;
         self
     }
 
@@ -235,7 +234,7 @@ impl<'a> Reader<'a> {
         let sources: io::Result<Vec<_>> = self.sources.iter().map(CaptureSource::again).collect();
         // A key log in a pipe can be read only once.
         let key_logs = self.key_logs.iter().filter(|path| path.is_file()).cloned().collect();
-        let ports = self.analysis.state.capture.ports.clone();
+        let ports = self.options.ports.clone();
         let selects_by_name = self.record_filter.topics.has_names();
 
         Box::new(move |id, frame| {
@@ -245,7 +244,7 @@ impl<'a> Reader<'a> {
                     key_logs,
                     ..Reader::default()
                 };
-                reader.analysis.state.capture.ports = ports;
+                reader.options.ports = ports;
                 reader.read_names(&mut notify)
             });
             if names.is_err() && selects_by_name {
@@ -256,13 +255,13 @@ impl<'a> Reader<'a> {
     }
 
     fn read_names(mut self, notify: &mut dyn FnMut(NameSearchEvent)) -> io::Result<NameTable> {
-        self.analysis.limit_to_export();
+        self.options.scope = AnalysisScope::EXPORT;
         let mut pipeline = self.observe(NoObserver)?;
         let _ = pipeline.run(|progress, _| {
             notify(NameSearchEvent::Progress(progress));
             ControlFlow::Continue(())
         });
-        Ok(pipeline.processor.sink.analysis.state.names)
+        Ok(pipeline.processor.sink.analysis.into_names())
     }
 
     fn take_progress_handler(&mut self) -> Box<ProgressHandler<'a>> {
@@ -315,7 +314,7 @@ impl<'a> Reader<'a> {
             .iter()
             .map(|api| find_api(api.as_ref()))
             .collect::<io::Result<_>>()?;
-        self.analysis.limit_to_export();
+        self.options.scope = AnalysisScope::EXPORT;
         let mut on_progress = self.take_progress_handler();
         let filter = self.record_filter.clone();
         let mut pipeline = self.observe(MessageExport::new(apis, filter, out))?;
@@ -329,10 +328,10 @@ impl<'a> Reader<'a> {
 
         let of_capture = pipeline.not_read();
         let sink = &mut pipeline.processor.sink;
-        sink.observer.finish(&sink.analysis.state)?;
+        sink.observer.finish(sink.analysis.state())?;
         Ok(WrittenMessages {
             count: sink.observer.count,
-            not_read: sink.observer.not_read(of_capture, &sink.analysis.state)?,
+            not_read: sink.observer.not_read(of_capture, sink.analysis.state())?,
         })
     }
 
@@ -342,7 +341,7 @@ impl<'a> Reader<'a> {
     /// Fails in the same cases as [`baseline`].
     pub fn baseline(mut self) -> io::Result<Baseline> {
         let allows_incomplete = self.allows_incomplete;
-        self.analysis.limit_to_export();
+        self.options.scope = AnalysisScope::EXPORT;
         let mut on_progress = self.take_progress_handler();
         let options = BaselineOptions {
             clients: std::mem::take(&mut self.record_filter.clients),
@@ -352,7 +351,7 @@ impl<'a> Reader<'a> {
         let _ = pipeline.run(|progress, _| on_progress(progress));
 
         let sink = &pipeline.processor.sink;
-        let baseline = sink.observer.finish(pipeline.not_read(), &sink.analysis.state)?;
+        let baseline = sink.observer.finish(pipeline.not_read(), sink.analysis.state())?;
         if !allows_incomplete {
             require_complete(&baseline.not_read)?;
         }
@@ -391,7 +390,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Fails in the same cases as [`report`].
     pub fn start_records(mut self) -> io::Result<RecordReader<'a>> {
-        self.analysis.limit_to_export();
+        self.options.scope = AnalysisScope::EXPORT;
         let filter = self.record_filter.clone();
         let export = RecordExport::new(filter, self.schema_folder.as_deref());
         self.observe(export).map(RecordReader::new)
@@ -430,7 +429,7 @@ impl<'a> Reader<'a> {
             secrets.add_key_log(path)?;
         }
         let name_search = self.name_search();
-        let mut processor = FrameProcessor::new(self.analysis, secrets, observer);
+        let mut processor = FrameProcessor::new(self.options, secrets, observer);
         processor.sink.name_search = Some(name_search);
         Ok(Pipeline {
             captures: MergedCaptures::new(self.sources)?,
@@ -503,7 +502,7 @@ impl IncrementalReader<'_> {
     /// [`io::ErrorKind::InvalidInput`] if a name matches nothing, or if the lists have nothing in common.
     pub fn narrowed_report(&mut self, narrowing: &Narrowing) -> io::Result<Report> {
         self.pipeline.processor.finish();
-        let scope = Scope::new(narrowing, &self.pipeline.processor.sink.analysis.state)?;
+        let scope = Scope::new(narrowing, self.pipeline.processor.sink.analysis.state())?;
         Ok(self.report_on(&scope))
     }
 
@@ -522,7 +521,7 @@ impl PduObserver for UnfilteredTap {
     }
 
     fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if let Some(tapped) = TappedPdu::new(dissection, pdu, tape, &analysis.state) {
+        if let Some(tapped) = TappedPdu::new(dissection, pdu, tape, analysis.state()) {
             self.add_pdu(&tapped, analysis);
         }
     }

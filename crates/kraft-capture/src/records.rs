@@ -12,12 +12,12 @@ use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
 
 impl PduObserver for RecordExport {
     fn shows_topics(&self, dissection: &Dissection, pdu: &Pdu, analysis: &Analysis) -> bool {
-        record_direction(dissection, pdu, &analysis.state).is_some()
+        record_direction(dissection, pdu, analysis.state()).is_some()
     }
 
     fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if let Some(transfer) = self.read_pdu(dissection, pdu, tape, &analysis.state) {
-            self.add(transfer, &analysis.state);
+        if let Some(transfer) = self.read_pdu(dissection, pdu, tape, analysis.state()) {
+            self.add(transfer, analysis.state());
         }
     }
 }
@@ -48,7 +48,7 @@ impl<'a> RecordReader<'a> {
             ReadStep::Frame(_) => {}
             ReadStep::WouldBlock => {
                 let sink = &mut self.pipeline.processor.sink;
-                sink.observer.release_closed(&sink.analysis.state);
+                sink.observer.release_closed(sink.analysis.state());
             }
             ReadStep::End => self.finish(),
         }
@@ -63,7 +63,7 @@ impl<'a> RecordReader<'a> {
         self.is_finished = true;
         self.pipeline.processor.finish();
         let sink = &mut self.pipeline.processor.sink;
-        sink.observer.finish(&sink.analysis.state);
+        sink.observer.finish(sink.analysis.state());
     }
 
     /// Takes the next record whose outcome is known. Returns `None` if that needs another step.
@@ -94,7 +94,7 @@ impl<'a> RecordReader<'a> {
     /// record was taken.
     pub fn not_read(&self) -> Vec<NotRead> {
         let sink = &self.pipeline.processor.sink;
-        sink.observer.not_read(self.pipeline.not_read(), &sink.analysis.state)
+        sink.observer.not_read(self.pipeline.not_read(), sink.analysis.state())
     }
 
     /// Checks the names that were given to [`Reader::client`](crate::Reader::client). Call this after the last step.
@@ -103,7 +103,7 @@ impl<'a> RecordReader<'a> {
     /// [`io::ErrorKind::InvalidInput`] if a name matches no client in the captures.
     pub fn require_known_clients(&self) -> io::Result<()> {
         let sink = &self.pipeline.processor.sink;
-        sink.observer.filter.clients.require_known(&sink.analysis.state)
+        sink.observer.filter.clients.require_known(sink.analysis.state())
     }
 
     /// Checks the names that were given to [`Reader::topic`](crate::Reader::topic). Call this after the last record.
@@ -115,7 +115,7 @@ impl<'a> RecordReader<'a> {
         sink.observer
             .filter
             .topics
-            .require_known(&self.not_read(), &sink.analysis.state)
+            .require_known(&self.not_read(), sink.analysis.state())
     }
 
     /// Reads until there is a record. Returns `None` after the last one.

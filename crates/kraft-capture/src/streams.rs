@@ -86,7 +86,7 @@ impl StreamTable {
             .streams
             .entry(tracked.stream)
             .or_insert_with(|| StreamPayload::new(frame));
-        let Some(tcp_stream) = sink.analysis.state.connections.streams.get(tracked.stream) else {
+        let Some(tcp_stream) = sink.analysis.state().connections.streams.get(tracked.stream) else {
             return;
         };
         let route = tcp_stream.route(tracked.sender);
@@ -126,9 +126,7 @@ impl StreamTable {
             self.evict_streams(now, sink);
             self.count_to_check = self.streams.len() + self.streams.len() / 16;
         }
-        sink.analysis
-            .state
-            .evict_streams(|index| self.streams.contains_key(&index));
+        sink.analysis.evict_streams(|index| self.streams.contains_key(&index));
 
         if !sink.observer.needs_history() {
             let connections: HashSet<_> = self.streams.values().filter_map(|stream| stream.connection()).collect();
@@ -161,7 +159,7 @@ impl StreamTable {
             let (oldest, _, _) = last_frames.select_nth_unstable(surplus);
             evicted_frames.extend(oldest.iter().copied());
             if class.is_reported() {
-                sink.analysis.state.capture.coverage.evicted_connections += surplus as u64;
+                sink.analysis.on_evicted_connections(surplus as u64);
             }
         }
 
@@ -347,7 +345,7 @@ impl StreamPayload {
             secrets,
             ..
         } = sink;
-        let ports = &analysis.state.capture.ports;
+        let ports = &analysis.state().capture.ports;
         let candidates = [route.server_port, Some(route.ports[0]), Some(route.ports[1])];
         let server_port = candidates
             .into_iter()
@@ -384,7 +382,7 @@ impl StreamPayload {
         let Some(connection) = self.connection() else {
             return EvictionClass::Foreign;
         };
-        if analysis.state.connection(connection).is_closed() {
+        if analysis.state().connection(connection).is_closed() {
             if with_evidence.contains(&connection) {
                 EvictionClass::Evidence
             } else {

@@ -106,10 +106,10 @@ impl Message {
 
         let mut info = String::new();
         annotated.write_line(&mut info);
-        let endpoints = analysis.state.connection(pdu.connection).endpoints;
-        let source = analysis.state.names.socket_address(endpoints[pdu.sender as usize]);
+        let endpoints = analysis.state().connection(pdu.connection).endpoints;
+        let source = analysis.state().names.socket_address(endpoints[pdu.sender as usize]);
         let destination = analysis
-            .state
+            .state()
             .names
             .socket_address(endpoints[pdu.sender.other() as usize]);
         let Dissection { direction, api, .. } = *dissection;

@@ -105,7 +105,7 @@ impl<W: Write> MessageExport<W> {
     }
 
     fn write(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> io::Result<()> {
-        let copies = &analysis.state.connections.copies;
+        let copies = &analysis.state().connections.copies;
         while let Some(line) = self.suspects.next_released(copies) {
             self.out.write_all(&line)?;
             self.count += 1;
@@ -114,7 +114,7 @@ impl<W: Write> MessageExport<W> {
         if !self.is_selected(dissection) || copies.status(id) == CopyStatus::Copy {
             return Ok(());
         }
-        if !self.is_of_selected_client(dissection.request.unwrap_or(id), dissection, pdu, &analysis.state) {
+        if !self.is_of_selected_client(dissection.request.unwrap_or(id), dissection, pdu, analysis.state()) {
             return Ok(());
         }
         if !self.filter.topics.is_empty() && !self.has_selected_topic(pdu, tape, analysis) {
@@ -159,7 +159,7 @@ impl<W: Write> MessageExport<W> {
             }
         }
 
-        let names = analysis.state.topic_names();
+        let names = analysis.state().topic_names();
         let mut unnamed = Vec::new();
         for id in topic_ids(pdu, tape) {
             is_selected |= topics.selects(kafka_uuid(id).as_bytes());
@@ -283,7 +283,7 @@ impl MessageLine<'_> {
 
     /// The client id of the request, also for its response.
     fn client_id(&self) -> Option<String> {
-        let state = &self.analysis.state;
+        let state = self.analysis.state();
         let request = self.dissection.request.or(self.dissection.id)?;
         let has_request = self.dissection.direction == Direction::Request || self.dissection.request.is_some();
         let id = state.connection(self.pdu.connection).client_id(request)?;
@@ -325,7 +325,7 @@ impl MessageLine<'_> {
 impl Serialize for MessageLine<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let MessageLine { dissection, pdu, .. } = *self;
-        let state = &self.analysis.state;
+        let state = self.analysis.state();
         let address = |side: Side| {
             state
                 .names

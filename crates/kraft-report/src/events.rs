@@ -21,8 +21,7 @@ use smallvec::{SmallVec, smallvec};
 use super::cell::{Cell, ColumnType};
 use super::changes;
 use super::entry::label;
-use super::rows::Rows;
-use super::rows::TableSection;
+use super::rows::{Rows, TableSection};
 use super::scope::{Labels, Scope};
 use super::selection::{Selection, TappedPdu};
 
@@ -209,25 +208,25 @@ impl PendingEvent {
             EventSource::Change {
                 change: Change::Cluster(id),
                 ..
-            } => match analysis.state.timeline.cluster_changes.get(id) {
-                Some(recorded) => labels_of_change(recorded, &analysis.state),
+            } => match analysis.state().timeline.cluster_changes.get(id) {
+                Some(recorded) => labels_of_change(recorded, analysis.state()),
                 None => SmallVec::new(),
             },
             EventSource::Change { .. } | EventSource::Hidden => smallvec![Labels::default()],
-            EventSource::Finding(id) | EventSource::Recovered(id) => match analysis.engine.log.get(id) {
-                Some(finding) => Labels::of_finding(finding, finding.occasion.component, &analysis.state),
+            EventSource::Finding(id) | EventSource::Recovered(id) => match analysis.engine().log.get(id) {
+                Some(finding) => Labels::of_finding(finding, finding.occasion.component, analysis.state()),
                 None => SmallVec::new(),
             },
         }
     }
 
     fn importance(&self, analysis: &Analysis) -> Importance {
-        let state = &analysis.state;
+        let state = analysis.state();
         let change = match self.source {
             _ if self.is_second_fencing => return Importance::Routine,
             EventSource::Change { change, .. } => change,
             EventSource::Finding(id) | EventSource::Recovered(id) => {
-                let finding = analysis.engine.log.get(id);
+                let finding = analysis.engine().log.get(id);
                 return finding.map_or(Importance::Normal, |finding| importance_of_finding(finding));
             }
             EventSource::Hidden => return Importance::Normal,
@@ -254,7 +253,7 @@ impl PendingEvent {
         if !labels.iter().any(|labels| scope.contains(*labels)) {
             return None;
         }
-        let names = &analysis.state.names;
+        let names = &analysis.state().names;
         let (mut text, finding) = summarize(self.source, self.occurrences.first.time, analysis)?;
         let summary_length = text.len();
         let mut is_told = false;
@@ -339,14 +338,14 @@ pub(crate) struct EventLog {
 impl EventLog {
     /// Records the state changes, findings and recoveries in a PDU.
     pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let log = &analysis.engine.log;
+        let log = &analysis.engine().log;
         let frame = pdu.frame_ref;
         let findings = log.items_of(pdu.id);
 
         let mut rejection_reason = None;
         let mut listed = Vec::new();
         self.counted_in_pdu.clear();
-        for (id, change) in analysis.state.timeline.changes.caused_by(pdu.id) {
+        for (id, change) in analysis.state().timeline.changes.caused_by(pdu.id) {
             if let Some(broker) = unfenced_broker(change) {
                 self.fenced_brokers.remove(&broker);
             }
@@ -386,9 +385,9 @@ impl EventLog {
     ) -> EventList {
         let mut connection_log = EventLog::default();
         let mut latest = LatestConnectionEvents::default();
-        let items = analysis.engine.log.connection_items().iter();
+        let items = analysis.engine().log.connection_items().iter();
         for item in items.filter(|item| selection.contains_site(item.site())) {
-            connection_log.add_connection_finding(item.finding, &mut latest, &analysis.engine.log);
+            connection_log.add_connection_finding(item.finding, &mut latest, &analysis.engine().log);
         }
 
         let stores = self.events.in_order().chain(self.cluster_changes.in_order());
@@ -396,7 +395,7 @@ impl EventLog {
         pending.order_by(|event| event.occurrences.first.frame);
         let without_words = pending
             .iter()
-            .filter(|event| event.lacks_finding(&analysis.engine.log))
+            .filter(|event| event.lacks_finding(&analysis.engine().log))
             .count();
         let evicted = self.events.evicted() + self.cluster_changes.evicted() + connection_log.events.evicted();
         let mut events = Vec::with_capacity(pending.len());
@@ -634,8 +633,8 @@ fn summarize(
     time: Timestamp,
     analysis: &Analysis,
 ) -> Option<(RedactableText, Option<&LoggedFinding>)> {
-    let state = &analysis.state;
-    let find = |id| analysis.engine.log.get(id).map(|finding| &**finding);
+    let state = analysis.state();
+    let find = |id| analysis.engine().log.get(id).map(|finding| &**finding);
     let mut text = RedactableText::default();
     match source {
         EventSource::Change { change, reason } => {

@@ -66,14 +66,14 @@ pub struct EvidenceLog {
 impl EvidenceLog {
     /// Adds the digest of a PDU in the first pass, unless it is a copy.
     pub fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let state = &analysis.state;
+        let state = analysis.state();
         if !pdu.is_stray {
             self.originals
                 .push(pdu.id, &state.connections.copies, MessageDigest::new(pdu, state));
         }
         while let Some(digest) = self.originals.next_released(&state.connections.copies) {
             if self.digests.len() >= MAX_DIGESTS {
-                self.evict(&analysis.engine);
+                self.evict(analysis.engine());
             }
             self.insert(digest);
         }

@@ -61,8 +61,7 @@ use kraft_protocol::util::{RedactableText, Timestamp};
 use kraft_state::{Coverage, State};
 
 use self::entry::{EntryBuilder, EntryRoom, MAX_ENTRIES_SHOWN};
-use self::events::EntryDigest;
-use self::events::{EVENTS_TABLE, EventLog};
+use self::events::{EVENTS_TABLE, EntryDigest, EventLog};
 use self::rows::TableContext;
 use self::selection::Selection;
 use self::tables::table::Table;
@@ -222,8 +221,8 @@ impl Report {
         scope: &Scope,
         evidence: Option<&mut EvidenceLog>,
     ) -> Report {
-        let state = &analysis.state;
-        if !analysis.engine.depth.diagnoses() {
+        let state = analysis.state();
+        if !analysis.engine().depth.diagnoses() {
             tap.tables = &mut [];
             tap.timeline = None;
         }
@@ -290,11 +289,11 @@ impl Report {
 
     /// Counts the events, notes and findings that the report lacks. None of them can change the verdict.
     fn add_omissions(&mut self, events: u64, notes: u64, analysis: &Analysis) {
-        let findings = analysis.engine.evicted_findings.harmless + analysis.state.clients.outdated.evictions();
+        let findings = analysis.engine().evicted_findings.harmless + analysis.state().clients.outdated.evictions();
         let counts = [
             (EVENTS_TABLE, events),
             (OMITTED_NOTES, notes),
-            (OMITTED_EPISODES, analysis.engine.evicted_episodes.harmless),
+            (OMITTED_EPISODES, analysis.engine().evicted_episodes.harmless),
             (OMITTED_FINDINGS, findings),
         ];
         for (name, count) in counts {
@@ -382,7 +381,7 @@ fn select_entries(
     let all_problems = diagnosis.problems.len();
     let all_warnings = diagnosis.warnings.len();
     let is_selected = selection.episode_filter(analysis);
-    diagnosis.retain(|problem| is_selected(&problem.episode) && scope.has_problem(problem, &analysis.state));
+    diagnosis.retain(|problem| is_selected(&problem.episode) && scope.has_problem(problem, analysis.state()));
     HiddenEntries {
         problems: all_problems - diagnosis.problems.len(),
         warnings: all_warnings - diagnosis.warnings.len(),

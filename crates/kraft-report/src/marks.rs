@@ -103,9 +103,9 @@ impl Marks {
     /// Judges the capture as if it ended now.
     pub fn new(analysis: &Analysis, log: &mut EvidenceLog) -> Marks {
         let judged = analysis.judge();
-        let diagnosis = Diagnosis::new(&judged, &analysis.state);
+        let diagnosis = Diagnosis::new(&judged, analysis.state());
         let [problems, warnings, ..] =
-            super::entry_lists(&diagnosis, &analysis.state, Some(log), &mut EntryRoom::new());
+            super::entry_lists(&diagnosis, analysis.state(), Some(log), &mut EntryRoom::new());
 
         let logged = logged_frames(analysis);
         let sections = diagnosis.sections().into_iter().zip([&problems, &warnings]);
@@ -146,9 +146,9 @@ type LoggedFrames = HashMap<FindingId, Vec<u32>>;
 
 fn logged_frames(analysis: &Analysis) -> LoggedFrames {
     let mut logged = LoggedFrames::default();
-    for (site, finding) in analysis.engine.log.occurrences() {
+    for (site, finding) in analysis.engine().log.occurrences() {
         let frame = match site {
-            Site::Pdu(pdu) => analysis.state.capture.pdus.frame(pdu),
+            Site::Pdu(pdu) => analysis.state().capture.pdus.frame(pdu),
             Site::Frame(frame) => Some(frame),
         };
         logged.entry(finding).or_default().extend(frame);
@@ -165,7 +165,7 @@ fn marked_frames(
     log: &EvidenceLog,
     analysis: &Analysis,
 ) -> Vec<MarkedFrame> {
-    let words = |reason: &Sentence| Rc::new(build_text(|out| reason.write(&analysis.state.names, out)));
+    let words = |reason: &Sentence| Rc::new(build_text(|out| reason.write(&analysis.state().names, out)));
     let cited = cited_messages(group);
     let mut marked = BTreeMap::new();
     // The first reason for a frame is the most specific one.
@@ -181,7 +181,7 @@ fn marked_frames(
         mark(item.frame, &Rc::new(item.reason.clone()));
     }
 
-    let pdus = &analysis.state.capture.pdus;
+    let pdus = &analysis.state().capture.pdus;
     let mut messages = Vec::new();
 
     let mut findings = HashSet::default();
@@ -207,7 +207,7 @@ fn marked_frames(
     }
     for other in messages.into_iter().filter_map(|pdu| pdus.counterpart_id(pdu)) {
         if let Some(frame) = pdus.frame(other) {
-            mark(frame, &Rc::new(log.describe_counterpart(other, &analysis.state)));
+            mark(frame, &Rc::new(log.describe_counterpart(other, analysis.state())));
         }
     }
     marked.into_values().collect()

@@ -19,25 +19,25 @@ const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reas
 /// The entries of [`Report::not_read`](super::Report::not_read). `omitted_entries` is the number of problems
 /// and warnings for which the report has no room.
 pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead> {
-    let resets = describe_session_resets(ResetLoss::EarlierFrames, &analysis.state);
-    if !analysis.engine.depth.diagnoses() {
+    let resets = describe_session_resets(ResetLoss::EarlierFrames, analysis.state());
+    if !analysis.engine().depth.diagnoses() {
         let mut entries = vec![describe_analysis_off("nothing was diagnosed or counted")];
         entries.extend(resets);
         return entries;
     }
-    let mut list = NotReadList::of_traffic(&analysis.state);
+    let mut list = NotReadList::of_traffic(analysis.state());
     list.entries.extend(resets);
     list.entries.extend(describe_oversized_messages(
-        analysis.state.capture.coverage.oversized_messages,
+        analysis.state().capture.coverage.oversized_messages,
     ));
     list.add_missing_tcp();
     list.add_clock_faults();
     list.add_mixed_names();
-    for (what, count) in analysis.state.evictions() {
+    for (what, count) in analysis.state().evictions() {
         list.add_evictions(what, count);
     }
-    list.add_evictions("problems", analysis.engine.evicted_episodes.serious);
-    list.add_evictions("findings", analysis.engine.evicted_findings.serious);
+    list.add_evictions("problems", analysis.engine().evicted_episodes.serious);
+    list.add_evictions("findings", analysis.engine().evicted_findings.serious);
     list.add_omitted_entries(omitted_entries);
 
     list.entries
@@ -47,12 +47,12 @@ pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead>
 /// the entries that only the caller knows, such as a damaged file or a session reset. A capture without Kafka gets an
 /// entry, so that an empty result is explained.
 pub fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead> {
-    let mut entries = NotReadList::of_traffic(&analysis.state).entries;
+    let mut entries = NotReadList::of_traffic(analysis.state()).entries;
     entries.extend(of_host);
-    if !analysis.engine.depth.diagnoses() {
+    if !analysis.engine().depth.diagnoses() {
         entries.push(describe_analysis_off("the messages were not checked"));
     }
-    if entries.is_empty() && !analysis.state.capture.coverage.has_requests {
+    if entries.is_empty() && !analysis.state().capture.coverage.has_requests {
         entries.push(NotRead {
             reason: NotReadReason::Undecoded,
             text: "The capture has no Kafka requests".to_owned().into(),

@@ -44,15 +44,15 @@ pub(crate) struct Column<R> {
 /// The function that computes the cells of a column. `None` and an empty text are unknown values.
 #[derive(Debug)]
 enum CellSource<R> {
-    Text(fn(&R, &Analysis, &mut RedactableText)),
-    Integer(fn(&R, &Analysis) -> Option<i64>),
+    Text(fn(&R, &State, &mut RedactableText)),
+    Integer(fn(&R, &State) -> Option<i64>),
     Duration(fn(&R) -> Option<TimeDelta>),
     Time(fn(&R) -> Option<Timestamp>),
     Data(ColumnType, fn(&R, &TableContext) -> Cell),
 }
 
 /// A column with text.
-pub(crate) const fn text<R>(name: &'static str, value_of: fn(&R, &Analysis, &mut RedactableText)) -> Column<R> {
+pub(crate) const fn text<R>(name: &'static str, value_of: fn(&R, &State, &mut RedactableText)) -> Column<R> {
     Column {
         name,
         source: CellSource::Text(value_of),
@@ -60,7 +60,7 @@ pub(crate) const fn text<R>(name: &'static str, value_of: fn(&R, &Analysis, &mut
 }
 
 /// A column with ids, counts or offsets.
-pub(crate) const fn integer<R>(name: &'static str, value_of: fn(&R, &Analysis) -> Option<i64>) -> Column<R> {
+pub(crate) const fn integer<R>(name: &'static str, value_of: fn(&R, &State) -> Option<i64>) -> Column<R> {
     Column {
         name,
         source: CellSource::Integer(value_of),
@@ -109,7 +109,7 @@ pub(crate) const fn problem<R: Row>() -> Column<R> {
         let mut text = RedactableText::default();
         if let Some(entry) = context.entry_of(row) {
             let explanation = &entry.problem.headline;
-            explanation.write(&context.analysis.state.names, &mut text);
+            explanation.write(&context.state.names, &mut text);
             let _ = write!(text.text, " (frame {})", explanation.occasion.location.at.frame);
         }
         text.compact().into()
@@ -118,12 +118,8 @@ pub(crate) const fn problem<R: Row>() -> Column<R> {
 
 /// The column with the cluster id of a row, if another cluster has a group or topic with the same name.
 pub(crate) const fn cluster<R: Row>() -> Column<R> {
-    text("Cluster", |row, analysis, out| {
-        write_name(
-            row.labels(&analysis.state).distinct_cluster(&analysis.state),
-            analysis,
-            out,
-        );
+    text("Cluster", |row, state, out| {
+        write_name(row.labels(state).distinct_cluster(state), state, out);
     })
 }
 
@@ -142,10 +138,10 @@ impl<R> Column<R> {
         Some(match self.source {
             CellSource::Text(write) => {
                 let mut text = RedactableText::default();
-                write(row, context.analysis, &mut text);
+                write(row, context.state, &mut text);
                 text.compact().into()
             }
-            CellSource::Integer(value_of) => Cell::Number(value_of(row, context.analysis)?),
+            CellSource::Integer(value_of) => Cell::Number(value_of(row, context.state)?),
             CellSource::Duration(value_of) => Cell::Float(value_of(row)?.as_secs_f64()),
             CellSource::Time(value_of) => context.time_cell(value_of(row)?),
             CellSource::Data(_, cell_of) => cell_of(row, context),
@@ -163,7 +159,7 @@ pub(crate) trait Row: Sized + 'static {
     const COLUMNS: &'static [Column<Self>];
 
     /// The thing whose entries in the report belong to this row. `None` if the row has no status.
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         None
     }
 
@@ -278,7 +274,7 @@ impl CountedRows<Name, ()> {
 /// Everything that the sections of a table are rendered from, apart from its own counters.
 pub(crate) struct TableContext<'a> {
     /// The state at the end of the capture.
-    pub(crate) analysis: &'a Analysis,
+    pub(crate) state: &'a State,
     /// The PDUs that have passed the filter.
     pub(crate) selection: &'a Selection,
     /// The rows that are wanted; `None` for all.
@@ -298,6 +294,7 @@ pub(crate) struct TableContext<'a> {
 impl<'a> TableContext<'a> {
     /// Creates the context for the PDUs in `selection`. `diagnosis` is that of the whole capture.
     pub(crate) fn new(analysis: &'a Analysis, selection: &'a Selection, diagnosis: &Diagnosis<'a>) -> Self {
+        let state = analysis.state();
         let is_selected = selection.episode_filter(analysis);
         let problems = diagnosis
             .sections()
@@ -306,22 +303,22 @@ impl<'a> TableContext<'a> {
             .flat_map(EntryGroup::all_members);
         let failed_connections = diagnosis.failed_connections.iter();
         TableContext {
-            analysis,
+            state,
             selection,
             scope: None,
             problems: problems.filter(|problem| is_selected(&problem.episode)).collect(),
             failed_connections: failed_connections
                 .filter(|failed| is_selected(&failed.episode))
                 .collect(),
-            entries: RowEntries::new(diagnosis, &analysis.state),
-            has_gaps: analysis.state.byte_account().has_gaps(),
-            shared_ids: analysis.state.shared_client_ids(),
+            entries: RowEntries::new(diagnosis, state),
+            has_gaps: state.byte_account().has_gaps(),
+            shared_ids: state.shared_client_ids(),
         }
     }
 
     /// A point in time, as seconds since the first frame.
     pub(crate) fn time_cell(&self, time: Timestamp) -> Cell {
-        Cell::Float((time - self.analysis.state.capture.coverage.start).as_secs_f64())
+        Cell::Float((time - self.state.capture.coverage.start).as_secs_f64())
     }
 
     /// A count of records or bytes in messages. If the capture has gaps, a 0 proves nothing and is unknown.
@@ -333,30 +330,30 @@ impl<'a> TableContext<'a> {
     }
 
     fn entry_of(&self, row: &impl Row) -> Option<RowEntry<'a>> {
-        self.entries.of(row.owner(self.analysis)?)
+        self.entries.of(row.owner(self.state)?)
     }
 
     /// A name from the wire.
     pub(crate) fn name_cell(&self, name: Name) -> Cell {
-        Cell::of_name(name, &self.analysis.state.names)
+        Cell::of_name(name, &self.state.names)
     }
 
     /// A display filter for the messages of a client, with its address if it shares its id. Empty if it has sent no id.
     pub(crate) fn client_filter(&self, client: ClientKey) -> RedactableText {
         let mut filter = RedactableText::default();
         let Some(id) = client.id else { return filter };
-        write_filter("kraft.client_id", id, self.analysis, &mut filter);
+        write_filter("kraft.client_id", id, self.state, &mut filter);
         if self.shared_ids.contains(&id) && !filter.is_empty() {
-            super::filter::add_host(client.host, &self.analysis.state.names, &mut filter.text);
+            super::filter::add_host(client.host, &self.state.names, &mut filter.text);
         }
         filter.compact()
     }
 
     /// Whether a row has the state of a group that has turned out to be two groups in different clusters.
     fn is_of_mixed_group(&self, row: &impl Row) -> bool {
-        match row.owner(self.analysis) {
+        match row.owner(self.state) {
             Some(RowOwner::Group(group) | RowOwner::Member(group, _) | RowOwner::GroupPartition(group, _)) => {
-                self.analysis.state.names.namespaces().is_mixed(group)
+                self.state.names.namespaces().is_mixed(group)
             }
             _ => false,
         }
@@ -372,7 +369,7 @@ impl<'a> TableContext<'a> {
         let mut rows: Vec<_> = rows.into_iter().collect();
         rows.retain(|row| !self.is_of_mixed_group(row.borrow()));
         if let Some(scope) = self.scope {
-            rows.retain(|row| scope.contains(row.borrow().labels(&self.analysis.state)));
+            rows.retain(|row| scope.contains(row.borrow().labels(self.state)));
         }
         let surplus = rows.len().saturating_sub(MAX_ROWS);
         if surplus > 0 {
@@ -511,8 +508,8 @@ pub(crate) fn json_key(column: &str) -> String {
 
 /// Writes a display filter for a name: `kraft.group == "billing"`. Writes nothing if the name is long or has special
 /// characters.
-pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut RedactableText) {
-    let bytes = analysis.state.names.bytes(name);
+pub(crate) fn write_filter(field: &str, name: Name, state: &State, out: &mut RedactableText) {
+    let bytes = state.names.bytes(name);
     if name.is_known() && super::filter::is_quotable(&bytes) {
         let _ = write!(out.text, "{field} == \"");
         out.write_name(name.kind(), |text| {
@@ -523,26 +520,26 @@ pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &m
 }
 
 /// Writes a cluster id, if it is known and the capture has several.
-pub(crate) fn write_cluster(cluster: Option<ClusterKey>, analysis: &Analysis, out: &mut RedactableText) {
-    let id = cluster.and_then(|cluster| analysis.state.distinct_cluster_id(cluster));
-    write_name(id, analysis, out);
+pub(crate) fn write_cluster(cluster: Option<ClusterKey>, state: &State, out: &mut RedactableText) {
+    let id = cluster.and_then(|cluster| state.distinct_cluster_id(cluster));
+    write_name(id, state, out);
 }
 
 /// Writes the id of a client, or its host if its id is null or empty.
-pub(crate) fn write_client(client: ClientKey, analysis: &Analysis, out: &mut RedactableText) {
-    write_name(client.id.or(Some(client.host)), analysis, out);
+pub(crate) fn write_client(client: ClientKey, state: &State, out: &mut RedactableText) {
+    write_name(client.id.or(Some(client.host)), state, out);
 }
 
 /// Writes a name, if it is known.
-pub(crate) fn write_name(name: Option<Name>, analysis: &Analysis, out: &mut RedactableText) {
+pub(crate) fn write_name(name: Option<Name>, state: &State, out: &mut RedactableText) {
     if let Some(name) = name {
-        analysis.state.names.write(name, out);
+        state.names.write(name, out);
     }
 }
 
 /// Writes a display filter for the packets of a server, if its IP address is known.
-pub(crate) fn write_server_filter(server: Endpoint, analysis: &Analysis, out: &mut RedactableText) {
-    out.text.extend(super::filter::of_server(server, &analysis.state.names));
+pub(crate) fn write_server_filter(server: Endpoint, state: &State, out: &mut RedactableText) {
+    out.text.extend(super::filter::of_server(server, &state.names));
 }
 
 /// A count as the value of an [`integer`] column.

@@ -337,7 +337,7 @@ impl Selection {
     pub(crate) fn episode_filter(&self, analysis: &Analysis) -> impl Fn(&Episode) -> bool {
         let mut findings = HashSet::default();
         if !self.is_all {
-            let occurrences = analysis.engine.log.occurrences();
+            let occurrences = analysis.engine().log.occurrences();
             findings.extend(
                 occurrences
                     .filter(|(site, _)| self.contains_site(*site))

@@ -74,7 +74,7 @@ impl Tap {
 
     /// Adds a PDU that has passed the filter. Adding it again, or adding a copy of another PDU, has no effect.
     pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let copies = &analysis.state.connections.copies;
+        let copies = &analysis.state().connections.copies;
         while let Some(released) = self.originals.next_released(copies) {
             self.count_pdu(&released, analysis);
         }
@@ -85,16 +85,16 @@ impl Tap {
 
     /// Counts the PDUs that were held back as possible copies, and were never proven to be copies.
     fn count_suspects(&mut self, analysis: &Analysis) {
-        for pdu in self.originals.release_all(&analysis.state.connections.copies) {
+        for pdu in self.originals.release_all(&analysis.state().connections.copies) {
             self.count_pdu(&pdu, analysis);
         }
     }
 
     /// Drops the rows of the clients and groups that the state has evicted, which makes room for new ones.
     fn omit_evicted(&mut self, analysis: &Analysis) {
-        self.evicted = analysis.state.evicted.count();
+        self.evicted = analysis.state().evicted.count();
         for table in &mut self.tables {
-            table.omit_evicted(analysis);
+            table.omit_evicted(analysis.state());
         }
     }
 
@@ -121,14 +121,14 @@ impl Tap {
             return;
         }
 
-        if self.evicted != analysis.state.evicted.count() {
+        if self.evicted != analysis.state().evicted.count() {
             self.omit_evicted(analysis);
         }
         for table in &mut self.tables {
-            table.add_pdu(pdu, analysis);
+            table.add_pdu(pdu, analysis.state());
         }
         if let Some(timeline) = &mut self.timeline {
-            timeline.add_pdu(pdu, &self.selection, &analysis.state);
+            timeline.add_pdu(pdu, &self.selection, analysis.state());
         }
     }
 
@@ -161,10 +161,10 @@ impl Tap {
         let [table] = &mut self.tables[..] else {
             let log = self.events.get_or_insert_default();
             let events = log.events(analysis, &self.selection, &Scope::default(), &EntryDigest::default());
-            return vec![events.into_section(analysis.state.capture.coverage.start)];
+            return vec![events.into_section(analysis.state().capture.coverage.start)];
         };
         let judged = analysis.judge();
-        let diagnosis = Diagnosis::new(&judged, &analysis.state);
+        let diagnosis = Diagnosis::new(&judged, analysis.state());
         table.sections(&TableContext::new(analysis, &self.selection, &diagnosis))
     }
 }
@@ -259,7 +259,7 @@ impl Taps {
                 tap.add_pdu(pdu, analysis);
             }
         }
-        if !analysis.engine.log.items_in(frame).is_empty() || analysis.engine.has_failure_in(frame) {
+        if !analysis.engine().log.items_in(frame).is_empty() || analysis.engine().has_failure_in(frame) {
             tap.add_frame(frame);
         }
     }

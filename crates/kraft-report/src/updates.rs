@@ -51,7 +51,7 @@ pub struct ProblemTracker {
 impl ProblemTracker {
     /// The incidents that have closed since the last call, and then those that have opened.
     pub fn updates(&mut self, analysis: &Analysis) -> Vec<ProblemUpdate> {
-        let state = &analysis.state;
+        let state = analysis.state();
         let now = state.latest_frame();
         let judged = analysis.judge();
         let incidents = incidents(&judged.problems, state);

@@ -1,7 +1,7 @@
 //! The state of clusters, brokers, clients and connections: everything from earlier messages that the checks need.
 //!
 //! [`State`] has one part for each subject. The folder of a part has its data and the code that updates it, which
-//! `update` calls for each message.
+//! `update` calls for each message. [`pdu`] has the steps before and after that.
 //!
 //! The first pass fills the state, PDU by PDU. The data for the checks is kept in bounded maps, and does not grow with
 //! the number of messages. Only the data that later passes show again does grow: a few bytes for each PDU, and each
@@ -12,7 +12,7 @@
 //!
 //! # Invariants
 //!
-//! - **A connection has one role.** Only [`update_role`] decides who is a node. The APIs that a client uses take
+//! - **A connection has one role.** Only `update_role` decides who is a node. The APIs that a client uses take
 //!   precedence over its client id.
 //! - **A node belongs to its cluster.** A [`NodeId`] is a `node.id` with a [`ClusterKey`]. The key is given when the node is
 //!   first seen and never changes, so a node is the same whether or not a second cluster appears later.
@@ -35,6 +35,7 @@ mod group;
 mod latency;
 mod occurrences;
 mod partition;
+pub mod pdu;
 pub mod thresholds;
 mod timeline;
 mod topic_names;
@@ -59,17 +60,14 @@ pub use cluster::quorum::{
     Resignation, SnapshotFetch,
 };
 pub use cluster::quorum_node::{QuorumNode, QuorumNodeId};
-pub use cluster::raft;
 pub use cluster::raft::LostLeader;
 pub use cluster::status::ProcessStatus;
-pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT, MAX_BROKERS};
+pub use cluster::{Cluster, DEFAULT_SESSION_TIMEOUT, MAX_BROKERS, raft};
 pub use connection::copies::{CopyStatus, OriginalsOnly, SuspectedPdu};
 pub use connection::fetch::is_fetch_api;
 pub use connection::parties::{ClientRole, Requester, SentClientId};
 pub use connection::session::{SaslTurn, Session};
 pub use connection::transport::Closing;
-pub use connection::update_role;
-pub use connection::update_role::RoleEvidence;
 pub use connection::usage::{ReceivedResponse, is_regular_api, is_workload_api};
 pub use connection::validation::{LastViolation, ThrottleDoubt};
 pub use connection::waits::Awaited;
@@ -102,10 +100,10 @@ pub use partition::producer_account::{Duplicates, ProducerAccount};
 pub use partition::reader_account::{ReaderAccount, ReaderChange, ReaderId, ReaderKey, Rewind};
 pub use partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange, ShrunkIsr};
 pub use partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
-pub use partition::{ConsumedPartition, LastFetch, ProducedPartition, RecordDefect, update_accounts, update_progress};
+pub use partition::{ConsumedPartition, LastFetch, ProducedPartition, RecordDefect, update_accounts};
 pub use timeline::changes::{BrokerChange, Change, ChangeId, ElectionRound, GroupChange};
 pub use timeline::cluster_changes::{Author, MAX_CLUSTER_CHANGES, MAX_LISTED, RecordedChange};
-pub use update::apply_message;
+pub use update::{apply_identity, apply_message};
 
 use kraft_protocol::util::{Name, NameTable, Timestamp};
 
@@ -159,6 +157,14 @@ impl State {
     /// The table in which an export looks up topic ids. Its handles are not those of [`State::names`].
     pub fn topic_names(&self) -> &NameTable {
         self.final_names.as_deref().unwrap_or(&self.names)
+    }
+
+    /// Forgets the transitions of a message, after they were checked.
+    #[inline]
+    pub fn clear_transitions(&mut self) {
+        self.transitions.clear();
+        // One huge response must not keep its memory.
+        self.transitions.shrink_to(1024);
     }
 
     /// The number of evicted entries of each kind, with the name of the kind in the report.

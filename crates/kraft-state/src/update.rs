@@ -1,7 +1,8 @@
-//! Updates the state from a message, after the checks have seen it.
+//! Updates the state from a message.
 
 use kraft_protocol::schema::messages::*;
-use kraft_protocol::views::{AlterPartitionResponse, Body, ProduceRequest, View};
+use kraft_protocol::util::Direction;
+use kraft_protocol::views::{AlterPartitionResponse, AnyMessage, Body, ProduceRequest, View};
 
 use super::State;
 use super::partition::replicas::{IsrReport, IsrSource};
@@ -26,7 +27,24 @@ const LOOKUP_REQUESTS: [u16; 3] = [
     FIND_COORDINATOR_REQUEST.id,
 ];
 
-/// Applies a message to the state. For a request, returns the data to keep until its response.
+/// Records which broker and cluster a message is about. The checks need that, so this comes before them.
+#[inline]
+pub fn apply_identity(facts: &Facts, state: &mut State) {
+    if facts.direction == Direction::Request {
+        if let Some(broker) = AnyMessage::from(facts.message).broker_id() {
+            state.capture.pdus.set_named_broker(facts.id, broker);
+        }
+    }
+    if let MessageContent::Heartbeat(heartbeat) = facts.content {
+        state.separate_namesake(heartbeat, facts.server);
+    }
+    if let Some(cluster) = state.cluster_of_node(facts) {
+        state.record_claimed_cluster(cluster, facts.server);
+    }
+}
+
+/// Applies a message to the state, after the checks have seen it. For a request, returns the data to keep until its
+/// response.
 pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     if let Some(request) = facts.message.cast::<ProduceRequest>() {
         return RequestInfo::Produce(ProduceInfo::read(

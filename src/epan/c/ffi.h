@@ -191,7 +191,6 @@ expert_field *kraft_queue_frame_end(kraft_frame_time frame, gboolean may_be_last
 kraft_batch_counts kraft_finish_queue(void);
 gboolean kraft_has_findings(guint32 frame);
 gboolean kraft_has_failure(guint32 frame);
-void kraft_set_preferences(guint32 session_timeout_ms, gboolean verifies_all_records, gboolean reassembles);
 void kraft_set_depth(gboolean analyzes, gboolean may_ask_for_report);
 gboolean kraft_reference_printed_fields(void);
 void kraft_skip_unused_analysis(gboolean shows_findings);
@@ -215,10 +214,10 @@ void kraft_register_items(void);
 void kraft_register_reports(void);
 void kraft_warn_of_unfilled_fields(int protocol);
 void kraft_warn_of_builtin_details(void);
-void kraft_file_opened(const range_admin_t *controller_ports, guint32 count);
+void kraft_file_opened(const range_t *controller_ports, const range_t *tls_ports, guint32 session_timeout_ms,
+    gboolean verifies_all_records, gboolean reassembles);
 void kraft_set_schema_folder(const char *folder);
 gboolean kraft_is_avro_referenced(void);
-void kraft_add_tls_ports(guint16 low, guint16 high);
 void kraft_add_builtin_port(guint16 port);
 void kraft_file_closed(gboolean keeps_marks);
 void kraft_options_free(void);

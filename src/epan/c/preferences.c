@@ -62,14 +62,10 @@ void
 kraft_start_analysis(void)
 {
     controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
-    if (controller_ports)
-        kraft_file_opened(controller_ports->ranges, controller_ports->nranges);
-    else
-        kraft_file_opened(NULL, 0);
+    kraft_file_opened(controller_ports, prefs_get_range_value("kraft", "tls.port"), kraft_prefs.session_timeout_ms,
+        kraft_prefs.verifies_all_records, kraft_prefs.desegment && does_tcp_desegment());
     kraft_prefs.has_schema_folder = kraft_prefs.schema_folder && kraft_prefs.schema_folder[0] != '\0';
     kraft_set_schema_folder(kraft_prefs.has_schema_folder ? kraft_prefs.schema_folder : NULL);
-    kraft_set_preferences(kraft_prefs.session_timeout_ms, kraft_prefs.verifies_all_records,
-        kraft_prefs.desegment && does_tcp_desegment());
 }
 
 /* Whether the analysis runs. The user can turn it off with its preference, or by disabling the protocol. */

@@ -88,11 +88,8 @@ dissect_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 void
 kraft_claim_tls_ports(void)
 {
-    const range_t *ports = prefs_get_range_value("kraft", "tls.port");
     dissector_table_t table = find_dissector_table("tcp.port");
 
-    for (guint i = 0; ports && i < ports->nranges; i++)
-        kraft_add_tls_ports((guint16)ports->ranges[i].low, (guint16)ports->ranges[i].high);
     for (guint32 port = 1; gate_handle && port <= G_MAXUINT16; port++) {
         dissector_handle_t owner;
 

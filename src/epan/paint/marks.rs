@@ -25,7 +25,7 @@ const MAX_MARKS_IN_INFO: usize = 2;
 /// Shows the findings of a frame about its connection. Each gets a protocol item with an expert item, and a short text
 /// in the Info column.
 pub(in crate::epan) fn paint_connection(packet: &Packet, analysis: &Analysis, frames: &FrameNumbers) {
-    for finding in analysis.engine.log.items_in(packet.frame) {
+    for finding in analysis.engine().log.items_in(packet.frame) {
         let Some(expert) = packet.registry.expert(finding.rule) else {
             continue;
         };
@@ -103,9 +103,9 @@ fn paint_mark(packet: &Packet, analysis: &Analysis, mark: &Mark, reason: &str) {
 
 /// The severity of the expert item that the first pass has given to a frame for a rule; `None` if it has none.
 fn severity_of_rule(rule: &str, frame: u32, analysis: &Analysis, registry: &Registry) -> Option<c_int> {
-    let log = &analysis.engine.log;
+    let log = &analysis.engine().log;
     let in_pdus = analysis
-        .state
+        .state()
         .capture
         .pdus
         .in_frame(frame)

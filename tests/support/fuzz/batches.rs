@@ -10,6 +10,7 @@ use kraft_protocol::summary::records::write_item;
 use kraft_protocol::util::{FrameRef, Timestamp};
 
 use super::invariants::{check_tape, render};
+use crate::staging::state_mut;
 
 /// Selects a Produce request.
 pub const PRODUCED: u8 = 0;
@@ -62,10 +63,10 @@ pub fn run(input: &[u8], should_render: bool) {
     };
     let container = container % 5;
     let messages = messages_around(records, container, size);
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     let mut tape = Tape::new();
     let mut text = String::new();
-    let connection = analysis.state.add_connection(None);
+    let connection = state_mut(&mut analysis).add_connection(None);
     let mut first_passes = Vec::new();
     for (number, message) in messages.iter().enumerate() {
         let Message { bytes, response_to } = message;
@@ -152,7 +153,7 @@ fn convert_records(topic: Option<&[u8]>, pdu: &[u8], events: &[TapeEvent], analy
         match field {
             RECORD => {
                 let view = StructView::new(node_events(&events[position..]), pdu, RECORD.message);
-                write_item(RECORD, &view, false, &analysis.state.names, &mut String::new());
+                write_item(RECORD, &view, false, &analysis.state().names, &mut String::new());
             }
             KEY => key = bytes,
             VALUE => drop(coordinator_json(topic, key, Some(bytes))),

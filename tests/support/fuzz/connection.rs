@@ -12,6 +12,7 @@ use kraft_protocol::util::{ConnectionId, FrameRef, PduId, Timestamp};
 
 use super::invariants::{check_tape, render, without_assigned_offsets};
 use crate::expert_items::pdu_expert_items;
+use crate::staging::state_mut;
 
 /// Flag: the server sends the segment.
 pub const FROM_SERVER: u8 = 1;
@@ -106,11 +107,9 @@ struct Capture {
 /// # Panics
 /// If an invariant is violated.
 pub fn run(input: &[u8], should_render: bool) {
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     let connections = [1, 2].map(|host| {
-        analysis
-            .state
-            .add_connection(Some([([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 9], 9093).into()]))
+        state_mut(&mut analysis).add_connection(Some([([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 9], 9093).into()]))
     });
     let tape = Tape::new();
     let flows = Default::default();
@@ -161,7 +160,7 @@ impl Capture {
         };
         let connection_id = self.connections[connection];
         if flags & OPENS != 0 && is_kafka_connection(&captured, length, MAX_SIZE, SenderRole::Client, &mut self.tape) {
-            self.analysis.state.connection_mut(connection_id).client = Some(sender);
+            state_mut(&mut self.analysis).connection_mut(connection_id).client = Some(sender);
         }
         let template = Pdu {
             captured: &[],
@@ -198,7 +197,7 @@ impl Capture {
 
     /// The offset of the first PDU that starts in a segment. One without sequence numbers stands for decrypted data.
     fn first_pdu(&mut self, connection_id: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
-        let state = &mut self.analysis.state;
+        let state = state_mut(&mut self.analysis);
         if segment.sequence.is_none() {
             state.record_decrypted(connection_id, sender, segment.length);
         }
@@ -262,7 +261,7 @@ impl Capture {
                 return false;
             };
             let id = pdu.get(at as usize..).and_then(|bytes| bytes.first_chunk());
-            let named = id.and_then(|id| self.analysis.state.names.topic_name(*id));
+            let named = id.and_then(|id| self.analysis.state().names.topic_name(*id));
             named.is_some_and(|(_, named_in)| named_in.0 as usize >= index)
         })
     }

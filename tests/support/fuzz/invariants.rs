@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use kraft_analysis::{Analysis, Dissection, Pdu};
+use kraft_analysis::{Analysis, Dissection, Pdu, write_info};
 use kraft_export::DecodedMessage;
 use kraft_protocol::bytes::{BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, StopReason, Tape, TapeEvent, WorkBudget};
 use kraft_protocol::schema::messages::{BATCHES, MESSAGE_SETS, PRODUCE_REQUEST};
@@ -94,7 +94,7 @@ pub fn should_render(input: &[u8]) -> bool {
 /// If the Info column is empty.
 pub fn render(pdu: &Pdu, tape: &Tape, dissection: &Dissection, analysis: &Analysis, text: &mut String) {
     text.clear();
-    dissection.write_info(pdu.captured, tape, &analysis.state, text);
+    write_info(&dissection, pdu.captured, tape, analysis.state(), text);
     assert!(!text.is_empty(), "the Info column is empty");
     text.push_str(&DecodedMessage::from_pdu(dissection, pdu, tape).to_string());
 }

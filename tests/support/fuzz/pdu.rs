@@ -8,6 +8,7 @@ use kraft_protocol::decode::RecordsWanted;
 use kraft_protocol::util::{FrameRef, Timestamp};
 
 use super::invariants::{check_tape, render};
+use crate::staging::state_mut;
 
 /// Flag: the PDU is a response.
 pub const RESPONSE: u8 = 1;
@@ -34,7 +35,7 @@ pub fn run(input: &[u8], should_render: bool) {
     }
     captured.extend(rest);
     let length = captured.len() as u32 + missing;
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     let mut tape = Tape::new();
     let mut text = String::new();
     let is_response = flags & RESPONSE != 0;
@@ -46,7 +47,7 @@ pub fn run(input: &[u8], should_render: bool) {
             frame: 2,
             time: Timestamp(2),
         },
-        connection: analysis.state.add_connection(None),
+        connection: state_mut(&mut analysis).add_connection(None),
         sender,
         server: Some(Side::B),
         is_stray: false,

@@ -8,6 +8,7 @@ use kraft_protocol::util::{FrameRef, Timestamp};
 use kraft_state::SaslTurn;
 
 use crate::expert_items::{ExpertItem, connection_expert_items};
+use crate::staging::state_mut;
 
 /// The side of the controller.
 pub const CONTROLLER_SIDE: Side = Side::A;
@@ -59,7 +60,7 @@ impl OneClient {
 
     /// Adds a quorum of which a voter has not been seen yet.
     pub fn awaiting_voter(mut self) -> OneClient {
-        let state = &mut self.analysis.state;
+        let state = state_mut(&mut self.analysis);
         let connection = state.add_connection(Some(socket_addresses(FIRST)));
         state.relate_hosts(socket_addresses(FIRST).map(|address| state.names.endpoint(address)));
         state.cluster.quorums.get_or_insert(state.cluster_of_log(connection));
@@ -77,7 +78,7 @@ impl OneClient {
     /// Records that the controller at `server` responded to a heartbeat in plaintext.
     pub fn record_response(&mut self, server: &str) {
         let now = self.now().time;
-        let state = &mut self.analysis.state;
+        let state = state_mut(&mut self.analysis);
         let [server, client] = socket_addresses(server).map(|address| state.names.endpoint(address));
         state.relate_hosts([client, server]);
         state.record_first_response(server, true);
@@ -123,8 +124,8 @@ impl OneClient {
                 },
             };
             let connection = self.sasl_turn.map(|sasl_turn| {
-                let id = self.analysis.state.add_connection(Some(endpoints));
-                self.analysis.state.connection_mut(id).session.sasl_turn = Some(sasl_turn);
+                let id = state_mut(&mut self.analysis).add_connection(Some(endpoints));
+                state_mut(&mut self.analysis).connection_mut(id).session.sasl_turn = Some(sasl_turn);
                 id
             });
             if last.has(seen::DATA) {

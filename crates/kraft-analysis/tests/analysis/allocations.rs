@@ -73,7 +73,7 @@ fn the_number_of_problems_is_limited_when_they_keep_opening_and_resolving() {
             load.request(number);
             load.respond(number);
         }
-        load.analysis.engine.log.finding_count()
+        load.analysis.engine().log.finding_count()
     });
     // A full log evicts an eighth of its findings at a time.
     assert!(

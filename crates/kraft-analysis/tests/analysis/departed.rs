@@ -45,7 +45,7 @@ fn tallies_expire() {
     let reader = Reader::new().stream("", &capture[..]);
     let mut run = reader.observe(UnfilteredTap::default()).expect("it is a capture");
     while run.step() != ReadStep::End {}
-    let open = run.processor.sink.analysis.engine.open_count();
+    let open = run.processor.sink.analysis.engine().open_count();
     assert!((50..=65).contains(&open), "{open}");
 }
 

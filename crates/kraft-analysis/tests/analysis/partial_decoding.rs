@@ -1,7 +1,7 @@
 //! Tests that findings do not depend on which records are decoded. For the packet list, the plugin decodes only the
 //! records that rules read; for a protocol tree, all of them; for the expert info table, those with faults.
 
-use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_analysis::{Analysis, Pass, Pdu, write_info_line};
 use kraft_diagnosis::ExpertItem;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::decode::RecordsWanted;
@@ -63,9 +63,9 @@ fn dissect(pdu: &Pdu, analysis: &mut Analysis) -> Dissected {
     let mut tape = Tape::new();
     let mut info = String::new();
     let dissection = analysis.dissect(pdu, Pass::First, &mut tape);
-    dissection.write_line(pdu.captured, &tape, analysis, &mut info);
+    write_info_line(&dissection, pdu.captured, &tape, analysis, &mut info);
     let findings = match dissection.id {
-        Some(id) => analysis.engine.log.items_of(id).to_vec(),
+        Some(id) => analysis.engine().log.items_of(id).to_vec(),
         None => Vec::new(),
     };
     Dissected {

@@ -272,7 +272,7 @@ struct LogState {
 
 /// The state of the log that is fetched on a connection.
 fn log_state(analysis: &Analysis, connection: ConnectionId) -> LogState {
-    let state = &analysis.state;
+    let state = analysis.state();
     let mut log_state = LogState::default();
     let Some(log) = state.log(state.cluster_of_log(connection)) else {
         return log_state;
@@ -435,8 +435,12 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
                         .decode(text("topicId").as_bytes())
                         .expect("an id should be base64");
                     let id = id.try_into().expect("an id should have 16 bytes");
-                    let topic = analysis.state.names.topic_name(id).expect("the topic should be known");
-                    assert_eq!(&*analysis.state.names.bytes(topic.0), text("name").as_bytes());
+                    let topic = analysis
+                        .state()
+                        .names
+                        .topic_name(id)
+                        .expect("the topic should be known");
+                    assert_eq!(&*analysis.state().names.bytes(topic.0), text("name").as_bytes());
                     topic_count += 1;
                 }
                 _ => {}

@@ -157,7 +157,7 @@ impl BaselineBuilder {
 
     /// Adds the PDU that was dissected last.
     pub fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        let state = &analysis.state;
+        let state = analysis.state();
         let connection = state.connection(pdu.connection);
         let request_id = match dissection.direction {
             Direction::Request => dissection.id,
@@ -191,7 +191,7 @@ impl BaselineBuilder {
 
     /// Passes the offsets in a client's request, or in its response, to the [`StartTracker`].
     fn track_starts(&mut self, request: &SentRequest, dissection: &Dissection, body: &StructView, analysis: &Analysis) {
-        let names = &analysis.state.names;
+        let names = &analysis.state().names;
         match Body::new(*body) {
             Body::ListOffsetsRequest(lookup) => self.starts.on_lookup(request.id, lookup, names),
             Body::ListOffsetsResponse(response) => self.starts.on_listed(request.sender, request.id, response, names),
@@ -203,7 +203,7 @@ impl BaselineBuilder {
                     }
                 }
             }
-            Body::FetchRequest(_) => self.add_starts(request, body, &analysis.state),
+            Body::FetchRequest(_) => self.add_starts(request, body, analysis.state()),
             _ => {}
         }
     }

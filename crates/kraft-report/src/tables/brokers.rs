@@ -2,7 +2,6 @@
 
 use std::fmt::Write;
 
-use kraft_analysis::Analysis;
 use kraft_diagnosis::Argument;
 use kraft_protocol::schema::messages::{
     BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION,
@@ -10,6 +9,7 @@ use kraft_protocol::schema::messages::{
 use kraft_protocol::util::{Direction, FrameRef, Name, RedactableText, TimeDelta, Timestamp};
 use kraft_state::{
     BrokerChange, BrokerProcess, BrokerStatus, Change, MAX_PROCESSES, ProcessId, ProcessStatus, SessionEnd, Stage,
+    State,
 };
 
 use super::failures;
@@ -49,20 +49,20 @@ impl Row for BrokerRow {
     const NAME: &'static str = "brokers";
     const TITLE: &'static str = "Brokers";
     const COLUMNS: &'static [Column<BrokerRow>] = &[
-        integer("Broker", |row, analysis| to_integer(row.process(analysis)?.node.id)),
+        integer("Broker", |row, state| to_integer(row.process(state)?.node.id)),
         status(),
         text("Address", BrokerRow::write_address),
-        text("Source", |row, analysis, out| write_name(row.host, analysis, out)),
+        text("Source", |row, state, out| write_name(row.host, state, out)),
         text("State", BrokerRow::write_state),
         problem(),
         data("Registered", ColumnType::Time, |row, context| {
-            let registered = row.registered(context.analysis);
+            let registered = row.registered(context.state);
             registered.map_or(Cell::Unknown, |(at, _)| context.time_cell(at.time))
         }),
-        integer("Registered frame", |row, analysis| {
-            Some(row.registered(analysis)?.0.frame.into())
+        integer("Registered frame", |row, state| {
+            Some(row.registered(state)?.0.frame.into())
         }),
-        integer("Broker epoch", |row, analysis| Some(row.registered(analysis)?.1)),
+        integer("Broker epoch", |row, state| Some(row.registered(state)?.1)),
         timestamp("Unfenced", |row| Some(row.unfenced?.time)),
         integer("Unfenced frame", |row, _| Some(row.unfenced?.frame.into())),
         timestamp("Last seen", |row| row.last_request_at),
@@ -70,19 +70,19 @@ impl Row for BrokerRow {
         duration("Longest gap", |row| row.max_heartbeat_gap),
         integer("Metadata offset", |row, _| row.metadata_offset),
         integer("Attempts", |row, _| to_integer(row.registration_attempts)),
-        text("Process", |row, analysis, out| {
-            if let Some(id) = row.process(analysis).and_then(|process| process.incarnation) {
-                Argument::Process(id).write(&analysis.state.names, out);
+        text("Process", |row, state, out| {
+            if let Some(id) = row.process(state).and_then(|process| process.incarnation) {
+                Argument::Process(id).write(&state.names, out);
             }
         }),
         text("Filter", BrokerRow::write_filter),
-        text("Cluster", |row, analysis, out| {
-            write_cluster(row.process(analysis).map(|process| process.node.cluster), analysis, out);
+        text("Cluster", |row, state, out| {
+            write_cluster(row.process(state).map(|process| process.node.cluster), state, out);
         }),
     ];
 
-    fn owner(&self, analysis: &Analysis) -> Option<RowOwner> {
-        let process = self.process(analysis)?;
+    fn owner(&self, state: &State) -> Option<RowOwner> {
+        let process = self.process(state)?;
         Some(RowOwner::Broker(process.node))
     }
 }
@@ -105,21 +105,21 @@ impl BrokerRow {
         }
     }
 
-    fn process<'a>(&self, analysis: &'a Analysis) -> Option<&'a BrokerProcess> {
-        analysis.state.cluster.brokers.process(self.process)
+    fn process<'a>(&self, state: &'a State) -> Option<&'a BrokerProcess> {
+        state.cluster.brokers.process(self.process)
     }
 
-    fn write_address(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let listener = self.process(analysis).map(|process| process.listener);
+    fn write_address(&self, state: &State, out: &mut RedactableText) {
+        let listener = self.process(state).map(|process| process.listener);
         if let Some(listener) = listener.filter(|listener| listener.is_known()) {
-            analysis.state.names.write_endpoint(listener, out);
+            state.names.write_endpoint(listener, out);
         } else if let Some(host) = self.host {
-            analysis.state.names.write(host, out);
+            state.names.write(host, out);
         }
     }
 
-    fn write_state(&self, analysis: &Analysis, out: &mut RedactableText) {
-        match analysis.state.process_status(self.process) {
+    fn write_state(&self, state: &State, out: &mut RedactableText) {
+        match state.process_status(self.process) {
             ProcessStatus::Registering => out.text.push_str("registering"),
             ProcessStatus::Rejected => out.text.push_str("rejected"),
             ProcessStatus::Known(state) => out.text.push_str(state.name()),
@@ -128,15 +128,15 @@ impl BrokerRow {
             }
             ProcessStatus::SessionEnded(_, SessionEnd::TimedOut(_)) => out.text.push_str("no heartbeats"),
             ProcessStatus::NoController(response) => {
-                let frame = analysis.state.capture.pdus.frame(response).unwrap_or_default();
+                let frame = state.capture.pdus.frame(response).unwrap_or_default();
                 let _ = write!(out.text, "unknown since frame {frame}");
             }
         }
     }
 
     /// The frame that shows the accepted registration, and the broker epoch; `None` if no frame does.
-    fn registered(&self, analysis: &Analysis) -> Option<(FrameRef, i64)> {
-        let process = self.process(analysis)?;
+    fn registered(&self, state: &State) -> Option<(FrameRef, i64)> {
+        let process = self.process(state)?;
         let at = match process.stage {
             Stage::NotCaptured => self.accepted.or(self.logged),
             _ => self.accepted,
@@ -144,8 +144,8 @@ impl BrokerRow {
         at.zip(process.epoch)
     }
 
-    fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(process) = self.process(analysis) else { return };
+    fn write_filter(&self, state: &State, out: &mut RedactableText) {
+        let Some(process) = self.process(state) else { return };
         if process.is_only_known_by_fetch() {
             out.text.push_str(&filter::of_replica(process.node.id));
         } else {
@@ -211,8 +211,7 @@ impl Table for BrokerTable {
         "brokers"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let state = &analysis.state;
+    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
         if let Some(row) = self.row(pdu.process(state)) {
             row.count(pdu);
         }
@@ -222,7 +221,7 @@ impl Table for BrokerTable {
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let state = &context.analysis.state;
+        let state = context.state;
         let rows = self.brokers.iter().filter(|(process, _)| {
             state
                 .cluster

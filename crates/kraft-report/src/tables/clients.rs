@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::LazyLock;
 
-use kraft_analysis::Analysis;
 use kraft_protocol::bytes::WorkBudget;
 use kraft_protocol::decode::Codec;
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
@@ -71,7 +70,7 @@ impl Identity {
     }
 
     /// Writes `SASL/PLAIN`, `TLS, SASL/PLAIN`, `TLS` or `none`.
-    fn write_authentication(&self, analysis: &Analysis, out: &mut RedactableText) {
+    fn write_authentication(&self, state: &State, out: &mut RedactableText) {
         match (self.uses_tls, self.mechanism) {
             (true, Some(_)) => out.text.push_str("TLS, SASL/"),
             (false, Some(_)) => out.text.push_str("SASL/"),
@@ -79,7 +78,7 @@ impl Identity {
             (false, None) if self.is_complete => out.text.push_str("none"),
             (false, None) => {}
         }
-        write_name(self.mechanism, analysis, out);
+        write_name(self.mechanism, state, out);
     }
 }
 
@@ -240,17 +239,17 @@ impl Row for ClientRow {
     const NAME: &'static str = "clients";
     const TITLE: &'static str = "Clients";
     const COLUMNS: &'static [Column<ClientRow>] = &[
-        text("Client", |row, analysis, out| write_name(row.client.id, analysis, out)),
+        text("Client", |row, state, out| write_name(row.client.id, state, out)),
         status(),
-        text("Address", |row, analysis, out| {
-            write_name(Some(row.client.host), analysis, out);
+        text("Address", |row, state, out| {
+            write_name(Some(row.client.host), state, out);
         }),
         text("Role", ClientRow::write_role),
-        text("Software", |row, analysis, out| {
-            write_name(row.identity(analysis).software, analysis, out);
+        text("Software", |row, state, out| {
+            write_name(row.identity(state).software, state, out);
         }),
-        text("Authentication", |row, analysis, out| {
-            row.identity(analysis).write_authentication(analysis, out);
+        text("Authentication", |row, state, out| {
+            row.identity(state).write_authentication(state, out);
         }),
         text("User", ClientRow::write_users),
         integer("Requests", |row, _| to_integer(row.requests)),
@@ -296,7 +295,7 @@ impl Row for ClientRow {
         }),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Client(self.client))
     }
 
@@ -324,10 +323,9 @@ impl ClientRow {
         }
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        self.identify(pdu, analysis);
-        self.users
-            .extend(analysis.state.connection(pdu.connection).session.user);
+    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
+        self.identify(pdu, state);
+        self.users.extend(state.connection(pdu.connection).session.user);
         if pdu.direction == Direction::Request {
             self.requests += 1;
             self.bytes_in += i64::from(pdu.bytes);
@@ -336,14 +334,14 @@ impl ClientRow {
             *self.errors.get_or_insert(0) += u32::from(pdu.traffic.error.is_some());
             self.bytes_out += i64::from(pdu.bytes);
         }
-        self.connections.add(pdu, &analysis.state);
+        self.connections.add(pdu, state);
         self.throttled = self.throttled + pdu.traffic.throttle;
     }
 
     /// Picks the connection that identifies the client: the latest one with an ApiVersions request, until the picked
     /// connection gets a regular response. The choice only depends on the PDUs, because the state of a connection
     /// differs between passes.
-    fn identify(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+    fn identify(&mut self, pdu: &TappedPdu, state: &State) {
         if self.stage != ConnectionStage::Served && pdu.is_request_of(API_VERSIONS_REQUEST.key) {
             self.connection = pdu.connection;
             self.identity = Identity::default();
@@ -354,7 +352,7 @@ impl ClientRow {
         if pdu.connection != self.connection {
             return;
         }
-        self.identity = self.identity.with(analysis.state.connection(pdu.connection));
+        self.identity = self.identity.with(state.connection(pdu.connection));
         if self.stage == ConnectionStage::Opened && is_regular && pdu.direction == Direction::Response {
             self.stage = ConnectionStage::Served;
         }
@@ -381,33 +379,29 @@ impl ClientRow {
         });
     }
 
-    fn identity(&self, analysis: &Analysis) -> Identity {
-        self.identity.with(analysis.state.connection(self.connection))
+    fn identity(&self, state: &State) -> Identity {
+        self.identity.with(state.connection(self.connection))
     }
 
     /// Whether the row only has successful SASL authentications. Java clients authenticate without their client id.
-    fn has_only_anonymous_logins(&self, analysis: &Analysis) -> bool {
+    fn has_only_anonymous_logins(&self, state: &State) -> bool {
         let has_regular_request = self.apis.iter().any(|usage| is_regular_api(usage.api.request.key));
         let is_anonymous = self.client.id.is_none();
-        is_anonymous && !has_regular_request && self.errors == Some(0) && self.identity(analysis).is_complete
+        is_anonymous && !has_regular_request && self.errors == Some(0) && self.identity(state).is_complete
     }
 
     /// Writes the users that have tried to authenticate, with commas between them.
-    fn write_users(&self, analysis: &Analysis, out: &mut RedactableText) {
+    fn write_users(&self, state: &State, out: &mut RedactableText) {
         // The Java client authenticates without its client id, so the user may only appear after the last PDU of this
         // row.
-        let sessions = self
-            .connections
-            .ids
-            .iter()
-            .map(|id| &analysis.state.connection(*id).session);
+        let sessions = self.connections.ids.iter().map(|id| &state.connection(*id).session);
         let mut users = self.users.clone();
         users.extend(sessions.filter_map(|session| session.user));
         for user in users {
             if !out.is_empty() {
                 out.text.push_str(", ");
             }
-            write_name(Some(user), analysis, out);
+            write_name(Some(user), state, out);
         }
     }
 
@@ -417,9 +411,9 @@ impl ClientRow {
         }
     }
 
-    fn write_role(&self, analysis: &Analysis, out: &mut RedactableText) {
+    fn write_role(&self, state: &State, out: &mut RedactableText) {
         let uses = |key| self.apis.iter().any(|usage| usage.api.request.key == key);
-        let is_node = analysis.state.role_of(self.client) != ClientRole::Application;
+        let is_node = state.role_of(self.client) != ClientRole::Application;
         let is_consumer = uses(FETCH_REQUEST.key) || uses(SHARE_FETCH_REQUEST.key);
         out.text.push_str(match (uses(PRODUCE_REQUEST.key), is_consumer) {
             (false, _) if is_node => "cluster",
@@ -517,7 +511,7 @@ impl Table for ClientTable {
         "clients"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
         // A response whose request was not captured does not say who its client is.
         if pdu.client.id.is_none() && pdu.api.is_none() {
             return;
@@ -525,7 +519,7 @@ impl Table for ClientTable {
         let Some(row) = self.clients.get_or_insert_with(pdu.client, || ClientRow::new(pdu)) else {
             return;
         };
-        row.add_pdu(pdu, analysis);
+        row.add_pdu(pdu, state);
         if let Some(settings) = &pdu.traffic.producer {
             row.producer
                 .get_or_insert_default()
@@ -533,15 +527,15 @@ impl Table for ClientTable {
         }
     }
 
-    fn omit_evicted(&mut self, analysis: &Analysis) {
+    fn omit_evicted(&mut self, state: &State) {
         // A row that is never shown must not count as omitted.
         self.clients
-            .omit(|client, row| analysis.state.was_evicted(client) && !row.has_only_anonymous_logins(analysis));
+            .omit(|client, row| state.was_evicted(client) && !row.has_only_anonymous_logins(state));
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let rows = self.clients.iter().map(|(_, row)| row);
-        let clients = rows.filter(|row| !row.has_only_anonymous_logins(context.analysis));
+        let clients = rows.filter(|row| !row.has_only_anonymous_logins(context.state));
         vec![context.section::<ClientRow>(clients, self.clients.omitted())]
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kraft_analysis::Analysis;
 use kraft_diagnosis::Argument;
 use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, Timestamp};
 use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
@@ -96,12 +95,12 @@ impl Row for ConsumerRow {
     const NAME: &'static str = "consumers";
     const TITLE: &'static str = "Consumers";
     const COLUMNS: &'static [Column<ConsumerRow>] = &[
-        text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
+        text("Client", |row, state, out| write_client(row.client, state, out)),
         status(),
-        text("Client address", |row, analysis, out| {
-            write_name(Some(row.client.host), analysis, out);
+        text("Client address", |row, state, out| {
+            write_name(Some(row.client.host), state, out);
         }),
-        text("Topic", |row, analysis, out| write_name(Some(row.topic), analysis, out)),
+        text("Topic", |row, state, out| write_name(Some(row.topic), state, out)),
         integer("Partitions", |row, _| to_integer(row.partitions?)),
         data("Received", ColumnType::Integer, |row, context| {
             context.observed(to_integer(row.received.records))
@@ -132,8 +131,8 @@ impl Row for ConsumerRow {
             }
         }),
         integer("Min bytes", |row, _| to_integer(row.fetches?.config()?.min_bytes)),
-        text("Member of", |row, analysis, out| {
-            write_name(row.member_of(&analysis.state), analysis, out);
+        text("Member of", |row, state, out| {
+            write_name(row.member_of(state), state, out);
         }),
         duration("Max wait", |row| Some(row.fetches?.config()?.max_wait)),
         data("Filter", ColumnType::Text, |row, context| {
@@ -142,7 +141,7 @@ impl Row for ConsumerRow {
         cluster(),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Consumer(self.client, self.topic))
     }
 
@@ -163,16 +162,16 @@ impl Row for ConsumedPartitionRow {
     const NAME: &'static str = "consumed";
     const TITLE: &'static str = "Consumed records by partition";
     const COLUMNS: &'static [Column<ConsumedPartitionRow>] = &[
-        text("Client", |row, analysis, out| {
-            Argument::from(row.reader).write(&analysis.state.names, out);
+        text("Client", |row, state, out| {
+            Argument::from(row.reader).write(&state.names, out);
         }),
-        text("Client address", |row, analysis, out| {
+        text("Client address", |row, state, out| {
             if let ReaderId::Consumer(client) = row.reader {
-                write_name(Some(client.host), analysis, out);
+                write_name(Some(client.host), state, out);
             }
         }),
-        text("Partition", |row, analysis, out| {
-            Argument::Target(row.target).write(&analysis.state.names, out);
+        text("Partition", |row, state, out| {
+            Argument::Target(row.target).write(&state.names, out);
         }),
         integer("Delivered", |row, _| row.deliveries.delivered),
         integer("Delivered again", |row, _| row.deliveries.again),
@@ -193,8 +192,7 @@ impl Row for ConsumedPartitionRow {
 
 impl ConsumedPartitionRow {
     /// The last offset that the consumer's group has committed in the partition.
-    fn committed_offset(&self, analysis: &Analysis) -> Option<i64> {
-        let state = &analysis.state;
+    fn committed_offset(&self, state: &State) -> Option<i64> {
         let ReaderId::Consumer(client) = self.reader else {
             return None;
         };
@@ -221,7 +219,7 @@ pub(crate) struct ConsumerTable {
 
 impl ConsumerTable {
     /// The fetches of each consumer in each topic. Leaves out the consumers with a connection that was not counted.
-    fn fetches_by_topic(&self, analysis: &Analysis) -> BTreeMap<(ClientKey, Name), Fetches> {
+    fn fetches_by_topic(&self, state: &State) -> BTreeMap<(ClientKey, Name), Fetches> {
         let mut by_topic = BTreeMap::<_, Fetches>::new();
         if self.uncounted.omitted() > 0 {
             return by_topic;
@@ -230,7 +228,7 @@ impl ConsumerTable {
             if self.uncounted.get(&client).is_some() {
                 continue;
             }
-            let name_of = |topic: &Name| analysis.state.names.resolve_placeholder(*topic);
+            let name_of = |topic: &Name| state.names.resolve_placeholder(*topic);
             let topics: BTreeSet<Name> = connection.topics.iter().map(name_of).collect();
             for topic in topics {
                 by_topic.entry((client, topic)).or_default().merge(&connection.fetches);
@@ -258,12 +256,12 @@ impl ConsumerRow {
         received: TopicCounters,
         fetches: Option<Fetches>,
         accounts: &[(TopicPartition, &ReaderAccount)],
-        analysis: &Analysis,
+        state: &State,
     ) -> ConsumerRow {
         let reader = ReaderId::Consumer(client);
         let lags = accounts
             .iter()
-            .map(|&(target, account)| ReaderPosition::of((reader, target), account, analysis)?.lag);
+            .map(|&(target, account)| ReaderPosition::of((reader, target), account, state)?.lag);
         let of_topic: Vec<_> = accounts.iter().map(|(_, account)| *account).collect();
         ConsumerRow {
             client,
@@ -281,18 +279,18 @@ impl ConsumerRow {
 /// because any account may then have lost its earlier counts. For the same reason, a client that has come back after
 /// its eviction is left out.
 fn accounts_by_topic<'a>(context: &TableContext<'a>) -> BTreeMap<(ReaderId, Name), TopicAccounts<'a>> {
-    let all = &context.analysis.state.partitions.reader_accounts;
+    let all = &context.state.partitions.reader_accounts;
     let mut by_topic = BTreeMap::<_, TopicAccounts>::new();
     if all.evictions() > 0 {
         return by_topic;
     }
     for ((reader, target), account) in all.iter() {
-        if matches!(reader, ReaderId::Consumer(client) if context.analysis.state.was_evicted(client)) {
+        if matches!(reader, ReaderId::Consumer(client) if context.state.was_evicted(client)) {
             continue;
         }
         // The account mixes topics with the same name in two clusters, so its offsets say nothing about repeated or
         // skipped records.
-        if context.analysis.state.names.namespaces().is_mixed(target.topic) {
+        if context.state.names.namespaces().is_mixed(target.topic) {
             continue;
         }
         if context.selection.contains(account.last_response.pdu) && !matches!(reader, ReaderId::Replica(_)) {
@@ -310,7 +308,7 @@ impl Table for ConsumerTable {
         "consumers"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &State) {
         let is_fetch = pdu.api_key().is_some_and(is_fetch_api);
         if !is_fetch || pdu.is_replica {
             return;
@@ -344,17 +342,16 @@ impl Table for ConsumerTable {
         fetches.times.add_response(pdu, has_records);
     }
 
-    fn omit_evicted(&mut self, analysis: &Analysis) {
-        self.connections
-            .omit(|(client, _), _| analysis.state.was_evicted(client));
+    fn omit_evicted(&mut self, state: &State) {
+        self.connections.omit(|(client, _), _| state.was_evicted(client));
         self.named_topics = self.connections.iter().map(|(_, it)| it.topics.len()).sum();
-        self.topics.omit_evicted(analysis);
+        self.topics.omit_evicted(state);
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let analysis = context.analysis;
+        let state = context.state;
         let accounts = accounts_by_topic(context);
-        let mut received = self.topics.by_latest_name(analysis);
+        let mut received = self.topics.by_latest_name(state);
         let mut by_partition = Vec::new();
         for (&(reader, topic), of_topic) in &accounts {
             // A topic without records is worth a row: its name may be misspelled.
@@ -368,21 +365,21 @@ impl Table for ConsumerTable {
                 reader,
                 target,
                 deliveries: Deliveries::of(&[account]),
-                position: ReaderPosition::of((reader, target), account, analysis),
+                position: ReaderPosition::of((reader, target), account, state),
             }));
         }
         by_partition.order_by(|row| (row.reader, row.target));
 
-        let fetches = self.fetches_by_topic(analysis);
+        let fetches = self.fetches_by_topic(state);
         let by_topic = received.into_iter().map(|((client, topic), received)| {
             let of_topic = accounts.get(&(ReaderId::Consumer(client), topic));
             let of_topic = of_topic.map_or(&[][..], Vec::as_slice);
             let fetches = fetches.get(&(client, topic)).copied();
-            ConsumerRow::new((client, topic), received, fetches, of_topic, analysis)
+            ConsumerRow::new((client, topic), received, fetches, of_topic, state)
         });
         vec![
             context.section::<ConsumerRow>(by_topic, self.topics.omitted()),
-            context.section::<ConsumedPartitionRow>(by_partition, analysis.state.evicted.reader_accounts),
+            context.section::<ConsumedPartitionRow>(by_partition, state.evicted.reader_accounts),
         ]
     }
 }

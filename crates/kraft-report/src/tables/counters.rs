@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use kraft_analysis::Analysis;
 use kraft_protocol::util::{ConnectionId, Name, TimeDelta, Timestamp};
+use kraft_state::State;
 use kraft_state::facts::{ClientKey, TopicTraffic};
 
 use crate::rows::CountedRows;
@@ -152,18 +152,18 @@ impl TopicsByClient {
     }
 
     /// The counters under the latest name of each topic. Those that were counted under its id are added to them.
-    pub(super) fn by_latest_name(&self, analysis: &Analysis) -> BTreeMap<(ClientKey, Name), TopicCounters> {
+    pub(super) fn by_latest_name(&self, state: &State) -> BTreeMap<(ClientKey, Name), TopicCounters> {
         let mut merged = BTreeMap::<_, TopicCounters>::new();
         for ((client, topic), counters) in self.0.iter() {
-            let topic = analysis.state.names.resolve_placeholder(topic);
+            let topic = state.names.resolve_placeholder(topic);
             merged.entry((client, topic)).or_default().add(*counters);
         }
         merged
     }
 
     /// Omits the clients that the state has evicted.
-    pub(super) fn omit_evicted(&mut self, analysis: &Analysis) {
-        self.0.omit(|(client, _), _| analysis.state.was_evicted(client));
+    pub(super) fn omit_evicted(&mut self, state: &State) {
+        self.0.omit(|(client, _), _| state.was_evicted(client));
     }
 
     /// Whether the records of a client in a topic were not counted.

@@ -3,7 +3,6 @@
 use std::fmt::Write;
 
 use hashlink::LinkedHashMap;
-use kraft_analysis::Analysis;
 use kraft_diagnosis::Argument;
 use kraft_protocol::schema;
 use kraft_protocol::schema::error_codes::ErrorCode;
@@ -78,8 +77,8 @@ impl Row for ErrorRow {
     const NAME: &'static str = "errors";
     const TITLE: &'static str = "Errors";
     const COLUMNS: &'static [Column<ErrorRow>] = &[
-        text("Client", |row, analysis, out| {
-            write_client(row.key.client, analysis, out);
+        text("Client", |row, state, out| {
+            write_client(row.key.client, state, out);
         }),
         status(),
         text("API", |row, _, out| {
@@ -93,22 +92,22 @@ impl Row for ErrorRow {
         integer("Responses", |row, _| to_integer(row.responses)),
         timestamp("First", |row| Some(row.period.first)),
         timestamp("Last", |row| Some(row.period.last)),
-        text("Server", |row, analysis, out| {
-            analysis.state.names.write_endpoint(row.key.server, out);
+        text("Server", |row, state, out| {
+            state.names.write_endpoint(row.key.server, out);
         }),
-        text("Client address", |row, analysis, out| {
-            write_name(Some(row.key.client.host), analysis, out);
+        text("Client address", |row, state, out| {
+            write_name(Some(row.key.client.host), state, out);
         }),
-        text("Forwarded by", |row, analysis, out| {
+        text("Forwarded by", |row, state, out| {
             if let Some(broker) = row.key.forwarded_by {
-                write_client(broker, analysis, out);
+                write_client(broker, state, out);
             }
         }),
-        text("Message", |row, analysis, out| write_name(row.message, analysis, out)),
+        text("Message", |row, state, out| write_name(row.message, state, out)),
         data("Filter", ColumnType::Text, ErrorRow::filter),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         let code = self.key.code.into();
         Some(match self.node {
             Some(node) => RowOwner::NodeError(node, code),
@@ -158,13 +157,13 @@ impl ErrorRow {
         filter.compact().into()
     }
 
-    fn write_resource(&self, analysis: &Analysis, out: &mut RedactableText) {
+    fn write_resource(&self, state: &State, out: &mut RedactableText) {
         if let Some(topic) = self.key.resource {
             let target = TopicPartition {
                 topic,
                 partition: self.partition,
             };
-            Argument::Target(target).write(&analysis.state.names, out);
+            Argument::Target(target).write(&state.names, out);
         }
     }
 }
@@ -180,7 +179,7 @@ impl Table for ErrorTable {
         "errors"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
         let now = pdu.frame_ref.time;
         for error in &pdu.traffic.errors {
             let Some(key) = ErrorRowKey::new(pdu, error) else {
@@ -189,7 +188,7 @@ impl Table for ErrorTable {
             let new_row = || ErrorRow {
                 key,
                 node: if pdu.forwarded.is_none() {
-                    pdu.node_id(&analysis.state)
+                    pdu.node_id(state)
                 } else {
                     None
                 },
@@ -205,7 +204,7 @@ impl Table for ErrorTable {
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let names = &context.analysis.state.names;
+        let names = &context.state.names;
         let mut rows = LinkedHashMap::<ErrorRowKey, ErrorRow>::new();
         for (mut key, row) in self.errors.iter() {
             key.resource = key.resource.map(|resource| names.resolve_placeholder(resource));

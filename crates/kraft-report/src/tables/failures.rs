@@ -6,10 +6,10 @@ use std::fmt::Write;
 use std::rc::Rc;
 
 use foldhash::HashSet;
-use kraft_analysis::Analysis;
 use kraft_diagnosis::{EntryState, FailedConnections, LoggedFinding};
 use kraft_protocol::bytes::ExpertGroup;
 use kraft_protocol::util::Endpoint;
+use kraft_state::State;
 
 use super::counters::Period;
 use crate::row_entries::RowOwner;
@@ -34,25 +34,25 @@ impl Row for FailureRow {
     const NAME: &'static str = "failed_connections";
     const TITLE: &'static str = "Failed connections";
     const COLUMNS: &'static [Column<FailureRow>] = &[
-        text("Address", |row, analysis, out| {
-            analysis.state.names.write_endpoint(row.server, out);
+        text("Address", |row, state, out| {
+            state.names.write_endpoint(row.server, out);
         }),
         status(),
         text("State", |row, _, out| out.text.extend(row.outcome)),
         timestamp("First seen", |row| Some(row.period.first)),
         timestamp("Last seen", |row| Some(row.period.last)),
         integer("Attempts", |row, _| to_integer(row.attempts)),
-        text("Filter", |row, analysis, out| {
-            write_server_filter(row.server, analysis, out);
+        text("Filter", |row, state, out| {
+            write_server_filter(row.server, state, out);
         }),
-        text("Finding", |row, analysis, out| {
-            row.headline.write(&analysis.state.names, out);
+        text("Finding", |row, state, out| {
+            row.headline.write(&state.names, out);
             let frame = row.headline.occasion.location.at.frame;
             let _ = write!(out.text, " ({}, frame {frame})", row.state);
         }),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Server(self.server))
     }
 }

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::sync::LazyLock;
 
 use foldhash::{HashMap, HashSet};
-use kraft_analysis::Analysis;
 use kraft_protocol::util::{Name, NameKind, OrderBy};
 use kraft_state::facts::TopicPartition;
 use kraft_state::{ConsumerGroup, GroupDescription, GroupState, State};
@@ -44,26 +43,23 @@ impl Row for GroupRow {
     const NAME: &'static str = "groups";
     const TITLE: &'static str = "Groups";
     const COLUMNS: &'static [Column<GroupRow>] = &[
-        text("Group", |row, analysis, out| analysis.state.names.write(row.group, out)),
+        text("Group", |row, state, out| state.names.write(row.group, out)),
         status(),
-        text("State", |row, analysis, out| {
-            out.text
-                .extend(row.membership(analysis).map(|known| known.state.name()));
+        text("State", |row, state, out| {
+            out.text.extend(row.membership(state).map(|known| known.state.name()));
         }),
         problem(),
-        text("Protocol", |row, analysis, out| {
-            out.text.extend(row.group(analysis).and_then(|group| group.protocol));
+        text("Protocol", |row, state, out| {
+            out.text.extend(row.group(state).and_then(|group| group.protocol));
         }),
-        text("Assignor", |row, analysis, out| {
-            write_name(row.group(analysis).and_then(|group| group.assignor), analysis, out);
+        text("Assignor", |row, state, out| {
+            write_name(row.group(state).and_then(|group| group.assignor), state, out);
         }),
-        integer("Generation", |row, analysis| {
-            analysis.state.groups.rebalances.generation(row.group)
-        }),
-        integer("Members", |row, analysis| to_integer(row.membership(analysis)?.members)),
+        integer("Generation", |row, state| state.groups.rebalances.generation(row.group)),
+        integer("Members", |row, state| to_integer(row.membership(state)?.members)),
         data("Clients", PLAIN_LIST, GroupRow::clients),
         integer("Rebalances", |row, _| row.rebalances),
-        integer("Lag", |row, analysis| analysis.state.lag_of(row.group)),
+        integer("Lag", |row, state| state.lag_of(row.group)),
         integer("Lag partitions", |row, _| {
             if row.partitions.is_none() && row.lags.is_empty() {
                 return None;
@@ -72,18 +68,18 @@ impl Row for GroupRow {
         }),
         integer("Partitions", |row, _| row.partitions),
         data("Lag by partition", ColumnType::List(format_lags), GroupRow::lags),
-        text("Coordinator", |row, analysis, out| {
-            if let Some(server) = row.with_known_members(analysis).and_then(ConsumerGroup::coordinator) {
-                analysis.state.names.write_endpoint(server, out);
+        text("Coordinator", |row, state, out| {
+            if let Some(server) = row.with_known_members(state).and_then(ConsumerGroup::coordinator) {
+                state.names.write_endpoint(server, out);
             }
         }),
-        text("Filter", |row, analysis, out| {
-            write_filter("kraft.group", row.group, analysis, out);
+        text("Filter", |row, state, out| {
+            write_filter("kraft.group", row.group, state, out);
         }),
         cluster(),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Group(self.group))
     }
 
@@ -94,9 +90,9 @@ impl Row for GroupRow {
 
 impl GroupRow {
     /// Creates the row of a group. `with_id` has the topics whose ids are known.
-    fn new(name: Name, rebalances: Option<i64>, with_id: &HashSet<Name>, analysis: &Analysis) -> GroupRow {
-        let group = analysis.state.groups.all.get(&name);
-        let partitions = group.map_or(Vec::new(), |group| partitions_of(name, group, analysis).collect());
+    fn new(name: Name, rebalances: Option<i64>, with_id: &HashSet<Name>, state: &State) -> GroupRow {
+        let group = state.groups.all.get(&name);
+        let partitions = group.map_or(Vec::new(), |group| partitions_of(name, group, state).collect());
         let mut lags = Vec::new();
         for row in &partitions {
             let target = row.target;
@@ -119,13 +115,13 @@ impl GroupRow {
     }
 
     /// The state and the number of members: from their own requests, or else from a description of the group.
-    fn membership(&self, analysis: &Analysis) -> Option<GroupDescription> {
-        let time = analysis.state.now;
-        let Some(group) = self.with_known_members(analysis) else {
-            return self.group(analysis)?.description(time);
+    fn membership(&self, state: &State) -> Option<GroupDescription> {
+        let time = state.now;
+        let Some(group) = self.with_known_members(state) else {
+            return self.group(state)?.description(time);
         };
         let state = match group.state(time) {
-            GroupState::Stable if analysis.state.has_disconnected(group) => GroupState::Disconnected,
+            GroupState::Stable if state.has_disconnected(group) => GroupState::Disconnected,
             state => state,
         };
         Some(GroupDescription {
@@ -135,33 +131,33 @@ impl GroupRow {
         })
     }
 
-    fn group<'a>(&self, analysis: &'a Analysis) -> Option<&'a ConsumerGroup> {
-        analysis.state.groups.all.get(&self.group)
+    fn group<'a>(&self, state: &'a State) -> Option<&'a ConsumerGroup> {
+        state.groups.all.get(&self.group)
     }
 
     /// The group, if its members are known. Returns `None` if the group may have moved to another coordinator, or if it
     /// may only look empty: the coordinator may hold a JoinGroup request for members that were not captured, or the
     /// capture may have nothing but the offsets of the group.
-    fn with_known_members<'a>(&self, analysis: &'a Analysis) -> Option<&'a ConsumerGroup> {
-        let group = self.group(analysis)?;
+    fn with_known_members<'a>(&self, state: &'a State) -> Option<&'a ConsumerGroup> {
+        let group = self.group(state)?;
         let last_member = group.last_active_member();
-        if group.has_moved() || last_member.is_some_and(|member| analysis.state.may_be_elsewhere(group, member)) {
+        if group.has_moved() || last_member.is_some_and(|member| state.may_be_elsewhere(group, member)) {
             return None;
         }
         let is_joining = group.rebalance.is_some() && !group.has_completed_join;
         let is_only_monitored = group.protocol.is_none() && !group.has_tried_commit;
-        if (is_joining || is_only_monitored) && group.state(analysis.state.now) == GroupState::Empty {
+        if (is_joining || is_only_monitored) && group.state(state.now) == GroupState::Empty {
             return None;
         }
         Some(group)
     }
 
     fn clients(&self, context: &TableContext) -> Cell {
-        let analysis = context.analysis;
-        let Some(group) = self.with_known_members(analysis) else {
+        let state = context.state;
+        let Some(group) = self.with_known_members(state) else {
             return Cell::Unknown;
         };
-        let members = group.live_members(analysis.state.now);
+        let members = group.live_members(state.now);
         let mut clients: Vec<Name> = members.filter_map(|member| member.client.id).collect();
         clients.sort_unstable();
         clients.dedup();
@@ -208,30 +204,30 @@ impl Table for GroupTable {
         "groups"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        for group in pdu.groups(&analysis.state) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
+        for group in pdu.groups(state) {
             self.groups.add_group(group);
         }
     }
 
-    fn omit_evicted(&mut self, analysis: &Analysis) {
-        self.groups.omit_evicted_groups(&analysis.state);
+    fn omit_evicted(&mut self, state: &State) {
+        self.groups.omit_evicted_groups(state);
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let rebalances = &context.analysis.state.groups.rebalances;
+        let rebalances = &context.state.groups.rebalances;
         let mut counts = HashMap::<Name, i64>::default();
         for rebalance in selected_rebalances(context, &[]).filter(|rebalance| rebalance.generation.is_some()) {
             *counts.entry(rebalance.group).or_default() += 1;
         }
 
-        let with_id = context.analysis.state.names.topics_with_id().collect();
+        let with_id = context.state.names.topics_with_id().collect();
         let rows = self.groups.iter().map(|(group, ())| {
             let count = match rebalances.evicted() {
                 0 => Some(counts.get(&group).copied().unwrap_or(0)),
                 _ => None,
             };
-            GroupRow::new(group, count, &with_id, context.analysis)
+            GroupRow::new(group, count, &with_id, context.state)
         });
         vec![context.section::<GroupRow>(rows, self.groups.omitted())]
     }

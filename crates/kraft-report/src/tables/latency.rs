@@ -6,7 +6,6 @@ use std::fmt::Write;
 use std::sync::LazyLock;
 
 use hdrhistogram::Histogram;
-use kraft_analysis::Analysis;
 use kraft_protocol::schema::{self, Api};
 use kraft_protocol::util::{Endpoint, OrderBy, RedactableText, TimeDelta};
 use kraft_state::facts::ClientKey;
@@ -51,11 +50,11 @@ impl Row for BreakdownRow {
     const NAME: &'static str = "latency";
     const TITLE: &'static str = "Latency breakdown";
     const COLUMNS: &'static [Column<BreakdownRow>] = &[
-        text("Client", |row, analysis, out| {
-            write_client(row.key.client, analysis, out);
+        text("Client", |row, state, out| {
+            write_client(row.key.client, state, out);
         }),
-        text("Broker", |row, analysis, out| {
-            analysis.state.names.write_endpoint(row.key.server, out);
+        text("Broker", |row, state, out| {
+            state.names.write_endpoint(row.key.server, out);
         }),
         text("Role", |row, _, out| out.text.push_str(role_name(row.key.role))),
         integer("Requests", |row, _| to_integer(row.stats.requests)),
@@ -78,8 +77,8 @@ impl Row for BreakdownRow {
             row.main_phases()
         }),
         integer("Records/request", |row, _| row.records_per_request()),
-        text("Client address", |row, analysis, out| {
-            analysis.state.names.write(row.key.client.host, out);
+        text("Client address", |row, state, out| {
+            state.names.write(row.key.client.host, out);
         }),
     ];
 
@@ -190,16 +189,16 @@ impl Row for SlowRequestRow {
     const NAME: &'static str = "slowest_requests";
     const TITLE: &'static str = "Slowest requests";
     const COLUMNS: &'static [Column<SlowRequestRow>] = &[
-        text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
-        text("Broker", |row, analysis, out| {
-            analysis.state.names.write_endpoint(row.server, out);
+        text("Client", |row, state, out| write_client(row.client, state, out)),
+        text("Broker", |row, state, out| {
+            state.names.write_endpoint(row.server, out);
         }),
         text("API", |row, _, out| out.text.push_str(row.api.name)),
         duration("Latency", |row| Some(row.latency)),
         duration("Queue time", |row| Some(row.queue_and_service?.0)),
         duration("Service time", |row| Some(row.queue_and_service?.1)),
-        text("Client address", |row, analysis, out| {
-            analysis.state.names.write(row.client.host, out);
+        text("Client address", |row, state, out| {
+            state.names.write(row.client.host, out);
         }),
         integer("Frame", |row, _| to_integer(row.frame)),
         text("Filter", |row, _, out| {
@@ -239,7 +238,7 @@ impl Table for LatencyTable {
         "latency"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &State) {
         let TappedPdu { client, server, .. } = *pdu;
         if pdu.request.is_none() {
             self.pairs.get_or_insert_with((client, server), || ());
@@ -281,18 +280,18 @@ impl Table for LatencyTable {
         }
     }
 
-    fn omit_evicted(&mut self, analysis: &Analysis) {
-        self.pairs.omit(|(client, _), ()| analysis.state.was_evicted(client));
+    fn omit_evicted(&mut self, state: &State) {
+        self.pairs.omit(|(client, _), ()| state.was_evicted(client));
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let analysis = context.analysis;
+        let state = context.state;
         let is_shown = |(key, breakdown): &(BreakdownKey, &LatencyBreakdown)| {
             // This omits the short bootstrap connection that every client has.
             (breakdown.has_worked || breakdown.phases.total() >= TimeDelta::from_secs(1))
                 && self.pairs.get(&(key.client, key.server)).is_some()
         };
-        let mut breakdowns: Vec<_> = analysis.state.latency.breakdowns.iter().filter(is_shown).collect();
+        let mut breakdowns: Vec<_> = state.latency.breakdowns.iter().filter(is_shown).collect();
         breakdowns.order_by(|(key, breakdown)| (key.role, breakdown.exchanges.first.pdu));
         let rows = breakdowns.into_iter().map(|(key, breakdown)| BreakdownRow {
             key,

@@ -1,6 +1,5 @@
 //! The members table: the members that each group has at the end of the capture.
 
-use kraft_analysis::Analysis;
 use kraft_protocol::util::{Name, OrderBy, RedactableText};
 use kraft_state::{GroupMember, State};
 
@@ -25,17 +24,17 @@ impl Row for MemberRow {
     const NAME: &'static str = "members";
     const TITLE: &'static str = "Group members";
     const COLUMNS: &'static [Column<MemberRow>] = &[
-        text("Group", |row, analysis, out| write_name(Some(row.group), analysis, out)),
-        text("Client", |row, analysis, out| {
-            write_client(row.member.client, analysis, out);
+        text("Group", |row, state, out| write_name(Some(row.group), state, out)),
+        text("Client", |row, state, out| {
+            write_client(row.member.client, state, out);
         }),
         status(),
-        text("Client address", |row, analysis, out| {
-            write_name(Some(row.member.client.host), analysis, out);
+        text("Client address", |row, state, out| {
+            write_name(Some(row.member.client.host), state, out);
         }),
         text("State", MemberRow::write_state),
-        text("Instance id", |row, analysis, out| {
-            write_name(row.member.instance_id, analysis, out);
+        text("Instance id", |row, state, out| {
+            write_name(row.member.instance_id, state, out);
         }),
         timestamp("First", |row| Some(row.member.began)),
         timestamp("Last", |row| Some(row.member.last_request.time)),
@@ -56,7 +55,7 @@ impl Row for MemberRow {
         cluster(),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Member(self.group, self.member.client))
     }
 
@@ -70,8 +69,7 @@ pub(crate) const DISCONNECTED: &str = "disconnected";
 pub(crate) const SESSION_EXPIRED: &str = "session expired";
 
 impl MemberRow {
-    fn write_state(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let state = &analysis.state;
+    fn write_state(&self, state: &State, out: &mut RedactableText) {
         let group = state.groups.all.get(&self.group);
         if group.is_none_or(|group| state.may_be_elsewhere(group, &self.member)) {
             return;
@@ -98,20 +96,20 @@ impl Table for MemberTable {
         "members"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        if let Some(group) = pdu.group(&analysis.state) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
+        if let Some(group) = pdu.group(state) {
             self.groups.add_group(group);
         }
     }
 
-    fn omit_evicted(&mut self, analysis: &Analysis) {
-        self.groups.omit_evicted_groups(&analysis.state);
+    fn omit_evicted(&mut self, state: &State) {
+        self.groups.omit_evicted_groups(state);
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let mut rows = Vec::new();
         for (name, ()) in self.groups.iter() {
-            let Some(group) = context.analysis.state.groups.all.get(&name) else {
+            let Some(group) = context.state.groups.all.get(&name) else {
                 continue;
             };
             let mut members: Vec<&GroupMember> = group.members.all().values().collect();
@@ -121,7 +119,7 @@ impl Table for MemberTable {
                 member: member.clone(),
             }));
         }
-        let forgotten = context.analysis.state.forgotten_groups();
+        let forgotten = context.state.forgotten_groups();
         let omitted = forgotten.map(|group| u64::from(group.members)).sum();
         vec![context.section::<MemberRow>(rows, omitted)]
     }

@@ -54,7 +54,7 @@ pub(crate) struct Layout {
 
 /// The sections of all tables, in order. Several tables have the section with failed connections.
 pub(crate) fn layouts() -> Vec<Layout> {
-    let analysis = Analysis::new();
+    let analysis = Analysis::default();
     let selection = Selection::default();
     let diagnosis = Diagnosis::default();
     let context = TableContext::new(&analysis, &selection, &diagnosis);

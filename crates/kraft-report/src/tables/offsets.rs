@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use kraft_analysis::Analysis;
 use kraft_diagnosis::Argument;
 use kraft_protocol::util::Name;
 use kraft_state::facts::{ClientKey, TopicPartition};
@@ -31,18 +30,18 @@ impl Row for OffsetRow {
     const NAME: &'static str = "offsets";
     const TITLE: &'static str = "Group offsets";
     const COLUMNS: &'static [Column<OffsetRow>] = &[
-        text("Group", |row, analysis, out| write_name(Some(row.group), analysis, out)),
+        text("Group", |row, state, out| write_name(Some(row.group), state, out)),
         status(),
-        text("Partition", |row, analysis, out| {
-            Argument::Target(row.target).write(&analysis.state.names, out);
+        text("Partition", |row, state, out| {
+            Argument::Target(row.target).write(&state.names, out);
         }),
-        text("Owner", |row, analysis, out| {
+        text("Owner", |row, state, out| {
             if let Some(owner) = row.owner {
-                write_client(owner, analysis, out);
+                write_client(owner, state, out);
             }
         }),
-        text("Client address", |row, analysis, out| {
-            write_name(row.owner.map(|owner| owner.host), analysis, out);
+        text("Client address", |row, state, out| {
+            write_name(row.owner.map(|owner| owner.host), state, out);
         }),
         integer("Committed", |row, _| row.offsets.committed),
         timestamp("Last advance", |row| row.offsets.advanced_at),
@@ -50,13 +49,13 @@ impl Row for OffsetRow {
         integer("Log end", |row, _| row.offsets.log_end),
         integer("Lag", |row, _| row.lag()),
         timestamp("Last fetch", |row| row.offsets.fetched_at),
-        text("Filter", |row, analysis, out| {
-            write_filter("kraft.group", row.group, analysis, out);
+        text("Filter", |row, state, out| {
+            write_filter("kraft.group", row.group, state, out);
         }),
         cluster(),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::GroupPartition(self.group, self.target))
     }
 
@@ -76,12 +75,8 @@ impl OffsetRow {
 }
 
 /// All partitions of the topics that a group has fetched, committed, or subscribed to, in order.
-pub(super) fn partitions_of(
-    name: Name,
-    group: &ConsumerGroup,
-    analysis: &Analysis,
-) -> impl Iterator<Item = Box<OffsetRow>> {
-    let offsets_in = analysis.state.offsets_of(group);
+pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, state: &State) -> impl Iterator<Item = Box<OffsetRow>> {
+    let offsets_in = state.offsets_of(group);
     let new_row = |&target: &TopicPartition| {
         let last_fetch = group
             .partitions
@@ -98,18 +93,18 @@ pub(super) fn partitions_of(
     };
 
     let mut rows = BTreeMap::new();
-    for target in analysis.state.partitions_of(group) {
+    for target in state.partitions_of(group) {
         if rows.len() >= MAX_ROWS.max(group.partitions.all().len()) {
             break;
         }
         rows.entry(target).or_insert_with_key(new_row);
     }
-    for member in group.live_members(analysis.state.now) {
+    for member in group.live_members(state.now) {
         for &target in member.partitions.as_deref().unwrap_or_default() {
             rows.entry(target).or_insert_with_key(new_row).owner = Some(member.client);
         }
     }
-    rows.retain(|target, _| !analysis.state.names.namespaces().is_mixed(target.topic));
+    rows.retain(|target, _| !state.names.namespaces().is_mixed(target.topic));
     rows.into_values()
 }
 
@@ -124,30 +119,30 @@ impl Table for OffsetTable {
         "offsets"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        for group in pdu.groups(&analysis.state) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
+        for group in pdu.groups(state) {
             self.groups.add_group(group);
         }
     }
 
-    fn omit_evicted(&mut self, analysis: &Analysis) {
-        self.groups.omit_evicted_groups(&analysis.state);
+    fn omit_evicted(&mut self, state: &State) {
+        self.groups.omit_evicted_groups(state);
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let analysis = context.analysis;
+        let state = context.state;
         let mut rows = Vec::new();
-        let forgotten = analysis.state.forgotten_groups();
+        let forgotten = state.forgotten_groups();
         let mut omitted = forgotten.map(|group| u64::from(group.partitions)).sum();
         for (name, ()) in self.groups.iter() {
-            let Some(group) = analysis.state.groups.all.get(&name) else {
+            let Some(group) = state.groups.all.get(&name) else {
                 continue;
             };
             // Many groups may subscribe to one large topic, so the surplus is only counted.
             if rows.len() >= MAX_ROWS && context.entries.of(RowOwner::Group(name)).is_none() {
                 omitted += group.partitions.all().len() as u64;
             } else {
-                rows.extend(partitions_of(name, group, analysis));
+                rows.extend(partitions_of(name, group, state));
             }
         }
         vec![context.section::<OffsetRow>(rows, omitted)]

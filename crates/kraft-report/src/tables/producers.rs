@@ -1,7 +1,6 @@
 //! The producers table: what has become of the records of each producer, by topic and by partition.
 
 use foldhash::HashMap;
-use kraft_analysis::Analysis;
 use kraft_diagnosis::Argument;
 use kraft_protocol::decode::Codec;
 use kraft_protocol::schema::messages::PRODUCE_REQUEST;
@@ -77,12 +76,12 @@ impl Row for ProducerRow {
     const NAME: &'static str = "producers";
     const TITLE: &'static str = "Producers";
     const COLUMNS: &'static [Column<ProducerRow>] = &[
-        text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
+        text("Client", |row, state, out| write_client(row.client, state, out)),
         status(),
-        text("Client address", |row, analysis, out| {
-            write_name(Some(row.client.host), analysis, out);
+        text("Client address", |row, state, out| {
+            write_name(Some(row.client.host), state, out);
         }),
-        text("Topic", |row, analysis, out| write_name(Some(row.topic), analysis, out)),
+        text("Topic", |row, state, out| write_name(Some(row.topic), state, out)),
         integer("Partitions", |row, _| to_integer(row.partitions?)),
         data("Sent", ColumnType::Integer, |row, context| {
             context.observed(to_integer(row.sent.records))
@@ -123,7 +122,7 @@ impl Row for ProducerRow {
         cluster(),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Producer(self.client, self.topic))
     }
 
@@ -144,12 +143,12 @@ impl Row for ProducedPartitionRow {
     const NAME: &'static str = "produced";
     const TITLE: &'static str = "Produced records by partition";
     const COLUMNS: &'static [Column<ProducedPartitionRow>] = &[
-        text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
-        text("Client address", |row, analysis, out| {
-            write_name(Some(row.client.host), analysis, out);
+        text("Client", |row, state, out| write_client(row.client, state, out)),
+        text("Client address", |row, state, out| {
+            write_name(Some(row.client.host), state, out);
         }),
-        text("Partition", |row, analysis, out| {
-            Argument::Target(row.target).write(&analysis.state.names, out);
+        text("Partition", |row, state, out| {
+            Argument::Target(row.target).write(&state.names, out);
         }),
         data("Sent", ColumnType::Integer, |row, context| {
             context.observed(to_integer(row.sent))
@@ -217,10 +216,10 @@ impl ProducerTable {
     }
 
     /// The counters under the latest name of each topic.
-    fn by_latest_name(&self, analysis: &Analysis) -> HashMap<(ClientKey, Name), Producer> {
+    fn by_latest_name(&self, state: &State) -> HashMap<(ClientKey, Name), Producer> {
         let mut merged = HashMap::<_, Producer>::default();
         for ((client, topic), producer) in self.producers.iter() {
-            let topic = analysis.state.names.resolve_placeholder(topic);
+            let topic = state.names.resolve_placeholder(topic);
             merged.entry((client, topic)).or_default().merge(producer);
         }
         merged
@@ -272,7 +271,7 @@ impl Table for ProducerTable {
         "producers"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &State) {
         if pdu.api_key() != Some(PRODUCE_REQUEST.key) {
             return;
         }
@@ -283,25 +282,25 @@ impl Table for ProducerTable {
         }
     }
 
-    fn omit_evicted(&mut self, analysis: &Analysis) {
-        self.producers.omit(|(client, _), _| analysis.state.was_evicted(client));
-        self.topics.omit_evicted(analysis);
+    fn omit_evicted(&mut self, state: &State) {
+        self.producers.omit(|(client, _), _| state.was_evicted(client));
+        self.topics.omit_evicted(state);
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let analysis = context.analysis;
+        let state = context.state;
         let mut accounts = HashMap::<_, Vec<_>>::default();
-        for ((client, target), account) in analysis.state.partitions.producer_accounts.iter() {
+        for ((client, target), account) in state.partitions.producer_accounts.iter() {
             accounts
                 .entry((client, target.topic))
                 .or_default()
                 .push((target, account));
         }
 
-        let producers = self.by_latest_name(analysis);
+        let producers = self.by_latest_name(state);
         let mut by_topic = Vec::new();
         let mut by_partition = Vec::new();
-        for (key, sent) in self.topics.by_latest_name(analysis) {
+        for (key, sent) in self.topics.by_latest_name(state) {
             let mut accounts = accounts.remove(&key).unwrap_or_default();
             accounts.order_by(|(target, _)| *target);
             let (row, partitions) =
@@ -309,7 +308,7 @@ impl Table for ProducerTable {
             by_topic.push(row);
             by_partition.extend(partitions);
         }
-        let omitted = self.omitted_partitions(&analysis.state);
+        let omitted = self.omitted_partitions(state);
         vec![
             context.section::<ProducerRow>(by_topic, self.topics.omitted()),
             context.section::<ProducedPartitionRow>(by_partition, omitted),

@@ -4,7 +4,6 @@ use std::fmt::Write;
 use std::ops::RangeInclusive;
 
 use foldhash::HashMap;
-use kraft_analysis::Analysis;
 use kraft_protocol::schema::messages::{
     BEGIN_QUORUM_EPOCH_REQUEST as BEGIN, CONTROLLER_REGISTRATION_REQUEST as REGISTER, END_QUORUM_EPOCH_REQUEST as END,
     FETCH_REQUEST as FETCH, FETCH_SNAPSHOT_REQUEST as SNAPSHOT, VOTE_REQUEST as VOTE,
@@ -75,44 +74,42 @@ impl Row for NodeRow {
     const NAME: &'static str = "quorum";
     const TITLE: &'static str = "Quorum nodes";
     const COLUMNS: &'static [Column<NodeRow>] = &[
-        integer("Node", |row, analysis| {
-            to_integer(analysis.state.cluster.quorum_nodes.get(row.id)?.node)
+        integer("Node", |row, state| {
+            to_integer(state.cluster.quorum_nodes.get(row.id)?.node)
         }),
         status(),
-        text("Address", |row, analysis, out| {
+        text("Address", |row, state, out| {
             if let Some(address) = row.address {
-                analysis.state.names.write_endpoint(address, out);
+                state.names.write_endpoint(address, out);
             }
         }),
-        text("State", |row, analysis, out| {
-            out.text.push_str(analysis.state.quorum_node_status(row.id).role.name());
+        text("State", |row, state, out| {
+            out.text.push_str(state.quorum_node_status(row.id).role.name());
         }),
         problem(),
-        integer("Epoch", |row, analysis| {
-            to_integer(analysis.state.quorum_node_status(row.id).epoch?)
+        integer("Epoch", |row, state| {
+            to_integer(state.quorum_node_status(row.id).epoch?)
         }),
-        integer("Log end", |row, analysis| {
-            analysis.state.quorum_node_status(row.id).log_end_offset
-        }),
-        integer("Lag", |row, analysis| analysis.state.quorum_node_status(row.id).lag),
+        integer("Log end", |row, state| state.quorum_node_status(row.id).log_end_offset),
+        integer("Lag", |row, state| state.quorum_node_status(row.id).lag),
         timestamp("Last seen", |row| Some(row.last_seen.time)),
         text("Filter", NodeRow::write_filter),
         integer("Votes requested", |row, _| to_integer(row.votes.requested)),
         integer("Votes granted", |row, _| to_integer(row.votes.granted)),
         integer("Pre-votes requested", |row, _| to_integer(row.pre_votes.requested)),
         integer("Pre-votes granted", |row, _| to_integer(row.pre_votes.granted)),
-        text("Cluster", |row, analysis, out| write_cluster_of(row.id, analysis, out)),
+        text("Cluster", |row, state, out| write_cluster_of(row.id, state, out)),
     ];
 
-    fn owner(&self, analysis: &Analysis) -> Option<RowOwner> {
-        let node = analysis.state.cluster.quorum_nodes.get(self.id)?;
-        Some(RowOwner::Node(analysis.state.node_in(node.cluster, node.node)))
+    fn owner(&self, state: &State) -> Option<RowOwner> {
+        let node = state.cluster.quorum_nodes.get(self.id)?;
+        Some(RowOwner::Node(state.node_in(node.cluster, node.node)))
     }
 }
 
-fn write_cluster_of(id: QuorumNodeId, analysis: &Analysis, out: &mut RedactableText) {
-    let node = analysis.state.cluster.quorum_nodes.get(id);
-    write_cluster(node.map(|node| analysis.state.cluster_key(node.cluster)), analysis, out);
+fn write_cluster_of(id: QuorumNodeId, state: &State, out: &mut RedactableText) {
+    let node = state.cluster.quorum_nodes.get(id);
+    write_cluster(node.map(|node| state.cluster_key(node.cluster)), state, out);
 }
 
 impl NodeRow {
@@ -156,8 +153,8 @@ impl NodeRow {
     }
 
     /// Writes a display filter for the requests of the node, or for its connections if it sends none.
-    fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(QuorumNode { node, .. }) = analysis.state.cluster.quorum_nodes.get(self.id) else {
+    fn write_filter(&self, state: &State, out: &mut RedactableText) {
+        let Some(QuorumNode { node, .. }) = state.cluster.quorum_nodes.get(self.id) else {
             return;
         };
         let mut fields = Vec::new();
@@ -178,7 +175,7 @@ impl NodeRow {
         }
         if let Some(address) = self.address {
             if fields.is_empty() && address.port > 0 {
-                write_server_filter(address, analysis, out);
+                write_server_filter(address, state, out);
             }
         }
     }
@@ -209,9 +206,9 @@ impl Row for LeaderRow {
         text("Filter", |row, _, out| {
             let _ = write!(out.text, "frame.number == {}", row.at.frame);
         }),
-        text("Cluster", |row, analysis, out| {
+        text("Cluster", |row, state, out| {
             if let Some(reporter) = row.reporter {
-                write_cluster_of(reporter, analysis, out);
+                write_cluster_of(reporter, state, out);
             }
         }),
     ];
@@ -285,8 +282,7 @@ impl Table for QuorumTable {
         "quorum"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let state = &analysis.state;
+    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
         let nodes = pdu.nodes(state);
         if let Some(row) = self.row(nodes.client, pdu.frame_ref) {
             if pdu.direction == Direction::Request {

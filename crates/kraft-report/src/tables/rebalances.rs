@@ -3,7 +3,6 @@
 use std::fmt::Write;
 use std::sync::LazyLock;
 
-use kraft_analysis::Analysis;
 use kraft_protocol::util::{Name, OrderBy, RedactableText, TimeDelta, Timestamp};
 use kraft_state::facts::TopicPartition;
 use kraft_state::facts::group::CLASSIC_PROTOCOL;
@@ -38,7 +37,7 @@ impl Row for RebalanceRow {
     const NAME: &'static str = "rebalances";
     const TITLE: &'static str = "Rebalances";
     const COLUMNS: &'static [Column<RebalanceRow>] = &[
-        text("Group", |row, analysis, out| analysis.state.names.write(row.group, out)),
+        text("Group", |row, state, out| state.names.write(row.group, out)),
         integer("Generation", |row, _| row.generation),
         timestamp("Start", |row| Some(row.start)),
         duration("Duration", |row| row.duration),
@@ -48,8 +47,8 @@ impl Row for RebalanceRow {
             ColumnType::List(format_assignment),
             RebalanceRow::assignment,
         ),
-        text("Filter", |row, analysis, out| {
-            write_filter("kraft.group", row.group, analysis, out);
+        text("Filter", |row, state, out| {
+            write_filter("kraft.group", row.group, state, out);
         }),
         cluster(),
     ];
@@ -85,9 +84,9 @@ impl RebalanceRow {
         row
     }
 
-    fn write_trigger(&self, analysis: &Analysis, out: &mut RedactableText) {
+    fn write_trigger(&self, state: &State, out: &mut RedactableText) {
         let Some(trigger) = self.trigger else { return };
-        self.write_member(trigger.member, &analysis.state, out);
+        self.write_member(trigger.member, state, out);
         out.text.push_str(match trigger.kind {
             TriggerKind::Joined => " joined",
             TriggerKind::Rejoined => " rejoined",
@@ -196,7 +195,7 @@ pub(super) fn partitions_cell(partitions: Option<&[TopicPartition]>, context: &T
     let Some(partitions) = partitions else {
         return Cell::Unknown;
     };
-    let state = &context.analysis.state;
+    let state = context.state;
     let mut topics = Vec::new();
     for of_topic in partitions.chunk_by(|one, other| one.topic == other.topic) {
         let topic = state.names.resolve_placeholder(of_topic[0].topic);
@@ -247,7 +246,7 @@ pub(super) fn selected_rebalances<'a>(
     under_way: &'a [Rebalance],
 ) -> impl Iterator<Item = &'a Rebalance> {
     let selection = context.selection;
-    let all = context.analysis.state.groups.rebalances.past().chain(under_way);
+    let all = context.state.groups.rebalances.past().chain(under_way);
     all.filter(|rebalance| {
         selection.contains(rebalance.start.pdu) || rebalance.end.is_some_and(|(end, _)| selection.contains(end))
     })
@@ -262,10 +261,10 @@ impl Table for RebalanceTable {
         "rebalances"
     }
 
-    fn add_pdu(&mut self, _: &TappedPdu, _: &Analysis) {}
+    fn add_pdu(&mut self, _: &TappedPdu, _: &State) {}
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let state = &context.analysis.state;
+        let state = context.state;
         let under_way: Vec<Rebalance> = state.groups.rebalances.under_way().collect();
         let mut selected: Vec<&Rebalance> = selected_rebalances(context, &under_way).collect();
         selected.order_by(|rebalance| rebalance.start.pdu);

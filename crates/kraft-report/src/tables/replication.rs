@@ -4,11 +4,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use kraft_analysis::Analysis;
 use kraft_diagnosis::Argument;
 use kraft_protocol::util::{Endpoint, Timestamp};
 use kraft_state::facts::TopicPartition;
-use kraft_state::{ReaderAccount, ReaderId};
+use kraft_state::{ReaderAccount, ReaderId, State};
 
 use super::table::Table;
 use crate::row_entries::RowOwner;
@@ -34,17 +33,17 @@ impl ReaderPosition {
     pub(super) fn of(
         (reader, target): (ReaderId, TopicPartition),
         account: &ReaderAccount,
-        analysis: &Analysis,
+        state: &State,
     ) -> Option<ReaderPosition> {
         let cursor = account.cursor?;
-        let connection = analysis.state.connection(cursor.connection);
+        let connection = state.connection(cursor.connection);
         let fetched_at = connection.last_fetch_of(cursor.key, account.last_response.time);
         let next_offset = match reader {
             ReaderId::Replica(_) => cursor.position,
-            ReaderId::Consumer(client) if analysis.state.is_refetching(client, target) => None,
+            ReaderId::Consumer(client) if state.is_refetching(client, target) => None,
             _ => cursor.next_offset,
         };
-        let end_offset = if analysis.state.is_fetch_recent(fetched_at, cursor.connection) {
+        let end_offset = if state.is_fetch_recent(fetched_at, cursor.connection) {
             cursor.end_offset
         } else {
             None
@@ -79,12 +78,12 @@ impl Row for FollowerRow {
     const COLUMNS: &'static [Column<FollowerRow>] = &[
         integer("Follower", |row, _| to_integer(row.follower)),
         status(),
-        text("Leader", |row, analysis, out| {
-            analysis.state.names.write_endpoint(row.position.server, out);
+        text("Leader", |row, state, out| {
+            state.names.write_endpoint(row.position.server, out);
         }),
         integer("Partitions", |row, _| to_integer(row.partitions)),
-        text("Furthest behind", |row, analysis, out| {
-            Argument::Target(row.target).write(&analysis.state.names, out);
+        text("Furthest behind", |row, state, out| {
+            Argument::Target(row.target).write(&state.names, out);
         }),
         integer("Position", |row, _| row.position.next_offset),
         integer("High watermark", |row, _| row.position.end_offset),
@@ -100,7 +99,7 @@ impl Row for FollowerRow {
         }),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Follower(self.follower, self.target))
     }
 }
@@ -129,14 +128,14 @@ impl Table for ReplicationTable {
         "replication"
     }
 
-    fn add_pdu(&mut self, _: &TappedPdu, _: &Analysis) {}
+    fn add_pdu(&mut self, _: &TappedPdu, _: &State) {}
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let analysis = context.analysis;
+        let state = context.state;
         let mut rows = BTreeMap::new();
-        for ((reader, target), account) in analysis.state.partitions.reader_accounts.iter() {
+        for ((reader, target), account) in state.partitions.reader_accounts.iter() {
             let ReaderId::Replica(follower) = reader else { continue };
-            let Some(position) = ReaderPosition::of((reader, target), account, analysis) else {
+            let Some(position) = ReaderPosition::of((reader, target), account, state) else {
                 continue;
             };
             if !context.selection.contains(account.last_response.pdu) {

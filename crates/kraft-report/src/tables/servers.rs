@@ -2,7 +2,6 @@
 //! the report blames.
 
 use foldhash::{HashMap, HashSet};
-use kraft_analysis::Analysis;
 use kraft_diagnosis::Component;
 use kraft_protocol::util::{Direction, Endpoint, OrderBy, TimeDelta, Timestamp};
 use kraft_state::State;
@@ -38,12 +37,12 @@ impl Row for ServerRow {
     const NAME: &'static str = "servers";
     const TITLE: &'static str = "Servers";
     const COLUMNS: &'static [Column<ServerRow>] = &[
-        text("Address", |row, analysis, out| {
-            analysis.state.names.write_endpoint(row.address, out);
+        text("Address", |row, state, out| {
+            state.names.write_endpoint(row.address, out);
         }),
         status(),
-        text("Role", |row, analysis, out| {
-            if analysis.state.endpoints.servers.get(row.address).is_controller {
+        text("Role", |row, state, out| {
+            if state.endpoints.servers.get(row.address).is_controller {
                 out.text.push_str("controller");
             } else if row.advertised_by.is_some() {
                 out.text.push_str("broker");
@@ -57,12 +56,12 @@ impl Row for ServerRow {
         duration("Max latency", |row| row.latency.max),
         timestamp("Last response", |row| row.last_response_at),
         problem(),
-        text("Filter", |row, analysis, out| {
-            write_server_filter(row.address, analysis, out);
+        text("Filter", |row, state, out| {
+            write_server_filter(row.address, state, out);
         }),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Server(self.address))
     }
 }
@@ -126,7 +125,7 @@ impl Table for ServerTable {
         "servers"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &State) {
         let Some(row) = self
             .servers
             .get_or_insert_with(pdu.server, || ServerRow::new(pdu.server))
@@ -147,7 +146,7 @@ impl Table for ServerTable {
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        let state = &context.analysis.state;
+        let state = context.state;
         let round_trips = median_round_trips(state);
         let mut rows = Vec::new();
         let mut listed = HashSet::default();

@@ -1,6 +1,6 @@
 //! The interface of all statistics tables.
 
-use kraft_analysis::Analysis;
+use kraft_state::State;
 
 use crate::rows::{TableContext, TableSection};
 use crate::selection::TappedPdu;
@@ -12,10 +12,10 @@ pub(crate) trait Table {
     fn name(&self) -> &'static str;
 
     /// Counts a PDU that has passed the filter.
-    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis);
+    fn add_pdu(&mut self, pdu: &TappedPdu, state: &State);
 
     /// Omits the rows of the departed clients and empty groups that the state has evicted.
-    fn omit_evicted(&mut self, _: &Analysis) {}
+    fn omit_evicted(&mut self, _: &State) {}
 
     /// Renders the sections, from top to bottom.
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection>;

@@ -3,7 +3,6 @@
 use std::fmt::Write;
 
 use foldhash::HashSet;
-use kraft_analysis::Analysis;
 use kraft_protocol::util::text::rfc4122;
 use kraft_protocol::util::{Cache, FrameRef, Name, NameKind, RedactableText, TextSink, Timestamp};
 use kraft_state::State;
@@ -111,7 +110,7 @@ impl Row for TopicRow {
     const NAME: &'static str = "topics";
     const TITLE: &'static str = "Topics";
     const COLUMNS: &'static [Column<TopicRow>] = &[
-        text("Topic", |row, analysis, out| analysis.state.names.write(row.topic, out)),
+        text("Topic", |row, state, out| state.names.write(row.topic, out)),
         status(),
         data("Producers", PLAIN_LIST, |row, context| row.produced.clients(context)),
         data("Records produced", ColumnType::Integer, |row, context| {
@@ -158,7 +157,7 @@ impl Row for TopicRow {
         cluster(),
     ];
 
-    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+    fn owner(&self, _: &State) -> Option<RowOwner> {
         Some(RowOwner::Topic(self.topic))
     }
 
@@ -192,9 +191,9 @@ impl TopicRow {
         self.latency.merge(earlier.latency);
     }
 
-    fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
+    fn write_filter(&self, state: &State, out: &mut RedactableText) {
         let Some(id) = self.unresolved_id.map(rfc4122) else {
-            write_filter("kraft.topic", self.topic, analysis, out);
+            write_filter("kraft.topic", self.topic, state, out);
             return;
         };
         for field in ["kraft.topic_produce_data", " or kraft.topic", " or kraft.response"] {
@@ -219,7 +218,7 @@ impl Table for TopicTable {
         "topics"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &State) {
         // Replication does not count as consuming.
         if pdu.is_replica {
             return;
@@ -260,7 +259,7 @@ impl Table for TopicTable {
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        self.merge_named_ids(context.analysis);
+        self.merge_named_ids(context.state);
         self.add_waiting_consumers(context);
         vec![self.topics.section(context)]
     }
@@ -279,15 +278,13 @@ impl TopicTable {
     }
 
     /// Merges the rows of topic ids whose name has become known since, or was inferred.
-    fn merge_named_ids(&mut self, analysis: &Analysis) {
+    fn merge_named_ids(&mut self, state: &State) {
         let mut renames = Vec::new();
         for (placeholder, row) in self.topics.iter() {
-            let name = analysis.state.names.resolve_placeholder(placeholder);
+            let name = state.names.resolve_placeholder(placeholder);
             if name != placeholder {
                 // No message has an inferred name together with the id, so the filter needs the id.
-                let inferred_id = row
-                    .unresolved_id
-                    .filter(|id| analysis.state.names.topic_name(*id).is_none());
+                let inferred_id = row.unresolved_id.filter(|id| state.names.topic_name(*id).is_none());
                 renames.push((placeholder, name, inferred_id));
             }
         }
@@ -306,7 +303,7 @@ impl TopicTable {
 
     /// Adds the consumers that fetch a topic without getting any record.
     fn add_waiting_consumers(&mut self, context: &TableContext) {
-        for ((client, target), consumed) in context.analysis.state.partitions.consumed.iter() {
+        for ((client, target), consumed) in context.state.partitions.consumed.iter() {
             let is_selected = consumed
                 .last
                 .is_some_and(|last| context.selection.contains(last.response.pdu));

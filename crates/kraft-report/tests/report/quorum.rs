@@ -33,10 +33,10 @@ fn final_quorum(capture: &str) -> FinalQuorum {
         .find(|path| name(path) == capture)
         .expect("the capture should exist");
     let DissectedCapture { analysis, .. } = dissect_capture(&path);
-    let quorums = &analysis.state.cluster.quorums;
+    let quorums = &analysis.state().cluster.quorums;
     let cluster = only_cluster(quorums);
     assert_eq!(
-        analysis.state.names.bytes(cluster).len(),
+        analysis.state().names.bytes(cluster).len(),
         22,
         "{capture} names its cluster"
     );

@@ -21,6 +21,7 @@ use kraft_testing::scenario::{HOST_1, HOST_2, Scenario};
 use kraft_testing::scenes::group::consume_with_lag;
 use kraft_testing::scenes::messages::{accepted, heartbeat, incarnation, registration, rejected, unfenced};
 use kraft_testing::scenes::quorum::{log_fetch_request, log_fetch_response, vote_request, vote_response};
+use kraft_testing::staging::state_mut;
 use uuid::Uuid;
 
 #[test]
@@ -472,14 +473,13 @@ fn a_broker_may_be_known_from_the_metadata_log_alone() {
 
 #[test]
 fn the_report_says_how_many_changes_are_missing() {
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     for node in 0.. {
-        analysis
-            .state
+        state_mut(&mut analysis)
             .timeline
             .changes
             .record(PduId(node as u32), Change::FetchStarted { node, offset: 0 });
-        if analysis.state.timeline.changes.evicted() == 3 {
+        if analysis.state().timeline.changes.evicted() == 3 {
             break;
         }
     }

@@ -5,7 +5,7 @@ pub(crate) mod coverage;
 pub(crate) mod gaps;
 
 use kraft_net::ports::Ports;
-use kraft_net::{CaptureClock, PduIndex};
+use kraft_net::{CaptureClock, PduIndex, SnapLength};
 use kraft_protocol::util::{TimeDelta, Timestamp};
 
 use crate::State;
@@ -23,6 +23,8 @@ pub struct CaptureState {
     pub coverage: Coverage,
     /// The latest places at which the capture lacks traffic.
     pub gaps: RecentGaps,
+    /// The snap length. Only a host that cannot reassemble truncated segments records it.
+    pub snap: SnapLength,
     /// The index of all PDUs.
     pub pdus: PduIndex,
 }

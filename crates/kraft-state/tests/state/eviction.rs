@@ -6,11 +6,12 @@ use kraft_testing::findings::{all_findings, assert_no_failures, finding_texts};
 use kraft_testing::scenario::Scenario;
 use kraft_testing::scenes::broker::{register_broker, send_registration};
 use kraft_testing::scenes::messages::{CLUSTER, OTHER_CLUSTER, incarnation, registration};
+use kraft_testing::staging::state_mut;
 
 #[test]
 fn idle_brokers_are_evicted_for_new_ones() {
     let mut scenario = Scenario::new();
-    let state = &mut scenario.analysis.state;
+    let state = state_mut(&mut scenario.analysis);
     let cluster = state.names.intern(NameKind::Cluster, CLUSTER.as_bytes());
     let is_full = |id: &i32| {
         state.cluster.brokers.all.entry(state.node_in(cluster, *id));
@@ -22,14 +23,14 @@ fn idle_brokers_are_evicted_for_new_ones() {
     send_registration(&mut scenario, &registration(last + 1));
     send_registration(&mut scenario, &registration(last + 1));
     assert_eq!(finding_texts(&scenario, "retry").len(), 1);
-    assert!(scenario.analysis.state.broker(cluster, 2).is_none());
-    assert!(scenario.analysis.state.evictions().contains(&("brokers or nodes", 2)));
+    assert!(scenario.analysis.state().broker(cluster, 2).is_none());
+    assert!(scenario.analysis.state().evictions().contains(&("brokers or nodes", 2)));
 }
 
 #[test]
 fn clusters_are_not_confused_when_the_name_table_is_full() {
     let mut scenario = Scenario::new();
-    fill_name_table(&scenario.analysis.state);
+    fill_name_table(scenario.analysis.state());
     register_broker(&mut scenario, &registration(1).with_cluster_id(OTHER_CLUSTER.into()), 7);
     send_registration(&mut scenario, &registration(1).with_incarnation_id(incarnation(2)));
     assert_no_failures(all_findings(&scenario).into_iter());

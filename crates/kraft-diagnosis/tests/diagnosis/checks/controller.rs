@@ -362,8 +362,8 @@ fn repeated_findings_are_counted() {
         .collect();
     let counted: Vec<_> = items.iter().map(|item| (item.rule.name, item.occurrences)).collect();
     assert_eq!(counted, [("wrong_cluster", Some(1000))]);
-    let findings_per_pdu = (0..scenario.analysis.state.capture.pdus.next_id().0)
-        .map(|pdu| scenario.analysis.engine.log.items_of(PduId(pdu)).len());
+    let findings_per_pdu = (0..scenario.analysis.state().capture.pdus.next_id().0)
+        .map(|pdu| scenario.analysis.engine().log.items_of(PduId(pdu)).len());
     assert_eq!(findings_per_pdu.sum::<usize>(), 1);
 }
 

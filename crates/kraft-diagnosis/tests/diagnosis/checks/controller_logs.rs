@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use kraft_analysis::write_info;
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::util::Direction;
 use kraft_state::State;
@@ -565,7 +566,7 @@ fn a_repeated_cause_has_the_same_text() {
                 .into_iter()
                 .filter(|item| item.rule.severity > Severity::Chat)
             {
-                let broker = format!("{:?}", analysis.state.capture.pdus.named_broker(id));
+                let broker = format!("{:?}", analysis.state().capture.pdus.named_broker(id));
                 texts.entry((item.rule.name, broker)).or_default().insert(item.text);
             }
         }
@@ -707,8 +708,13 @@ fn fill_in(template: &str, words: &[&str]) -> String {
 
 fn info(pdu: &DissectedPdu) -> String {
     let mut info = String::new();
-    pdu.dissection
-        .write_info(&pdu.captured.bytes, &pdu.tape, &State::default(), &mut info);
+    write_info(
+        &pdu.dissection,
+        &pdu.captured.bytes,
+        &pdu.tape,
+        &State::default(),
+        &mut info,
+    );
     info
 }
 

@@ -114,7 +114,7 @@ fn every_finding_is_attached_to_exactly_one_tree_item() {
     for scenario in pairs().map(Pair::triggering_scenario) {
         for message in &scenario.messages {
             let id = message.dissection.id.expect("the PDU should be recorded");
-            for finding in scenario.analysis.engine.log.items_of(id).iter() {
+            for finding in scenario.analysis.engine().log.items_of(id).iter() {
                 let events = message.tape.events();
                 let items = events.iter().filter(|event| is_item(event, finding.range)).count();
                 assert!(
@@ -131,12 +131,12 @@ fn every_finding_is_attached_to_exactly_one_tree_item() {
 fn redissecting_in_any_order_changes_nothing() {
     for mut scenario in pairs().map(Pair::triggering_scenario) {
         let before = all_findings(&scenario);
-        let state = format!("{:?}", scenario.analysis.state);
+        let state = format!("{:?}", scenario.analysis.state());
         for index in (0..scenario.messages.len()).rev().chain(0..scenario.messages.len()) {
             scenario.redissect(index);
             assert_eq!(all_findings(&scenario), before);
         }
-        assert_eq!(format!("{:?}", scenario.analysis.state), state);
+        assert_eq!(format!("{:?}", scenario.analysis.state()), state);
     }
 }
 

@@ -72,7 +72,7 @@ fn a_resolved_problem_awaits_no_other_success() {
         let connection = scenario.connect(HOST_1);
         scenario.tcp_frame(connection, seen::SYN, Side::A, 0);
         scenario.tcp_frame(connection, seen::SYN | server_flag, Side::B, 0);
-        scenario.analysis.engine.open_count()
+        scenario.analysis.engine().open_count()
     });
     assert_eq!(open_episodes, [1, 0]);
 }

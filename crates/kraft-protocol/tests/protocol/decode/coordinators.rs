@@ -21,6 +21,7 @@ use kraft_testing::corpus::name;
 use kraft_testing::dissection::{analysis_with_connections_of, pdus_of};
 use kraft_testing::files::in_repository;
 use kraft_testing::fuzz::batches::{self, COORDINATOR_TOPICS, Message, fetch_response, fetch_response_by_id};
+use kraft_testing::staging::state_mut;
 use kraft_testing::standalone::pdu;
 use serde_json::{Value, json};
 
@@ -117,7 +118,7 @@ impl ShownRecords {
                 TapeEvent::Open { field: RECORD, .. } => {
                     let view = StructView::new(node_events(&tape.events()[position..]), bytes, RECORD.message);
                     let mut label = String::new();
-                    write_item(RECORD, &view, false, &analysis.state.names, &mut label);
+                    write_item(RECORD, &view, false, &analysis.state().names, &mut label);
                     let (_, after_offset) = label.split_once(", ").expect("a label has several parts");
                     self.labels.push(after_offset.to_owned());
                 }
@@ -133,9 +134,9 @@ impl ShownRecords {
 fn show(response: &Message) -> ShownRecords {
     let [key, version] = response.response_to.expect("the message should be a response");
     let request = [0, 0, 0, 10, 0, key, 0, version, 0, 0, 0, 1, 0xff, 0xff];
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     let mut tape = Tape::new();
-    let connection = analysis.state.add_connection(None);
+    let connection = state_mut(&mut analysis).add_connection(None);
     analysis.dissect(&pdu(&request, connection, Side::A, 1), Pass::First, &mut tape);
     analysis.dissect(&pdu(&response.bytes, connection, Side::B, 2), Pass::First, &mut tape);
     let mut shown = ShownRecords::default();

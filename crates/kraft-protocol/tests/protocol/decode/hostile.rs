@@ -14,6 +14,7 @@ use kraft_testing::dissection::{DissectedPdu, pdus_of};
 use kraft_testing::floods::{FLOODS, SIZE, write_flood};
 use kraft_testing::fuzz::{self, connection, invariants, opening};
 use kraft_testing::random::Random;
+use kraft_testing::staging::state_mut;
 use kraft_testing::standalone::pdu;
 use kraft_testing::wire::with_size_prefix;
 
@@ -249,10 +250,10 @@ fn all_kinds() -> Vec<MessageKind> {
 /// Dissects a single message twice and returns the number of its events. For a response, `response_to` has the API key
 /// and version of its request.
 fn count_events(response_to: Option<[u8; 2]>, bytes: &[u8]) -> usize {
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     let mut tape = Tape::new();
     let sender = if response_to.is_some() { Side::B } else { Side::A };
-    let pdu = pdu(bytes, analysis.state.add_connection(None), sender, 1);
+    let pdu = pdu(bytes, state_mut(&mut analysis).add_connection(None), sender, 1);
     if let (Some([key, version]), Some(id)) = (response_to, bytes.get(4..8)) {
         let request_bytes = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
         let request = Pdu {

@@ -15,6 +15,7 @@ use kraft_testing::damage::damaged;
 use kraft_testing::dissection::{DissectedPdu, analysis_with_connections_of, dissect_pdu, pdus_of};
 use kraft_testing::fuzz::{batches, codecs, invariants};
 use kraft_testing::random::Random;
+use kraft_testing::staging::state_mut;
 use kraft_testing::standalone::pdu;
 
 /// The maximum decompressed size of a batch.
@@ -185,10 +186,10 @@ fn fetched(container: u8, records: &[u8]) -> Tape {
 
 /// Dissects a single message. For a response, `response_to` has the API key and version of its request.
 fn dissected(bytes: &[u8], response_to: Option<[u8; 2]>) -> Tape {
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     let mut tape = Tape::new();
     let sender = if response_to.is_some() { Side::B } else { Side::A };
-    let pdu = pdu(bytes, analysis.state.add_connection(None), sender, 1);
+    let pdu = pdu(bytes, state_mut(&mut analysis).add_connection(None), sender, 1);
     if let Some([key, version]) = response_to {
         let request_bytes = [&[0, 0, 0, 10, 0, key, 0, version][..], &bytes[4..8], &[0xff, 0xff]].concat();
         let request = Pdu {

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::iter;
 
-use kraft_analysis::{Dissection, Pass, Pdu};
+use kraft_analysis::{Dissection, Pass, Pdu, write_info};
 use kraft_export::DecodedMessage;
 use kraft_net::Side;
 use kraft_protocol::bytes::{BASE_EVENT_LIMIT, FieldValue, StopReason, Tape, TapeEvent};
@@ -296,7 +296,7 @@ fn dissect_alone(captured: &CapturedPdu, original: &Dissection) -> (Tape, Dissec
 
 fn render(pdu: &Pdu, tape: &Tape, dissection: &Dissection) {
     let mut text = String::new();
-    dissection.write_info(pdu.captured, tape, &State::default(), &mut text);
+    write_info(&dissection, pdu.captured, tape, &State::default(), &mut text);
     text.push_str(&DecodedMessage::from_pdu(dissection, pdu, tape).to_string());
     assert!(!text.is_empty());
 }

@@ -13,13 +13,14 @@ use kafka_protocol::messages::{
     JoinGroupResponse, ResponseHeader, SyncGroupRequest, SyncGroupResponse,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft_analysis::{Analysis, Dissection, Pass};
+use kraft_analysis::{Analysis, Dissection, Pass, write_info};
 use kraft_export::DecodedMessage;
 use kraft_net::Side;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::ConnectionId;
 use kraft_testing::envelopes::{create_topics, encoded, header, principal};
 use kraft_testing::rows::{RowValue, rows};
+use kraft_testing::staging::state_mut;
 use kraft_testing::standalone::pdu;
 
 const ENVELOPE: i16 = 58;
@@ -48,9 +49,9 @@ impl Dissected {
 
 impl TestConnection {
     fn new() -> TestConnection {
-        let mut analysis = Analysis::new();
+        let mut analysis = Analysis::default();
         TestConnection {
-            connection: analysis.state.add_connection(None),
+            connection: state_mut(&mut analysis).add_connection(None),
             analysis,
             frame: 0,
         }
@@ -66,7 +67,7 @@ impl TestConnection {
         // The second pass must agree with the first.
         let second = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
         assert_eq!(second.inner, first.inner);
-        second.write_info(captured, &tape, &self.analysis.state, &mut info);
+        write_info(&second, captured, &tape, self.analysis.state(), &mut info);
         dump.push_str(&DecodedMessage::from_pdu(&second, &pdu, &tape).to_string());
         let rows = rows(&tape, captured)
             .into_iter()

@@ -19,6 +19,7 @@ use kraft_protocol::decode::{Stopped, decode};
 use kraft_protocol::schema::{self, Api, FieldSpec, MessageSpec, header};
 use kraft_protocol::util::{ConnectionId, Direction};
 use kraft_testing::rows::{Row, RowValue, rows};
+use kraft_testing::staging::state_mut;
 use kraft_testing::standalone::pdu;
 use kraft_testing::tiling::assert_contiguous;
 use proptest::collection::{btree_map, vec};
@@ -266,9 +267,9 @@ struct TestConnection {
 
 impl TestConnection {
     fn new() -> TestConnection {
-        let mut analysis = Analysis::new();
+        let mut analysis = Analysis::default();
         let mut connection = TestConnection {
-            connection: analysis.state.add_connection(None),
+            connection: state_mut(&mut analysis).add_connection(None),
             analysis,
             frame: 0,
         };

@@ -2,7 +2,7 @@
 //! and all output is searched for the secret.
 
 use data_encoding::HEXLOWER;
-use kraft_analysis::{Analysis, Pass, Pdu};
+use kraft_analysis::{Analysis, Pass, Pdu, write_info_line};
 use kraft_export::{DecodedMessage, Message};
 use kraft_net::Side;
 use kraft_protocol::bytes::{FieldValue, StructView, Tape, TapeEvent, contains_hidden, node_events};
@@ -12,6 +12,7 @@ use kraft_protocol::summary;
 use kraft_protocol::util::ConnectionId;
 use kraft_testing::expert_items::pdu_expert_items;
 use kraft_testing::secret_places::{SECRET, SecretCase, all_cases, find_leak};
+use kraft_testing::staging::state_mut;
 use kraft_testing::standalone;
 
 /// The first connection of a capture.
@@ -28,11 +29,11 @@ fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> R
 /// All output for a message: the object tree, the Info column, the labels and values in the tree, the findings, and the
 /// library's `Message`.
 fn all_output(case: &SecretCase, captured: usize, records: fn() -> RecordsWanted) -> String {
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     let mut tape = Tape::new();
     let mut out = String::new();
-    assert_eq!(analysis.state.add_connection(None), CONNECTION);
-    analysis.state.connection_mut(CONNECTION).expected_client = Some(Side::A);
+    assert_eq!(state_mut(&mut analysis).add_connection(None), CONNECTION);
+    state_mut(&mut analysis).connection_mut(CONNECTION).expected_client = Some(Side::A);
     if let Some(request) = &case.request {
         analysis.dissect(
             &pdu(request, request.len(), Side::A, 1, records),
@@ -43,7 +44,7 @@ fn all_output(case: &SecretCase, captured: usize, records: fn() -> RecordsWanted
     let pdu = pdu(&case.bytes[..captured], case.bytes.len(), case.sender, 2, records);
     let dissection = analysis.dissect(&pdu, Pass::First, &mut tape);
     out.push_str(&DecodedMessage::from_pdu(&dissection, &pdu, &tape).to_string());
-    dissection.write_line(pdu.captured, &tape, &analysis, &mut out);
+    write_info_line(&dissection, pdu.captured, &tape, &analysis, &mut out);
     write_items(&tape, pdu.captured, &analysis, &mut out);
     if let Some(id) = dissection.id {
         for item in pdu_expert_items(&analysis, id) {
@@ -63,8 +64,8 @@ fn write_items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
             TapeEvent::Open { field, at, len, .. } => {
                 let source = *bytes.last().expect("the PDU is open");
                 let view = StructView::new(node_events(&tape.events()[i..]), source, field.message);
-                if !summary::records::write_item(field, &view, false, &analysis.state.names, out) {
-                    summary::write_label(field, &view, None, &analysis.state.names, out);
+                if !summary::records::write_item(field, &view, false, &analysis.state().names, out) {
+                    summary::write_label(field, &view, None, &analysis.state().names, out);
                 }
                 out.push('\n');
                 let is_value =

@@ -6,6 +6,7 @@ use kraft_net::Side;
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::util::ConnectionId;
 use kraft_testing::secret_configs::{PASSWORD, SIZE, alter_configs, create_topics, with_unknown_version};
+use kraft_testing::staging::state_mut;
 use kraft_testing::standalone;
 
 /// A PDU that the client sends.
@@ -14,10 +15,10 @@ fn pdu(bytes: &[u8]) -> Pdu<'_> {
 }
 
 fn dumped(pdu: &Pdu) -> String {
-    let mut analysis = Analysis::new();
+    let mut analysis = Analysis::default();
     let mut tape = Tape::new();
     let mut out = String::new();
-    analysis.state.add_connection(None);
+    state_mut(&mut analysis).add_connection(None);
     let dissection = analysis.dissect(pdu, Pass::First, &mut tape);
     out.push_str(&DecodedMessage::from_pdu(&dissection, pdu, &tape).to_string());
     out

@@ -1,5 +1,6 @@
 //! Tests `kraft_protocol::summary::registration`.
 
+use kraft_analysis::write_info_line;
 use kraft_testing::scenario::{Scenario, SentMessage};
 use kraft_testing::scenes::broker::{
     REGISTRATION_VERSION, exchange_api_versions, exchange_registration, register_broker,
@@ -38,8 +39,12 @@ fn the_info_column_of_a_rejected_registration_ends_with_the_reason() {
 /// The text of the Info column for `message`.
 fn info_column(scenario: &Scenario, message: &SentMessage) -> String {
     let mut info = String::new();
-    message
-        .dissection
-        .write_line(&message.bytes, &message.tape, &scenario.analysis, &mut info);
+    write_info_line(
+        &message.dissection,
+        &message.bytes,
+        &message.tape,
+        &scenario.analysis,
+        &mut info,
+    );
     info
 }

@@ -19,6 +19,7 @@ use kraft_testing::scenes::messages::{directory, heartbeat, registration, unfenc
 use kraft_testing::scenes::quorum::{log_fetch_request, log_fetch_response};
 use kraft_testing::sections::ReportSection::{Notes, Problems, Resolved};
 use kraft_testing::sections::listed_rules;
+use kraft_testing::staging::state_mut;
 
 use crate::checks::pair::Pair;
 
@@ -35,11 +36,11 @@ pub const PAIRS: &[Pair] = &[
         // The assumed session timeout is a preference.
         rule: "heartbeat_gap",
         triggers: |scenario| {
-            scenario.analysis.state.cluster.assumed_timeout = Some(TimeDelta::from_secs(6));
+            state_mut(&mut scenario.analysis).cluster.assumed_timeout = Some(TimeDelta::from_secs(6));
             heartbeat_after_gap(scenario, 8_500, 7);
         },
         does_not_trigger: |scenario| {
-            scenario.analysis.state.cluster.assumed_timeout = Some(TimeDelta::from_millis(18_500));
+            state_mut(&mut scenario.analysis).cluster.assumed_timeout = Some(TimeDelta::from_millis(18_500));
             heartbeat_after_gap(scenario, 18_500, 7);
         },
         field: "",

@@ -110,7 +110,7 @@ fn the_eviction_of_an_account_is_reported_if_it_had_rejected_records() {
                 .with_partition_data(partitions.collect());
             scenario.request(connection, 9, &ProduceRequest::default().with_topic_data(vec![topic]));
         }
-        let evictions = scenario.analysis.state.evictions();
+        let evictions = scenario.analysis.state().evictions();
         evictions.iter().map(|(_, count)| count).sum::<u64>()
     };
     assert_eq!(evictions_after(TOO_LARGE), 1);

@@ -193,7 +193,14 @@ fn listed_partitions_do_not_evict_the_end_of_a_consumed_one() {
     scenario.respond(connection, &ListOffsetsResponse::default().with_topics(vec![listed]));
 
     assert_eq!(reported_rules(&scenario), ["offset_standstill"]);
-    assert!(scenario.analysis.state.evictions().iter().all(|(_, count)| *count == 0));
+    assert!(
+        scenario
+            .analysis
+            .state()
+            .evictions()
+            .iter()
+            .all(|(_, count)| *count == 0)
+    );
 }
 
 #[test]

@@ -97,14 +97,14 @@ fn refused_connections_are_one_problem_until_the_server_accepts() {
     let items = connection_expert_items(&client.analysis);
     let counts: Vec<_> = items.iter().map(|(_, item)| item.occurrences).collect();
     assert_eq!(counts, [Some(2), None]);
-    assert_eq!(client.analysis.engine.open_count(), 1);
+    assert_eq!(client.analysis.engine().open_count(), 1);
 }
 
 #[test]
 fn only_a_repeated_attempt_is_unanswered() {
     let mut client = OneClient::knowing(FIRST);
-    assert_eq!(client.connect(FIRST, 1, 10, SYN_ONLY).analysis.engine.open_count(), 0);
-    assert_eq!(client.connect(FIRST, 1, 10, SYN_ONLY).analysis.engine.open_count(), 1);
+    assert_eq!(client.connect(FIRST, 1, 10, SYN_ONLY).analysis.engine().open_count(), 0);
+    assert_eq!(client.connect(FIRST, 1, 10, SYN_ONLY).analysis.engine().open_count(), 1);
 }
 
 #[test]

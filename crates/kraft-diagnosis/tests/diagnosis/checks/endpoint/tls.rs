@@ -11,13 +11,14 @@ use kraft_protocol::util::{FrameRef, Timestamp};
 use kraft_state::facts::ClientKey;
 use kraft_testing::expert_items::{ExpertItem, connection_expert_items};
 use kraft_testing::findings::MAX_TEXT_LEN;
+use kraft_testing::staging::{parts_mut, state_mut};
 
 const DAY_S: i64 = 86_400;
 
 /// The findings if the handshakes of a client fail three times, one day after the epoch.
 fn findings(failure: &TlsFailure) -> Vec<ExpertItem> {
-    let mut analysis = Analysis::new();
-    let Analysis { state, engine, .. } = &mut analysis;
+    let mut analysis = Analysis::default();
+    let (state, engine) = parts_mut(&mut analysis);
     let server = state.names.endpoint(([10, 0, 0, 1], 9093).into());
     let client = ClientKey {
         host: state.names.host([10, 0, 0, 9].into()),
@@ -150,10 +151,10 @@ fn only_a_successful_handshake_of_the_same_host_ends_a_series_of_failures() {
     const FAILS: &[u8] = &[21, 3, 3, 0, 2, 2, alert::HANDSHAKE_FAILURE];
     const WORKS: &[u8] = &[23, 3, 3, 0, 1, 0];
     let series = |responses: [(u8, &[u8]); 4]| {
-        let mut analysis = Analysis::new();
+        let mut analysis = Analysis::default();
         for (frame, (host, response)) in (1..).zip(responses) {
             let addresses = [([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 1], 9093).into()];
-            let connection = analysis.state.add_connection(Some(addresses));
+            let connection = state_mut(&mut analysis).add_connection(Some(addresses));
             let frame_ref = FrameRef {
                 frame,
                 time: Timestamp(0),

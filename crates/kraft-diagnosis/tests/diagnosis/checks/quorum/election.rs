@@ -309,7 +309,7 @@ fn old_leaders_are_not_new_leaders() {
         log_election(scenario, &[1, 2, 3]);
     });
     assert_eq!(count_findings(&scenario, "leader_changed"), 0);
-    let quorums = &scenario.analysis.state.cluster.quorums;
+    let quorums = &scenario.analysis.state().cluster.quorums;
     let quorum = quorums.get(only_cluster(quorums)).expect("the quorum should be known");
     let leaders: Vec<(i32, i32)> = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
     assert_eq!((leaders, quorum.voters().0), (vec![(7, 1), (9, 2)], &[1, 2, 3][..]));

@@ -7,22 +7,21 @@
 use kraft_net::{Exchange, MessageHash, ProxyHost, RelayOutcome, Side, WatchedRequest};
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, PduId};
-use kraft_state::{CopyStatus, PendingRequest, State, SuspectedPdu, is_workload_api};
 
-use super::conversation::NewPdu;
-use super::pdu::{Dissection, Pdu};
+use super::{DecodedPdu, Pdu};
+use crate::{CopyStatus, PendingRequest, State, SuspectedPdu, is_workload_api};
 
 /// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may
 /// forward the PDU, its hash is stored in `pending`.
-pub(crate) fn classify(
-    dissection: &Dissection,
-    new_pdu: &NewPdu,
-    pdu: &Pdu,
-    expects_response: bool,
-    pending: &mut PendingRequest,
-    state: &mut State,
-) -> bool {
-    let client_side = dissection.client_side(pdu.sender);
+pub(crate) fn classify(decoded: &DecodedPdu, pending: &mut PendingRequest, state: &mut State) -> bool {
+    let DecodedPdu {
+        dissection,
+        new_pdu,
+        pdu,
+        expects_response,
+        ..
+    } = *decoded;
+    let client_side = decoded.client_side();
     let connection = state.connection_mut(pdu.connection);
     let is_watched = connection.copy.proxy.is_watched();
     if new_pdu.exchange.is_some() || !expects_response {
@@ -54,7 +53,7 @@ pub(crate) fn classify(
                 id: new_pdu.id,
                 connection: pdu.connection,
                 client: connection.client_key(client_side, new_pdu.id),
-                server: connection.endpoints[client_side.other() as usize],
+                server: decoded.server(connection),
             });
             // Diagnosing the copy of a Produce response would find the same offsets twice, and so invent lost records.
             dissection.api.is_some_and(|(key, _)| is_same_for_all_clients(key))
@@ -127,7 +126,7 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
 
 /// Compares a ClientHello with those that were sent to a loopback address. Its random bytes (RFC 8446, section 4.1.2) prove
 /// a copy at once, also if the handshake fails or nothing is decrypted.
-pub(crate) fn classify_client_hello(captured: &[u8], connection: ConnectionId, client: Side, state: &mut State) {
+pub fn classify_client_hello(captured: &[u8], connection: ConnectionId, client: Side, state: &mut State) {
     /// The offset at which the random bytes end in the record.
     const RANDOM_END: usize = 43;
 

@@ -1,13 +1,26 @@
-//! The input of dissection, and its result.
+//! A PDU, and the steps with which the first pass enters it into the state. `kraft-analysis` calls them in their order.
 
-use kraft_net::{PduKind, Side};
+mod conversation;
+mod copies;
+mod exchange;
+mod message;
+mod offsets;
+mod settle;
+
+pub use conversation::{identify, is_expected_response};
+pub use copies::classify_client_hello;
+pub use message::affects_other_messages;
+
+use kraft_net::{Exchange, PduKind, Side};
 use kraft_protocol::bytes::{Fault, FieldId, LocatedFault, StructView, Tape};
 use kraft_protocol::decode::{ForwardedMessage, RecordsWanted};
 use kraft_protocol::schema::messages::{METADATA_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
 use kraft_protocol::schema::{self, MessageSpec, header};
-use kraft_protocol::util::{ConnectionId, Direction, FrameRef, PduId, TimeDelta};
+use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, PduId, PduRef, TimeDelta};
 use kraft_protocol::views::{ApiVersionsResponse, View};
-use kraft_state::{Connection, State, ThrottleDoubt};
+
+use crate::facts::{ClientKey, ForwardedClient, PartitionEntry, produce};
+use crate::{Connection, PendingRequest, State, ThrottleDoubt};
 
 /// A PDU and its position in the capture.
 #[derive(Clone, Copy, Debug)]
@@ -19,7 +32,7 @@ pub struct Pdu<'a> {
     pub length: u32,
     /// The frame that completes the PDU.
     pub frame: FrameRef,
-    /// The id that [`State::add_connection`](kraft_state::State::add_connection) has returned.
+    /// The id that [`State::add_connection`] has returned.
     pub connection: ConnectionId,
     /// The side that sent the PDU.
     pub sender: Side,
@@ -153,7 +166,7 @@ impl Dissection {
 
     /// Whether undecodable bytes of the PDU may be secret. They may be if they belong to no known message, to an unknown
     /// API, or to a message that has secrets in its known versions.
-    pub(crate) fn may_hide_secrets(&self) -> bool {
+    pub fn may_hide_secrets(&self) -> bool {
         if self.kind != PduKind::Message {
             return true;
         }
@@ -166,6 +179,106 @@ impl Dissection {
 
 /// The first fault that keeps a real peer from parsing the message on a tape. Faults inside of records do not.
 #[inline]
-pub(crate) fn first_fatal_fault(tape: &Tape) -> Option<LocatedFault> {
+pub fn first_fatal_fault(tape: &Tape) -> Option<LocatedFault> {
     tape.find_fault(schema::holds_records, Fault::is_rejected)
+}
+
+/// The data about a PDU that is only available in the first pass.
+#[derive(Debug)]
+pub struct NewPdu {
+    /// The id that the PDU was given.
+    pub id: PduId,
+    /// The correlation id; `None` if the PDU ends before it.
+    pub correlation_id: Option<i32>,
+    /// For a response: the exchange that it completes, if its request was captured.
+    pub exchange: Option<Exchange<PendingRequest>>,
+}
+
+/// The body of a request or response that may be used as evidence.
+#[derive(Clone, Copy, Debug)]
+pub struct MessageBody<'a> {
+    pub(crate) kind: &'static MessageSpec,
+    pub(crate) version: i16,
+    pub(crate) view: StructView<'a>,
+    /// The original sender, if the message is inside an Envelope.
+    pub(crate) forwarded: Option<ForwardedClient>,
+}
+
+/// A PDU that the first pass has just decoded.
+#[derive(Debug)]
+pub struct DecodedPdu<'a> {
+    /// The direction, the API and the counterpart.
+    pub dissection: &'a Dissection,
+    /// The id, and the exchange that the PDU completes.
+    pub new_pdu: &'a NewPdu,
+    /// The bytes, and their position in the capture.
+    pub pdu: &'a Pdu<'a>,
+    /// The decoded fields and faults.
+    pub tape: &'a Tape,
+    /// The message; `None` if it is malformed or was not decoded.
+    pub body: Option<MessageBody<'a>>,
+    /// The partitions in a Produce or Fetch message, which are read once for all checks and updates.
+    pub partitions: &'a [PartitionEntry<'a>],
+    /// False only for a Produce request with `acks=0`.
+    expects_response: bool,
+}
+
+impl<'a> DecodedPdu<'a> {
+    /// Combines the results of decoding. `view` is the [evidence](Dissection::evidence) of the PDU.
+    #[inline]
+    pub fn new(
+        dissection: &'a Dissection,
+        new_pdu: &'a NewPdu,
+        pdu: &'a Pdu<'a>,
+        tape: &'a Tape,
+        view: Option<StructView<'a>>,
+        partitions: &'a [PartitionEntry<'a>],
+    ) -> Self {
+        let body = dissection.body.zip(view).map(|(kind, view)| MessageBody {
+            kind,
+            version: dissection.body_version,
+            view,
+            forwarded: None,
+        });
+        DecodedPdu {
+            dissection,
+            new_pdu,
+            pdu,
+            tape,
+            body,
+            partitions,
+            expects_response: view.is_none_or(produce::expects_response),
+        }
+    }
+
+    /// A reference to the PDU, for citing it as evidence.
+    #[inline]
+    pub fn pdu_ref(&self) -> PduRef {
+        PduRef::new(self.new_pdu.id, self.pdu.frame)
+    }
+
+    /// The sender of the request. `connection` must be that of the PDU.
+    #[inline]
+    pub fn client(&self, connection: &Connection) -> ClientKey {
+        connection.client_key(self.client_side(), self.request_id())
+    }
+
+    /// The receiver of the request. `connection` must be that of the PDU.
+    #[inline]
+    pub fn server(&self, connection: &Connection) -> Endpoint {
+        connection.endpoints[self.client_side().other() as usize]
+    }
+
+    fn client_side(&self) -> Side {
+        self.dissection.client_side(self.pdu.sender)
+    }
+
+    fn is_request(&self) -> bool {
+        self.dissection.direction == Direction::Request
+    }
+
+    /// The request of a response if that was captured, and otherwise the PDU itself.
+    fn request_id(&self) -> PduId {
+        self.dissection.request.unwrap_or(self.new_pdu.id)
+    }
 }

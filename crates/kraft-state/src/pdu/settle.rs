@@ -1,14 +1,31 @@
-//! Enters each PDU into the [account of bytes](kraft_state::ByteAccount).
+//! Enters each PDU into the [account of bytes](crate::ByteAccount).
 
 use kraft_net::{PduKind, detect_foreign_protocol};
+use kraft_protocol::bytes::{DecodeStop, StopReason};
 use kraft_protocol::schema;
 use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
 use kraft_protocol::util::Direction;
-use kraft_state::thresholds::PATIENCE;
-use kraft_state::{Connection, State, UnreadExample, UnreadReason};
 
-use super::pdu::{Dissection, Pdu};
-use super::violations::DecodedPdu;
+use super::{DecodedPdu, Dissection, Pdu};
+use crate::thresholds::PATIENCE;
+use crate::{Connection, State, UnreadExample, UnreadReason, count_with_example};
+
+impl DecodedPdu<'_> {
+    /// Records how much of a checked PDU was read. `is_doubtful` says that it is invalid, perhaps only because earlier bytes
+    /// are missing.
+    pub fn record_coverage(&self, is_doubtful: bool, has_unchecked_records: bool, state: &mut State) {
+        if has_unchecked_records || self.exceeds_limits() {
+            count_with_example(&mut state.capture.coverage.oversized_messages, self.pdu.frame.frame);
+        }
+        settle(self, is_doubtful, state);
+    }
+
+    /// Whether a limit has kept fields or metadata records from being decoded, which the analysis would have read.
+    fn exceeds_limits(&self) -> bool {
+        let is_limit = |stop: DecodeStop| matches!(stop.reason, StopReason::Fault(fault) if fault.is_limit());
+        self.tape.lacks_metadata_records || self.tape.stop().is_some_and(is_limit)
+    }
+}
 
 /// Counts the bytes of a PDU as a copy of another PDU.
 pub(crate) fn settle_copy(pdu: &Pdu, state: &mut State) {
@@ -19,7 +36,7 @@ pub(crate) fn settle_copy(pdu: &Pdu, state: &mut State) {
 
 /// Counts the bytes of a checked PDU as decoded, unread or cut off. Bytes that belong to no known message stay
 /// unsettled, because the reason is only known at the end of the capture.
-pub(crate) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
+fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
     let DecodedPdu { dissection, pdu, .. } = *decoded;
     let bytes = pdu.captured.len() as u64;
     let sender = pdu.sender as usize;
@@ -29,14 +46,14 @@ pub(crate) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State)
 
     if has_unknown_api(dissection, connection) {
         let requests = u64::from(dissection.direction == Direction::Request);
-        let example = example(dissection, pdu, connection);
+        let example = example(decoded, connection);
         state
             .capture
             .coverage
             .settled
             .add_unread(UnreadReason::UnknownApi, requests, bytes, example);
     } else if is_doubtful {
-        let example = example(dissection, pdu, connection);
+        let example = example(decoded, connection);
         state
             .capture
             .coverage
@@ -122,12 +139,11 @@ fn has_unknown_api(dissection: &Dissection, connection: &Connection) -> bool {
     !is_ruled_out && key != API_VERSIONS_REQUEST.key
 }
 
-fn example(dissection: &Dissection, pdu: &Pdu, connection: &Connection) -> UnreadExample {
-    let client = dissection.client_side(pdu.sender);
+fn example(decoded: &DecodedPdu, connection: &Connection) -> UnreadExample {
     UnreadExample {
-        client: connection.endpoints[client as usize],
-        server: connection.endpoints[client.other() as usize],
-        frame: Some(pdu.frame.frame),
-        api: dissection.api,
+        client: connection.endpoints[decoded.client_side() as usize],
+        server: decoded.server(connection),
+        frame: Some(decoded.pdu.frame.frame),
+        api: decoded.dissection.api,
     }
 }

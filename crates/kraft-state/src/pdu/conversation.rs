@@ -1,17 +1,15 @@
 //! Places a PDU in its conversation: finds its direction and its API, and matches a response with its request.
 
 use kraft_net::{
-    CorrelationIdPrefix, Exchange, PduHeader, PduKind, RequestLikelihood, direction, is_anonymous_request,
-    is_kerberos_token, request_likelihood,
+    CorrelationIdPrefix, PduHeader, PduKind, RequestLikelihood, direction, is_anonymous_request, is_kerberos_token,
+    request_likelihood,
 };
 use kraft_protocol::schema::messages::SASL_AUTHENTICATE_REQUEST;
 use kraft_protocol::schema::{self, header};
 use kraft_protocol::util::{Direction, PduId};
-use kraft_state::{
-    Connection, PendingRequest, ReceivedResponse, SaslTurn, SentClientId, State, is_regular_api, is_workload_api,
-};
 
-use super::pdu::{Dissection, Pass, Pdu};
+use super::{Dissection, NewPdu, Pass, Pdu};
+use crate::{Connection, ReceivedResponse, SaslTurn, SentClientId, State, is_regular_api, is_workload_api};
 
 /// The byte offset of the API key and version in a request, after the size prefix.
 const REQUEST_API_AT: usize = 4;
@@ -24,20 +22,9 @@ const RESPONSE_CORRELATION_ID_AT: usize = 4;
 /// The byte offset of the body of a response whose header has no tagged fields.
 const RESPONSE_BODY_AT: usize = 8;
 
-/// The data about a PDU that is only available in the first pass.
-#[derive(Debug)]
-pub(crate) struct NewPdu {
-    /// The id that the PDU was given.
-    pub(crate) id: PduId,
-    /// The correlation id; `None` if the PDU ends before it.
-    pub(crate) correlation_id: Option<i32>,
-    /// For a response: the exchange that it completes, if its request was captured.
-    pub(crate) exchange: Option<Exchange<PendingRequest>>,
-}
-
 /// Determines the id, direction, API and counterpart of a PDU. In the first pass, also records the PDU and returns a
 /// [`NewPdu`].
-pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Dissection, Option<NewPdu>) {
+pub fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Dissection, Option<NewPdu>) {
     let recorded_id = match pass {
         Pass::First => None,
         Pass::Again(id) => id.filter(|id| state.capture.pdus.frame(*id) == Some(pdu.frame.frame)),
@@ -284,7 +271,7 @@ fn detect_kind(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduK
 }
 
 /// Whether a PDU, if it is read as a response, has the correlation id of a request in flight.
-pub(crate) fn is_expected_response(captured: &[u8], connection: &Connection) -> bool {
+pub fn is_expected_response(captured: &[u8], connection: &Connection) -> bool {
     i32_at(captured, RESPONSE_CORRELATION_ID_AT).is_some_and(|id| connection.exchanges.contains(id))
 }
 

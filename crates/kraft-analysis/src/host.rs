@@ -1,0 +1,118 @@
+//! Records what only a host knows: what it has decrypted, skipped or evicted, and what its user has said about the bytes.
+
+use kraft_diagnosis::Engine;
+use kraft_net::{Segment, Side};
+use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, NameKind, NameTable, PduId};
+
+use super::Analysis;
+
+/// For both hosts.
+impl Analysis {
+    /// Records that `length` bytes from `sender` were decrypted from TLS.
+    pub fn on_decrypted(&mut self, id: ConnectionId, sender: Side, length: u32) {
+        self.state.record_decrypted(id, sender, length);
+    }
+}
+
+/// For Wireshark, whose later passes must find the same PDUs again.
+impl Analysis {
+    /// Records that the user has given a port to Wireshark's built-in Kafka dissector.
+    pub fn on_builtin_port(&mut self, port: u16) {
+        self.state.capture.ports.builtin.push(port);
+    }
+
+    /// Starts a frame with Kafka in the first pass.
+    #[inline]
+    pub fn begin_frame(&mut self) {
+        self.state.capture.pdus.begin_frame();
+    }
+
+    /// Records how a segment is split in the first pass. Returns the result of [`Analysis::stray_bytes`].
+    #[inline]
+    pub fn record_segment(&mut self, id: ConnectionId, sender: Side, frame: u32, segment: &Segment) -> Option<u32> {
+        self.on_segment(id, segment);
+        let stray = self.stray_bytes(id, sender, segment)?;
+        if 0 < stray && stray < segment.length {
+            self.state.capture.pdus.set_next_stray_bytes(stray);
+        }
+        self.state.capture.snap.observe(segment, frame);
+        Some(stray)
+    }
+
+    /// Records that the dissection of the PDU `id` has panicked, so that later PDUs keep their ids.
+    pub fn on_undissected(&mut self, id: PduId, frame: FrameRef) {
+        self.state.capture.pdus.record_undissected(id, frame);
+    }
+}
+
+/// For the offline reader, which reassembles and decrypts by itself.
+impl Analysis {
+    /// Records that nothing was captured between two frames.
+    pub fn on_interruption(&mut self, last: FrameRef, next: FrameRef) {
+        self.state.capture.clock.on_interruption(last, next);
+    }
+
+    /// Records that TLS records from `sender` were lost before the next one.
+    pub fn on_lost_records(&mut self, id: ConnectionId, sender: Side) {
+        self.state.connection_mut(id).latency.wire.on_unread_bytes(sender);
+    }
+
+    /// Records that the next PDUs of a connection come from TLS, before their bytes are [counted](Analysis::on_decrypted).
+    pub fn on_plaintext_start(&mut self, id: ConnectionId) {
+        self.state.connection_mut(id).tls.is_decrypted = true;
+    }
+
+    /// Records that the plaintext of a connection is not read from its start.
+    pub fn on_missed_start(&mut self, id: ConnectionId) {
+        self.state.connection_mut(id).transport.gaps.lacks_start = true;
+    }
+
+    /// Counts an incomplete message from `sender` whose bytes the host has evicted.
+    pub fn on_evicted_message(&mut self, id: ConnectionId, sender: Side) {
+        self.state.connection_mut(id).transport.read[sender as usize].evicted_messages += 1;
+    }
+
+    /// Counts connections that the host has evicted although they may have gone on.
+    pub fn on_evicted_connections(&mut self, count: u64) {
+        self.state.capture.coverage.evicted_connections += count;
+    }
+
+    /// Evicts the TCP streams for whose index `is_live` is false.
+    pub fn evict_streams(&mut self, is_live: impl Fn(u32) -> bool) {
+        self.state.evict_streams(is_live);
+    }
+
+    /// Ends an analysis that has read ahead, and returns the names that it has found.
+    pub fn into_names(self) -> NameTable {
+        self.state.names
+    }
+
+    /// Sets the [names from reading ahead](Analysis::into_names), in which exports then look up topic ids.
+    pub fn set_final_names(&mut self, names: Option<Box<NameTable>>) {
+        self.state.final_names = names;
+    }
+}
+
+/// For messages that a user has pasted, without a capture.
+impl Analysis {
+    /// Adds a connection without addresses. Texts call the hosts of its sides A and B by these names.
+    pub fn add_named_connection(&mut self, hosts: [&[u8]; 2]) -> ConnectionId {
+        let state = &mut self.state;
+        let id = state.add_connection(None);
+        state.connection_mut(id).endpoints =
+            hosts.map(|host| Endpoint::host_only(state.names.intern(NameKind::Host, host)));
+        id
+    }
+
+    /// Sets whether the next PDU of a connection is expected to be a SASL token without a Kafka header.
+    pub fn expect_sasl_token(&mut self, id: ConnectionId, is_token: bool) {
+        self.state.connection_mut(id).session.sasl_tokens = is_token;
+    }
+
+    /// Forgets all findings and episodes, so that the next message gets its own even if an earlier one has had the same.
+    pub fn forget_findings(&mut self) {
+        let depth = self.engine.depth;
+        self.engine = Engine::default();
+        self.engine.depth = depth;
+    }
+}
