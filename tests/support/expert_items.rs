@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Formatter};
 
 use kraft_analysis::Analysis;
-use kraft_diagnosis::{Evidence, ExpertItem as LoggedItem, Rule, Site};
+use kraft_diagnosis::{Evidence, ExpertItem as LoggedItem, PduOrFrame, Rule};
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, ExpertInfo, FAULT_EXPERT_INFOS, Severity};
 use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
 use kraft_protocol::util::PduId;
@@ -36,9 +36,9 @@ pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
 
 /// The expert items about connections, each with its frame number.
 pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
-    let with_frame = |finding: &LoggedItem| match finding.site() {
-        Site::Frame(frame) => Some((frame, expert_item(analysis, finding))),
-        Site::Pdu(_) => None,
+    let with_frame = |finding: &LoggedItem| match finding.place() {
+        PduOrFrame::Frame(frame) => Some((frame, expert_item(analysis, finding))),
+        PduOrFrame::Pdu(_) => None,
     };
     analysis
         .engine()

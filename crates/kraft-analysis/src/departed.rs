@@ -1,7 +1,7 @@
 //! Decides when departed clients and empty groups are evicted, and keeps those that a diagnosis needs.
 
 use foldhash::HashSet;
-use kraft_diagnosis::{Concern, checks};
+use kraft_diagnosis::{EvictionCost, checks};
 use kraft_protocol::util::ConnectionId;
 use kraft_state::ClientsAndGroups;
 
@@ -40,13 +40,13 @@ impl Analysis {
         let at_end = checks::at_end(&self.engine, &self.state);
         let serious = at_end
             .episodes()
-            .filter(|it| at_end.concern(it, &self.state) == Concern::Serious);
+            .filter(|it| at_end.eviction_cost(it, &self.state) == EvictionCost::Serious);
         let undecided = self.engine.episodes().filter(|episode| episode.may_be_revised());
 
         let mut needed = ClientsAndGroups::default();
         for episode in serious.chain(undecided) {
             needed.clients.extend(episode.component.client());
-            needed.clients.extend(episode.involved.client);
+            needed.clients.extend(episode.attributes.client);
             needed.groups.extend(episode.component.group());
         }
         needed

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use kraft_diagnosis::checks::{NetworkEvent, endpoint, on_name_resolved};
-use kraft_diagnosis::{Component, Engine, Occasion, Recorder};
+use kraft_diagnosis::{Component, Engine, FindingOrigin, Recorder};
 use kraft_net::{DnsKind, DnsMessage, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use kraft_protocol::util::{ConnectionId, Endpoint, FrameRef, Name, NameKind};
 use kraft_state::{
@@ -21,7 +21,7 @@ fn recorder<'a>(
     Recorder::new(
         engine,
         state,
-        Occasion::in_frame(at, Component::Endpoint { client_host, server }),
+        FindingOrigin::in_frame(at, Component::Endpoint { client_host, server }),
     )
 }
 

@@ -43,7 +43,7 @@ use std::net::IpAddr;
 
 use foldhash::HashSet;
 use kraft_diagnosis::checks::{self, BatchChecker, outstanding_request};
-use kraft_diagnosis::{Engine, Evidence, ExpertItem, JudgedCapture, Site};
+use kraft_diagnosis::{Engine, Evidence, ExpertItem, JudgedCapture, PduOrFrame};
 use kraft_net::{DnsKind, DnsMessage, RecentDnsMessages};
 use kraft_protocol::bytes::Tape;
 use kraft_protocol::schema::messages::METADATA_REQUEST;
@@ -284,9 +284,9 @@ impl Analysis {
     ///
     /// Returns `None` if the finding has no evidence apart from its own frame.
     pub fn evidence_frame(&self, finding: &ExpertItem) -> Option<u32> {
-        match finding.site() {
-            Site::Pdu(_) => self.state.capture.pdus.frame(finding.evidence()?),
-            Site::Frame(own_frame) => {
+        match finding.place() {
+            PduOrFrame::Pdu(_) => self.state.capture.pdus.frame(finding.evidence()?),
+            PduOrFrame::Frame(own_frame) => {
                 let first_frame = self.engine.log.get(finding.finding)?.occurrences.first.frame;
                 if first_frame == own_frame {
                     None

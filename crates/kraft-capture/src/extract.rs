@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::{Analysis, Dissection, Pdu};
-use kraft_diagnosis::{Argument, Component, Diagnosed, Diagnosis, EntryGroup, JudgedCapture};
+use kraft_diagnosis::{Argument, Component, Diagnosis, EntryGroup, JudgedCapture, JudgedEpisode};
 use kraft_protocol::bytes::Tape;
 use kraft_report::{Entry, Labels, Narrowing, Report, Scope, TappedPdu, UnfilteredTap};
 use kraft_state::State;
@@ -301,7 +301,7 @@ impl StreamSelection<'_> {
 
     /// Adds the connections between the nodes if the problem's headline mentions a node, and the DNS messages if it
     /// mentions an address.
-    fn add_mentioned(&mut self, problem: &Diagnosed) {
+    fn add_mentioned(&mut self, problem: &JudgedEpisode) {
         for (_, argument) in problem.headline.text.values() {
             match argument {
                 Argument::Node(_) | Argument::Nodes(_) => self.map.add_nodes(&mut self.streams),

@@ -191,18 +191,30 @@ impl From<ReaderId> for Argument {
     }
 }
 
-/// The health of a component, from worst to best.
+/// The health of a component, from worst to best. Each status but `Ok` has a section in the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Status {
-    /// The component does not work at the end of the capture, or has done damage. This is a problem.
-    Failing,
-    /// The component works badly, or does not work in a way that may be intended. This is a warning.
-    Degraded,
-    /// The capture does not tell whether the component works, for example because it ends too early. This is a note.
-    Unsure,
+    /// The component does not work at the end of the capture, or has done damage.
+    ///
+    /// In JSON, this is `failing`.
+    #[serde(rename = "failing")]
+    Problem,
+    /// The component works badly, or does not work in a way that may be intended.
+    ///
+    /// In JSON, this is `degraded`.
+    #[serde(rename = "degraded")]
+    Warning,
+    /// The capture does not tell whether the component works, for example because it ends too early.
+    ///
+    /// In JSON, this is `unsure`.
+    #[serde(rename = "unsure")]
+    Note,
     /// The component had short episodes, and works again.
-    Recovered,
+    ///
+    /// In JSON, this is `recovered`.
+    #[serde(rename = "recovered")]
+    Resolved,
     /// The component was seen working, and nothing else.
     Ok,
 }
@@ -211,17 +223,17 @@ impl Status {
     /// The index of its section in the report: problems, warnings, resolved problems or notes.
     pub(crate) const fn section(self) -> usize {
         match self {
-            Status::Failing => 0,
-            Status::Degraded => 1,
-            Status::Recovered => 2,
-            Status::Unsure | Status::Ok => 3,
+            Status::Problem => 0,
+            Status::Warning => 1,
+            Status::Resolved => 2,
+            Status::Note | Status::Ok => 3,
         }
     }
 }
 
-/// The things that a failure or a finding involves, apart from its component.
+/// The client, server, partition, API and error code of a failure or a finding, apart from its component.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Involved {
+pub struct Attributes {
     /// The affected client, if the component does not name one.
     pub client: Option<ClientKey>,
     /// The cluster, if the component does not name it, and has no client whose host would tell.
@@ -235,9 +247,9 @@ pub struct Involved {
     pub error: Option<i64>,
 }
 
-impl Involved {
+impl Attributes {
     /// Adds the partition, server or cluster that is part of `component`.
-    pub fn with(mut self, component: Component) -> Involved {
+    pub fn with(mut self, component: Component) -> Attributes {
         self.target = self.target.or(component.target());
         match component {
             Component::Endpoint { server, .. } | Component::Server(server) => self.server = Some(server),

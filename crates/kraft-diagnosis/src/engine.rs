@@ -6,7 +6,7 @@ use std::rc::Rc;
 use foldhash::HashSet;
 use kraft_net::CaptureClock;
 use kraft_protocol::util::{Cache, FindingId, NameTable, PduId, TimeDelta};
-use kraft_state::thresholds::{LONG, STALE, WINDOW};
+use kraft_state::thresholds::{MIN_OUTAGE_TIME, STALE, WINDOW};
 use smallvec::SmallVec;
 
 use super::component::{Component, ComponentKind};
@@ -259,10 +259,10 @@ impl Engine {
         let Some(earlier) = self.past.get(later.component, later) else {
             return;
         };
-        let has_lasted = length >= LONG || earlier.past.as_ref().is_some_and(|past| past.has_lasted());
+        let has_lasted = length >= MIN_OUTAGE_TIME || earlier.past.as_ref().is_some_and(|past| past.has_lasted());
         let is_far = later.first.at.time - earlier.last.at.time > WINDOW;
         // At the limit of periods, only short episodes may be merged and reported as flapping.
-        let is_long = length.max(earlier.longest_span()) >= LONG;
+        let is_long = length.max(earlier.longest_span()) >= MIN_OUTAGE_TIME;
         let would_blur = is_long && earlier.has_max_parts() && earlier.is_quiet_until(later);
         if (has_lasted && is_far) || would_blur {
             let mut closed = Episode::clone(earlier);

@@ -9,13 +9,14 @@ use kraft_net::CaptureClock;
 use kraft_protocol::util::{Endpoint, FindingId, Name, NameTable, PduRef, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::{
-    BRIEF, EPISODE_GAP, LONG, MANY_BLIPS, PATIENCE, QUIET, REPEATED, SAME_EVENT, STALE, WINDOW,
+    EPISODE_GAP, MANY_BLIPS, MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, QUIET, REPEATED, SAME_EVENT, STALE,
+    WINDOW,
 };
 use kraft_state::{ClusterKey, Occurrences, Senders, State};
 use smallvec::SmallVec;
 
 use super::circumstance::{Circumstance, Circumstances, Effect};
-use super::component::{Component, ComponentKind, Involved};
+use super::component::{Attributes, Component, ComponentKind};
 use super::finding::{Citation, FindingKey, Location, add_client, hash_of};
 use super::frames::FrameSet;
 use super::joining::JoinStep;
@@ -91,8 +92,8 @@ pub struct Failure {
     pub(crate) words: Option<Box<(Sentence, &'static str)>>,
     /// For slow responses, the latency that the text states. An episode keeps the text of its slowest failure.
     pub(crate) peak: TimeDelta,
-    /// The things that the latest failure involves.
-    pub involved: Involved,
+    /// The client, server, partition and error code of the latest failure.
+    pub attributes: Attributes,
     /// The step of joining that fails, in case the component is a node.
     pub(crate) step: Option<JoinStep>,
     /// For a connection that fails, how it ends: `refused`.
@@ -140,7 +141,7 @@ impl Failure {
             user: None,
             words: None,
             peak: TimeDelta::ZERO,
-            involved: Involved::default(),
+            attributes: Attributes::default(),
             step: symptom.step,
             outcome: None,
             max_gap: EPISODE_GAP,
@@ -174,11 +175,11 @@ impl Failure {
 
     /// Moves the start of the failure to the last capture gap in the traffic of `client`, if there was a gap since that
     /// start. This is for failures that are inferred from the absence of periodic messages, such as commits. Returns
-    /// `None` if less than `PATIENCE` remains after the gap.
+    /// `None` if less than `MAX_NORMAL_WAIT` remains after the gap.
     pub(crate) fn after_last_gap(self, client: ClientKey, state: &State) -> Option<Failure> {
         match state.gap_after(client.into(), self.first.at) {
             None => Some(self),
-            Some(gap) if self.last.at.time - gap.time < PATIENCE => None,
+            Some(gap) if self.last.at.time - gap.time < MAX_NORMAL_WAIT => None,
             Some(gap) => Some(self.since(gap)),
         }
     }
@@ -211,9 +212,9 @@ impl Failure {
     pub(crate) const fn of(mut self, detail: Detail) -> Failure {
         self.detail = detail;
         match detail {
-            Detail::Server(server) => self.involved.server = Some(server),
-            Detail::Client(client) => self.involved.client = Some(client),
-            Detail::Target(target) => self.involved.target = Some(target),
+            Detail::Server(server) => self.attributes.server = Some(server),
+            Detail::Client(client) => self.attributes.client = Some(client),
+            Detail::Target(target) => self.attributes.target = Some(target),
             _ => {}
         }
         self
@@ -232,13 +233,13 @@ impl Failure {
 
     /// Sets the client that shows the failure.
     pub(crate) const fn of_client(mut self, client: ClientKey) -> Failure {
-        self.involved.client = Some(client);
+        self.attributes.client = Some(client);
         self
     }
 
     /// Sets the cluster of a component that does not name it.
     pub(crate) const fn in_cluster(mut self, cluster: ClusterKey) -> Failure {
-        self.involved.cluster = Some(cluster);
+        self.attributes.cluster = Some(cluster);
         self
     }
 
@@ -325,7 +326,7 @@ impl Failure {
         if self.has(Effect::Ignored) {
             TimeDelta::MAX
         } else if self.has(Effect::WarningIfLasting) {
-            BRIEF
+            MAX_FAILOVER_TIME
         } else if self.has(Effect::Immediate) {
             TimeDelta::ZERO
         } else {
@@ -371,7 +372,7 @@ impl Failure {
     /// Whether the attempts are redirects that the client seems to have followed, because they were few or stopped
     /// soon. Some libraries first retry at the same broker.
     pub(crate) fn is_followed_redirect(&self) -> bool {
-        self.is_redirect() && (self.attempts < REPEATED || self.seen().duration() < BRIEF)
+        self.is_redirect() && (self.attempts < REPEATED || self.seen().duration() < MAX_FAILOVER_TIME)
     }
 
     /// Whether an episode of this length is no failure at all.
@@ -394,11 +395,11 @@ impl Failure {
             Persistence::Transient if self.repeat.is_some() => silence > STALE.max(self.seen().mean_interval() * 2),
             // The next slow response may be on its way, or its client may send rarely.
             Persistence::Transient if self.is_slowness() => {
-                silence > STALE + self.seen().duration().min(self.peak.max(PATIENCE))
+                silence > STALE + self.seen().duration().min(self.peak.max(MAX_NORMAL_WAIT))
             }
             Persistence::Transient => silence > STALE,
             // A client that has moved to another broker never shows the end of its slowness.
-            Persistence::Final => self.fades() && silence > PATIENCE,
+            Persistence::Final => self.fades() && silence > MAX_NORMAL_WAIT,
             Persistence::Snapshot => true,
             Persistence::Held | Persistence::Damage => false,
         }
@@ -412,7 +413,7 @@ impl Failure {
     /// Whether two failures have different error codes, or different outcomes.
     fn differs_from(&self, other: &Failure) -> bool {
         let outcomes = self.outcome.zip(other.outcome);
-        self.involved.error != other.involved.error || outcomes.is_some_and(|(own, other)| own != other)
+        self.attributes.error != other.attributes.error || outcomes.is_some_and(|(own, other)| own != other)
     }
 
     /// Merges an `earlier` failure into this one, but does not add up `attempts`. For a loop, only the properties that
@@ -459,10 +460,10 @@ impl Failure {
 
     /// The senders whose messages would show that `component` does not have this failure.
     pub(crate) fn senders(&self, component: Component, state: &State) -> Senders {
-        if let Some(client) = self.involved.client.or(component.client()) {
+        if let Some(client) = self.attributes.client.or(component.client()) {
             return client.into();
         }
-        let cluster = self.involved.cluster_of(component, state);
+        let cluster = self.attributes.cluster_of(component, state);
         Senders::Nodes(cluster.unwrap_or_else(|| state.unknown_cluster()))
     }
 
@@ -493,7 +494,7 @@ impl Failure {
     /// The client and the API key that show the failure, if the `component` is a server.
     fn request_at(&self, component: Component) -> Option<(ClientKey, i16)> {
         match component {
-            Component::Server(_) => self.involved.client.zip(self.involved.api),
+            Component::Server(_) => self.attributes.client.zip(self.attributes.api),
             _ => None,
         }
     }
@@ -555,7 +556,7 @@ pub(crate) struct PastEpisodes {
 impl PastEpisodes {
     /// Whether one episode, or the warning for many short ones, has lasted so long that it never fades.
     pub(crate) fn has_lasted(&self) -> bool {
-        self.longest >= LONG || self.recurring_for >= Some(LONG)
+        self.longest >= MIN_OUTAGE_TIME || self.recurring_for >= Some(MIN_OUTAGE_TIME)
     }
 }
 
@@ -619,12 +620,12 @@ impl Episode {
 
     /// The server of the latest failure, if it is about one.
     pub fn server(&self) -> Option<Endpoint> {
-        self.involved.with(self.component).server
+        self.attributes.with(self.component).server
     }
 
     /// The cluster of the latest failure, if it involves a node or a host.
     pub(crate) fn cluster(&self, state: &State) -> Option<ClusterKey> {
-        self.involved.cluster_of(self.component, state)
+        self.attributes.cluster_of(self.component, state)
     }
 
     /// The place where the component worked again. `None` if the episode is open, or if no further attempt was made.
@@ -687,7 +688,7 @@ impl Episode {
     pub(crate) fn add(&mut self, failure: Failure) {
         // An episode of error responses only gets its text at the end of the capture, so until then it looks like a
         // tally.
-        let has_entry = !self.is_tally() || self.involved.error.is_some();
+        let has_entry = !self.is_tally() || self.attributes.error.is_some();
         if has_entry && !self.is_continuous() && self.is_quiet_until(&failure) {
             self.begin_part(Episode::new(self.component, failure.clone(), self.number));
         } else if let Some(part) = self.parts.last_mut() {
@@ -702,14 +703,14 @@ impl Episode {
         self.failed_connections += u32::from(failure.outcome.is_some());
         self.has_mixed_failures |= failure.differs_from(self);
         let is_alike = failure.outcome.is_none_or(|outcome| Some(outcome) == self.outcome)
-            && failure.involved.error == self.involved.error;
+            && failure.attributes.error == self.attributes.error;
         if !is_alike || failure.last.at.time - self.last.at.time > failure.max_pause {
             self.streak = failure.seen();
             self.earlier_clients.clear();
         } else if failure.last != self.last {
             self.streak.record(failure.last.at);
             if self.component.kind() == ComponentKind::Endpoint && self.streak.count <= MANY_BLIPS {
-                add_client(&mut self.earlier_clients, self.failure.involved.client);
+                add_client(&mut self.earlier_clients, self.failure.attributes.client);
             }
         }
 
@@ -770,7 +771,7 @@ impl Episode {
         self.component = self.component.named(names);
         let failure = &mut self.failure;
         failure.variant = failure.variant.named(names);
-        failure.involved.target = failure.involved.target.map(|target| target.named(names));
+        failure.attributes.target = failure.attributes.target.map(|target| target.named(names));
         if let Detail::Target(target) = &mut failure.detail {
             *target = target.named(names);
         }
@@ -898,7 +899,7 @@ impl EpisodeWindow {
     /// been the case.
     pub(crate) fn add(&mut self, episode: &Failure, length: TimeDelta) -> Option<TimeDelta> {
         let start = episode.first.at.time;
-        let is_serious = episode.is_setback || length >= BRIEF;
+        let is_serious = episode.is_setback || length >= MAX_FAILOVER_TIME;
         self.starts.retain(|(earlier, _)| start - *earlier <= WINDOW);
         // Failures on several connections at once are one event.
         match self.starts.last_mut() {

@@ -24,7 +24,7 @@ const LEADING: usize = 4;
 
 /// The loss to a report if an episode is evicted, from the least to the greatest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Concern {
+pub enum EvictionCost {
     /// The episode has no entry: it is a tally, a normal step or a blip.
     #[default]
     Invisible,
@@ -44,15 +44,15 @@ struct EvictionRank {
     /// Whether this is one of the first `LEADING` undecided or serious episodes of its component. These are evicted
     /// last, so a component with a flood of errors stays in the report, and does not push other components out.
     is_leading: bool,
-    concern: Concern,
+    cost: EvictionCost,
 }
 
 impl EvictionCounts {
-    const fn add(&mut self, concern: Concern) {
-        match concern {
-            Concern::Invisible => {}
-            Concern::Note | Concern::Resolved => self.harmless += 1,
-            Concern::Undecided | Concern::Serious => self.serious += 1,
+    const fn add(&mut self, cost: EvictionCost) {
+        match cost {
+            EvictionCost::Invisible => {}
+            EvictionCost::Note | EvictionCost::Resolved => self.harmless += 1,
+            EvictionCost::Undecided | EvictionCost::Serious => self.serious += 1,
         }
     }
 }
@@ -120,12 +120,12 @@ impl Engine {
 
     /// The loss if an episode were evicted now. A protocol violation that only counts if the peer reacts is `Invisible`
     /// here.
-    pub fn concern(&self, episode: &Episode, state: &State) -> Concern {
+    pub fn eviction_cost(&self, episode: &Episode, state: &State) -> EvictionCost {
         if episode.is_tally() || episode.is_routine() || episode.symptom.needs_reaction {
-            return Concern::Invisible;
+            return EvictionCost::Invisible;
         }
         if episode.symptom.is_note() {
-            return Concern::Note;
+            return EvictionCost::Note;
         }
         let open = self.open.get(episode.component, episode);
         let past = self.past.get(episode.component, episode);
@@ -133,11 +133,11 @@ impl Engine {
         // A client that has never worked may have given up, unless it was sent to another broker.
         let has_passed = episode.has_expired(state.now) && (has_worked || episode.is_redirect());
         match judge(open, past, has_worked, state.now, &state.capture.clock) {
-            Some(judgment) if judgment.status <= Status::Degraded => Concern::Serious,
-            _ if episode.is_open() && !has_passed => Concern::Undecided,
-            Some(judgment) if judgment.is_notable() => Concern::Resolved,
-            _ if episode.is_open() && !episode.causes.is_empty() => Concern::Note,
-            _ => Concern::Invisible,
+            Some(judgment) if judgment.status <= Status::Warning => EvictionCost::Serious,
+            _ if episode.is_open() && !has_passed => EvictionCost::Undecided,
+            Some(judgment) if judgment.is_notable() => EvictionCost::Resolved,
+            _ if episode.is_open() && !episode.causes.is_empty() => EvictionCost::Note,
+            _ => EvictionCost::Invisible,
         }
     }
 
@@ -155,23 +155,23 @@ impl Engine {
         state: &State,
     ) -> Vec<(EvictionRank, Rc<Episode>)> {
         let with_reaction: HashSet<FindingId> = self.episodes().flat_map(|it| self.reacts_to(it)).collect();
-        let mut failures = HashMap::<(Component, bool, Concern), usize>::default();
+        let mut failures = HashMap::<(Component, bool, EvictionCost), usize>::default();
         let mut ranked = Vec::new();
         for episode in episodes {
-            let mut concern = self.concern(episode, state);
+            let mut cost = self.eviction_cost(episode, state);
             if episode.causes.iter().any(|cause| with_reaction.contains(cause)) {
-                concern = Concern::Serious;
+                cost = EvictionCost::Serious;
             }
             let count = failures
-                .entry((episode.component, episode.is_open(), concern))
+                .entry((episode.component, episode.is_open(), cost))
                 .or_default();
             *count += 1;
-            let is_leading = concern >= Concern::Undecided && *count <= LEADING;
+            let is_leading = cost >= EvictionCost::Undecided && *count <= LEADING;
             // Followers have blips without any finding whenever many partitions move. No report would miss those.
-            if concern == Concern::Undecided && !is_leading && episode.causes.is_empty() {
-                concern = Concern::Invisible;
+            if cost == EvictionCost::Undecided && !is_leading && episode.causes.is_empty() {
+                cost = EvictionCost::Invisible;
             }
-            ranked.push((EvictionRank { is_leading, concern }, Rc::clone(episode)));
+            ranked.push((EvictionRank { is_leading, cost }, Rc::clone(episode)));
         }
         ranked
     }
@@ -183,7 +183,7 @@ impl Engine {
         ranked.select_nth_unstable_by_key(count, |(rank, episode)| (*rank, episode.last.at.frame, episode.number));
         for (rank, episode) in &ranked[..count] {
             self.discard(episode);
-            self.evicted_episodes.add(rank.concern);
+            self.evicted_episodes.add(rank.cost);
         }
     }
 
@@ -200,14 +200,14 @@ impl Engine {
         for finding in self.log.findings() {
             let mut rank = ranks.get(&finding.id).copied().unwrap_or_default();
             // Even without an entry, a finding has the words of an expert item.
-            rank.concern = rank.concern.max(Concern::Note);
+            rank.cost = rank.cost.max(EvictionCost::Note);
             let is_error = finding.rule.severity > Severity::Note;
             ranked.push((rank, is_error, finding.occurrences.last.frame, finding.id));
         }
 
         let (lowest, ..) = ranked.select_nth_unstable(MAX_FINDINGS / 8);
         for (rank, ..) in &*lowest {
-            self.evicted_findings.add(rank.concern);
+            self.evicted_findings.add(rank.cost);
         }
         self.log.evict(lowest.iter().map(|(.., id)| *id));
     }

@@ -10,7 +10,7 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{Occurrences, State};
 use smallvec::{SmallVec, smallvec};
 
-use super::component::{Component, Involved};
+use super::component::{Attributes, Component};
 use super::frames::FrameSet;
 use super::period::Period;
 use super::rule::Rule;
@@ -210,32 +210,32 @@ impl FindingKey {
 
 /// The message or event at which something is recorded.
 #[derive(Clone, Copy, Debug)]
-pub struct Occasion {
+pub struct FindingOrigin {
     /// The frame and the PDU.
     pub location: Location,
     /// The event of a connection, if it is one.
     pub event: Option<EventLabel>,
     /// The component that findings are about: the sender of the request, or the endpoint of an event.
     pub component: Component,
-    /// The other things that the findings involve.
-    pub involved: Involved,
+    /// The client, server, partition and error code of the findings.
+    pub attributes: Attributes,
 }
 
-impl Occasion {
+impl FindingOrigin {
     /// A frame that shows something about a component, without a message or an event.
-    pub fn in_frame(at: FrameRef, component: Component) -> Occasion {
-        Occasion {
+    pub fn in_frame(at: FrameRef, component: Component) -> FindingOrigin {
+        FindingOrigin {
             location: at.into(),
             event: None,
             component,
-            involved: Involved::default(),
+            attributes: Attributes::default(),
         }
     }
 
     /// The kind of program that is affected.
     pub(crate) fn audience(&self, state: &State) -> Audience {
         match self.affected().client() {
-            Some(client) => Audience::of(client, self.involved.server, state),
+            Some(client) => Audience::of(client, self.attributes.server, state),
             None if self.component.node().is_some() => Audience::Node,
             None => Audience::DEFAULT,
         }
@@ -243,7 +243,7 @@ impl Occasion {
 
     /// The affected party: the client if there is one, and otherwise the component.
     pub fn affected(&self) -> Component {
-        let client = self.involved.client.or(self.component.client());
+        let client = self.attributes.client.or(self.component.client());
         client.map_or(self.component, |client| Component::Client(client, None))
     }
 }
@@ -257,8 +257,8 @@ pub struct LoggedFinding {
     pub(crate) finding: Finding,
     /// A hash of the text, its topic or partition, and the remedy. It stays the same when a topic id gets its name.
     pub text_hash: u64,
-    /// The occasion of its first expert item.
-    pub occasion: Occasion,
+    /// The origin of its first expert item.
+    pub origin: FindingOrigin,
     /// The clients on one host whose connections fail in this way, as far as they have client ids.
     pub(crate) clients: Vec<ClientKey>,
     /// How often it was found.
@@ -283,18 +283,18 @@ impl AsRef<Rule> for LoggedFinding {
 
 impl LoggedFinding {
     /// The first occurrence of a finding. Settings in its texts are named as in the affected client library or node.
-    pub(crate) fn new(id: FindingId, mut finding: Finding, occasion: Occasion, state: &State) -> LoggedFinding {
-        let audience = occasion.audience(state);
+    pub(crate) fn new(id: FindingId, mut finding: Finding, origin: FindingOrigin, state: &State) -> LoggedFinding {
+        let audience = origin.audience(state);
         finding.text = finding.text.for_audience(audience);
         finding.remedy = finding.remedy.for_audience(audience);
         let mut clients = Vec::new();
-        add_client(&mut clients, occasion.involved.client);
-        let at = occasion.location.at;
+        add_client(&mut clients, origin.attributes.client);
+        let at = origin.location.at;
         LoggedFinding {
             id,
             text_hash: hash_of((&finding.text, finding.text.target(), &finding.remedy)),
             finding,
-            occasion,
+            origin,
             clients,
             occurrences: Occurrences::once(at),
             frames: FrameSet::of(at),
@@ -306,15 +306,15 @@ impl LoggedFinding {
         self.finding.text.name_topics(names);
         self.finding.remedy.name_topics(names);
         self.finding.target = self.finding.target.map(|target| target.named(names));
-        self.occasion.component = self.occasion.component.named(names);
-        self.occasion.involved.target = self.occasion.involved.target.map(|target| target.named(names));
+        self.origin.component = self.origin.component.named(names);
+        self.origin.attributes.target = self.origin.attributes.target.map(|target| target.named(names));
     }
 
     /// Adds an occurrence.
-    pub(crate) fn repeat(&mut self, occasion: &Occasion) {
-        self.occurrences.record(occasion.location.at);
-        self.frames.insert(occasion.location.at);
-        add_client(&mut self.clients, occasion.involved.client);
+    pub(crate) fn repeat(&mut self, origin: &FindingOrigin) {
+        self.occurrences.record(origin.location.at);
+        self.frames.insert(origin.location.at);
+        add_client(&mut self.clients, origin.attributes.client);
     }
 
     /// The time from the first occurrence to the last.
@@ -325,7 +325,7 @@ impl LoggedFinding {
     /// All affected parties. May contain duplicates.
     pub fn affected(&self) -> impl Iterator<Item = Component> {
         let clients = self.clients.iter().map(|client| Component::Client(*client, None));
-        clients.chain(self.clients.is_empty().then(|| self.occasion.affected()))
+        clients.chain(self.clients.is_empty().then(|| self.origin.affected()))
     }
 }
 

@@ -8,7 +8,7 @@ use kraft_state::State;
 
 use super::group::EntryGroup;
 use super::incident::incidents;
-use super::problems::{Diagnosed, FailedConnections, JudgedCapture};
+use super::problems::{FailedConnections, JudgedCapture, JudgedEpisode};
 
 /// The entries of a report.
 #[derive(Debug, Default)]
@@ -60,7 +60,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Keeps the entries in which any problem `is_wanted`, including related problems. Entries are not renumbered.
-    pub fn retain(&mut self, is_wanted: impl Fn(&Diagnosed) -> bool) {
+    pub fn retain(&mut self, is_wanted: impl Fn(&JudgedEpisode) -> bool) {
         for section in self.sections_mut() {
             section.retain(|group| group.all_members().any(&is_wanted));
         }

@@ -10,14 +10,14 @@ use kraft_state::thresholds::QUIET;
 use super::component::ComponentKind;
 use super::finding::LoggedFinding;
 use super::period::{EntryState, Period};
-use super::problems::Diagnosed;
+use super::problems::JudgedEpisode;
 use super::sentence::Certainty;
 
 /// The problems that make one entry of the report.
 #[derive(Clone, Debug)]
 pub struct EntryGroup<'a> {
     /// The problems with the same cause or symptom, beginning with the [main](EntryGroup::main) one. Never empty.
-    pub members: Vec<&'a Diagnosed>,
+    pub members: Vec<&'a JudgedEpisode>,
     /// The entries that likely follow from this one.
     pub related: Vec<EntryGroup<'a>>,
     /// The position in its section of the whole report, from 1; `None` if it is in no section.
@@ -28,7 +28,7 @@ pub struct EntryGroup<'a> {
 
 impl<'a> EntryGroup<'a> {
     /// The group of some problems with the same words. There must be at least one.
-    pub(crate) fn new(mut members: Vec<&'a Diagnosed>) -> EntryGroup<'a> {
+    pub(crate) fn new(mut members: Vec<&'a JudgedEpisode>) -> EntryGroup<'a> {
         // The first member provides the text of the entry. Among problems of equal rank, prefer an ongoing one, then
         // the one with the highest latency, and among problems that are over, the longest in whole minutes.
         members.order_by(|member| {
@@ -73,19 +73,19 @@ impl<'a> EntryGroup<'a> {
     }
 
     /// The problem that provides the wording.
-    pub fn main(&self) -> &'a Diagnosed {
+    pub fn main(&self) -> &'a JudgedEpisode {
         self.members[0]
     }
 
     /// The problems of this entry, and then those of the related ones.
-    pub fn all_members(&self) -> impl Iterator<Item = &'a Diagnosed> {
+    pub fn all_members(&self) -> impl Iterator<Item = &'a JudgedEpisode> {
         let related = self.related.iter().flat_map(|related| &related.members);
         self.members.iter().chain(related).copied()
     }
 
     /// The occurrences of a member that the text of the entry describes. Returns `None` if they are of another rule: two
     /// rules may find the same cause, in a request and in its error response, and that is one occurrence.
-    pub fn observation_of(&self, member: &'a Diagnosed) -> Option<&'a LoggedFinding> {
+    pub fn observation_of(&self, member: &'a JudgedEpisode) -> Option<&'a LoggedFinding> {
         let observed = match (self.main().explained_symptom(), &member.symptom) {
             (Some(_), Some(symptom)) => symptom,
             _ => &member.headline,
@@ -130,8 +130,8 @@ impl<'a> EntryGroup<'a> {
 
 /// Joins the problems whose headlines say the same about different clients or partitions, and keeps their order.
 /// Different SASL users stay apart. A problem whose user is unknown joins the first user with the same words.
-pub(crate) fn group_by_cause<'a>(problems: impl IntoIterator<Item = &'a Diagnosed>) -> Vec<Vec<&'a Diagnosed>> {
-    let mut groups: Vec<Vec<&Diagnosed>> = Vec::new();
+pub(crate) fn group_by_cause<'a>(problems: impl IntoIterator<Item = &'a JudgedEpisode>) -> Vec<Vec<&'a JudgedEpisode>> {
+    let mut groups: Vec<Vec<&JudgedEpisode>> = Vec::new();
     let mut indexes = HashMap::default();
     let mut first_users = HashMap::default();
     for problem in problems {
@@ -148,7 +148,7 @@ pub(crate) fn group_by_cause<'a>(problems: impl IntoIterator<Item = &'a Diagnose
 }
 
 /// The position of a problem in the report: the culprit before its victims, and a cause before a symptom.
-pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
+pub(crate) fn order(problem: &JudgedEpisode) -> impl Ord + use<> {
     let headline = &problem.headline;
     let kind = if headline.rule.blames_endpoint {
         ComponentKind::Endpoint

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use foldhash::HashMap;
 use kraft_protocol::util::{FindingId, OrderBy, TimeDelta};
 use kraft_state::State;
-use kraft_state::thresholds::{BRIEF, MAX_ISR_SHRINK_DELAY, PATIENCE, QUIET, STALE};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_ISR_SHRINK_DELAY, MAX_NORMAL_WAIT, QUIET, STALE};
 use smallvec::SmallVec;
 
 use super::component::{Component, ComponentKind, Status};
@@ -14,7 +14,7 @@ use super::episode::Persistence;
 use super::group::{EntryGroup, group_by_cause, order};
 use super::links::{Entity, Links, holds_up_node};
 use super::period::Period;
-use super::problems::Diagnosed;
+use super::problems::JudgedEpisode;
 use super::sentence::Certainty;
 
 /// The maximum number of incidents with the same entity and time that are tried as the culprit of another one.
@@ -35,7 +35,7 @@ pub struct Incident<'a> {
 }
 
 /// The incidents that these problems make, worst first.
-pub fn incidents<'a>(problems: &'a [Diagnosed], state: &State) -> Vec<Incident<'a>> {
+pub fn incidents<'a>(problems: &'a [JudgedEpisode], state: &State) -> Vec<Incident<'a>> {
     let (independent, consequences): (Vec<_>, Vec<_>) =
         problems.iter().partition(|problem| problem.follows_from.is_none());
     let mut pieces = Vec::with_capacity(independent.len());
@@ -47,7 +47,7 @@ pub fn incidents<'a>(problems: &'a [Diagnosed], state: &State) -> Vec<Incident<'
         let main = piece.group.main();
         // At equal rank, a delay between nodes comes first: it holds up their clients, and not the other way round. The
         // next criterion is the number of clients for which a server is slow.
-        let is_foldable = main.status <= Status::Degraded;
+        let is_foldable = main.status <= Status::Warning;
         let rank = is_foldable.then(|| {
             (
                 order(main),
@@ -68,7 +68,7 @@ pub fn incidents<'a>(problems: &'a [Diagnosed], state: &State) -> Vec<Incident<'
 
 /// Splits problems with the same words by their status, and at quiet gaps. A milder problem joins a worse one of the same
 /// time if they share the component or the finding.
-fn cut<'a>(mut problems: Vec<&'a Diagnosed>, wording: usize, state: &State) -> Vec<Incident<'a>> {
+fn cut<'a>(mut problems: Vec<&'a JudgedEpisode>, wording: usize, state: &State) -> Vec<Incident<'a>> {
     #[derive(PartialEq, Eq, Hash)]
     enum Shared {
         Component(Component),
@@ -76,7 +76,7 @@ fn cut<'a>(mut problems: Vec<&'a Diagnosed>, wording: usize, state: &State) -> V
     }
 
     problems.order_by(|problem| (problem.status.section(), problem.period.first.time));
-    let mut pieces: Vec<(Period, Vec<&Diagnosed>)> = Vec::new();
+    let mut pieces: Vec<(Period, Vec<&JudgedEpisode>)> = Vec::new();
     let mut sharing: HashMap<Shared, SmallVec<[usize; 2]>> = HashMap::default();
     for problem in problems {
         let reach = problem.reach(state);
@@ -121,8 +121,8 @@ fn cut<'a>(mut problems: Vec<&'a Diagnosed>, wording: usize, state: &State) -> V
 }
 
 /// Folds the symptoms that follow from a violation of the protocol under it.
-fn add_consequences<'a>(pieces: &mut [Incident<'a>], consequences: &[&'a Diagnosed]) {
-    let mut by_violation: HashMap<Option<FindingId>, Vec<&Diagnosed>> = HashMap::default();
+fn add_consequences<'a>(pieces: &mut [Incident<'a>], consequences: &[&'a JudgedEpisode]) {
+    let mut by_violation: HashMap<Option<FindingId>, Vec<&JudgedEpisode>> = HashMap::default();
     for consequence in consequences {
         by_violation
             .entry(consequence.follows_from)
@@ -158,7 +158,7 @@ fn fold<'a>(pieces: Vec<Incident<'a>>, state: &State) -> Vec<Incident<'a>> {
                 let indexes = by_entity.entry(*entity).or_default();
                 let rivals = indexes
                     .iter()
-                    .filter(|other| culprits[**other].reach.is_near(piece.reach, BRIEF));
+                    .filter(|other| culprits[**other].reach.is_near(piece.reach, MAX_FAILOVER_TIME));
                 if rivals.count() < MAX_CULPRITS && !indexes.contains(&index) {
                     indexes.push(index);
                 }
@@ -181,17 +181,17 @@ impl<'a> Incident<'a> {
             return false;
         }
         // Only their timing links the waits at two brokers, so this incident must lie mostly within the other one.
-        if entity == Entity::Brokers && self.reach.join(other.reach).length() > other.reach.length() + PATIENCE {
+        if entity == Entity::Brokers && self.reach.join(other.reach).length() > other.reach.length() + MAX_NORMAL_WAIT {
             return false;
         }
 
         // Retransmissions and queues may delay responses for a while after a repair, but no longer.
-        if own.episode.is_slowness() && self.reach.last.time > other.reach.last.time + PATIENCE {
+        if own.episode.is_slowness() && self.reach.last.time > other.reach.last.time + MAX_NORMAL_WAIT {
             return false;
         }
 
         // An ongoing problem must not be hidden under one that ended long ago.
-        let still_fails = culprit.status == Status::Failing && culprit.episode.persistence() != Persistence::Damage;
+        let still_fails = culprit.status == Status::Problem && culprit.episode.persistence() != Persistence::Damage;
         let outlasts =
             !own.is_over && culprit.is_over && !still_fails && own.period.last.time > other.reach.last.time + STALE;
         // No outage or slowness explains a wrong password.
@@ -277,7 +277,7 @@ impl<'a> Incident<'a> {
             let is_clear = if rival.is_outage() {
                 lead > MAX_ISR_SHRINK_DELAY
             } else {
-                is_cause && lead > BRIEF
+                is_cause && lead > MAX_FAILOVER_TIME
             };
             is_clear && rival.status == main.status
         };

@@ -8,11 +8,11 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{Endpoint, is_loopback};
 use kraft_state::facts::raft_node_id;
-use kraft_state::thresholds::{BRIEF, REPEATED};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, REPEATED};
 use kraft_state::{ServerKind, State, is_like_broker};
 
 use crate::settings::Audience;
-use crate::{Component, Diagnosed, EntryGroup, Sentence, Status, say};
+use crate::{Component, EntryGroup, JudgedEpisode, Sentence, Status, say};
 
 /// The steps by which a node joins its cluster, in their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,14 +96,14 @@ impl EntryGroup<'_> {
     }
 }
 
-fn is_current(problem: &Diagnosed) -> bool {
+fn is_current(problem: &JudgedEpisode) -> bool {
     // A node that cannot resolve its controllers sends nothing that shows Kafka, so that is never more than a note.
     let keeps_resolving = problem.episode.step == Some(JoinStep::Resolving) && problem.episode.attempts >= REPEATED;
-    !problem.is_over && (problem.status <= Status::Degraded || keeps_resolving)
+    !problem.is_over && (problem.status <= Status::Warning || keeps_resolving)
 }
 
 /// The name of the node that a problem keeps from joining, and the step.
-fn stuck_node(problem: &Diagnosed, state: &State) -> Option<(Sentence, JoinStep)> {
+fn stuck_node(problem: &JudgedEpisode, state: &State) -> Option<(Sentence, JoinStep)> {
     let step = problem.headline.rule.step.or(problem.episode.step)?;
     if !is_current(problem) {
         return None;
@@ -122,8 +122,8 @@ fn stuck_node(problem: &Diagnosed, state: &State) -> Option<(Sentence, JoinStep)
 
 /// The id and the name of the node whose connections to a controller fail. Without an id, it is named by its host. Returns
 /// `None` for a client, and if something else on that host works.
-fn connecting_node(problem: &Diagnosed, state: &State) -> Option<(Option<i32>, Sentence)> {
-    let client = problem.episode.involved.client.or(problem.component.client())?;
+fn connecting_node(problem: &JudgedEpisode, state: &State) -> Option<(Option<i32>, Sentence)> {
+    let client = problem.episode.attributes.client.or(problem.component.client())?;
     let host = client.host;
     let server = problem.server()?;
     let is_node = match Audience::of(client, Some(server), state) {
@@ -153,11 +153,11 @@ fn connecting_node(problem: &Diagnosed, state: &State) -> Option<(Option<i32>, S
 }
 
 /// Whether a node leads the quorum or gets the metadata log in spite of a problem. It only needs one of the controllers.
-fn has_log(id: i32, problem: &Diagnosed, state: &State) -> bool {
+fn has_log(id: i32, problem: &JudgedEpisode, state: &State) -> bool {
     let Some(cluster) = problem.cluster(state).map(|key| state.cluster_name(key)) else {
         return false;
     };
     let served = state.cluster.quorums.node(cluster, id).and_then(|node| node.served);
-    served.is_some_and(|served| problem.period.last.time - served.last.time < BRIEF)
+    served.is_some_and(|served| problem.period.last.time - served.last.time < MAX_FAILOVER_TIME)
         || state.last_leader(cluster).is_some_and(|leader| leader.node == id)
 }

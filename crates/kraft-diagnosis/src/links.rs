@@ -6,21 +6,21 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ClientRole, HostSet, State};
 
 use super::component::{Component, ComponentKind, Status};
-use super::finding::Occasion;
+use super::finding::FindingOrigin;
 use super::group::EntryGroup;
-use super::problems::Diagnosed;
+use super::problems::JudgedEpisode;
 use super::sentence::{Argument, Certainty};
 
 /// The address and the node at which a problem shows, as far as they are known.
-fn place_of(problem: &Diagnosed, state: &State) -> [Option<Entity>; 2] {
+fn place_of(problem: &JudgedEpisode, state: &State) -> [Option<Entity>; 2] {
     let server = problem.server();
     let node = problem.component.node_id().or_else(|| state.node_at(server?));
     [server.map(Entity::UnavailableServer), node.map(Entity::UnreachableNode)]
 }
 
 /// The id of the node that cannot reach another one in an outage. The other node is its leader or its controller.
-fn cut_off_node(problem: &Diagnosed, state: &State) -> Option<i32> {
-    let client = problem.episode.involved.client.or(problem.component.client())?;
+fn cut_off_node(problem: &JudgedEpisode, state: &State) -> Option<i32> {
+    let client = problem.episode.attributes.client.or(problem.component.client())?;
     let is_application = client.id.is_some() && state.role_of(client) == ClientRole::Application;
     if !problem.is_outage() || is_application {
         return None;
@@ -29,7 +29,7 @@ fn cut_off_node(problem: &Diagnosed, state: &State) -> Option<i32> {
 }
 
 /// Whether a broker is among the clients that a problem holds up.
-pub(crate) fn holds_up_node(problem: &Diagnosed, state: &State) -> bool {
+pub(crate) fn holds_up_node(problem: &JudgedEpisode, state: &State) -> bool {
     let mut clients = problem.episode.clients().into_iter();
     cut_off_node(problem, state).is_some() || clients.any(|client| state.role_of(client) != ClientRole::Application)
 }
@@ -106,7 +106,7 @@ impl Links {
     /// during an outage are folded.
     pub(crate) fn of(group: &EntryGroup, state: &State) -> Links {
         let main = group.main();
-        let is_foldable = main.status <= Status::Degraded || main.is_consequence() || main.episode.is_pause();
+        let is_foldable = main.status <= Status::Warning || main.is_consequence() || main.episode.is_pause();
         let mut links = Links::default();
         // A violation of the protocol already has its consequences, and follows from nothing else.
         for member in group.members.iter().filter(|member| !member.is_violation()) {
@@ -121,14 +121,14 @@ impl Links {
 
     /// For an outage, adds the server and the nodes that it makes unavailable. For an unexplained wait, adds the server
     /// and the node that are waited for.
-    fn add_outage(&mut self, problem: &Diagnosed, state: &State) {
+    fn add_outage(&mut self, problem: &JudgedEpisode, state: &State) {
         let [server, node] = place_of(problem, state);
         if problem.is_outage() {
             self.disturbs.extend(node);
             self.disturbs
                 .extend(cut_off_node(problem, state).map(Entity::UnreachableNode));
         }
-        if problem.is_outage() || (problem.is_unexplained_wait() && problem.status <= Status::Degraded) {
+        if problem.is_outage() || (problem.is_unexplained_wait() && problem.status <= Status::Warning) {
             self.disturbs.extend(server);
         }
         if problem.is_unexplained_wait() {
@@ -141,13 +141,13 @@ impl Links {
         }
         // That one application cannot reach a server says nothing about the brokers.
         let is_among_nodes = problem.component.node().is_some() || cut_off_node(problem, state).is_some();
-        if problem.status <= Status::Degraded && (is_delayed_request || (problem.is_outage() && is_among_nodes)) {
+        if problem.status <= Status::Warning && (is_delayed_request || (problem.is_outage() && is_among_nodes)) {
             self.disturbs.insert(Entity::Brokers);
         }
     }
 
     /// Adds the component of a problem, the listener of a broker, and the entities that its words name.
-    fn add_named(&mut self, problem: &Diagnosed, state: &State) {
+    fn add_named(&mut self, problem: &JudgedEpisode, state: &State) {
         self.named.insert(Entity::Component(problem.component.as_counted()));
         if let Component::Broker(node) = problem.component {
             let attempt = state
@@ -162,11 +162,11 @@ impl Links {
             self.disturbs.extend(listener.map(Entity::UnavailableServer));
         }
         for explained in problem.symptom.iter().chain([&problem.headline]) {
-            let Occasion {
-                component, involved, ..
-            } = explained.occasion;
+            let FindingOrigin {
+                component, attributes, ..
+            } = explained.origin;
             self.named.extend(component.node_id().map(Entity::Node));
-            self.named.extend(involved.target.map(Entity::Partition));
+            self.named.extend(attributes.target.map(Entity::Partition));
             for (_, argument) in explained.text.values() {
                 match *argument {
                     Argument::Node(id) => _ = self.named.insert(Entity::Node(id)),
@@ -190,8 +190,8 @@ impl Links {
 
     /// Adds what the roles imply: a client waits because of its other faults, a broker's clients wait for its followers,
     /// an ISR needs them, too, all nodes need the quorum, and the quorum needs its voters.
-    fn add_dependencies(&mut self, problem: &Diagnosed, state: &State) {
-        let client = problem.episode.involved.client.or(problem.component.client());
+    fn add_dependencies(&mut self, problem: &JudgedEpisode, state: &State) {
+        let client = problem.episode.attributes.client.or(problem.component.client());
         // A key without a client id may only stand for a host whose requests were not read.
         let is_client = |client: &ClientKey| client.id.is_some() || state.connections_of(*client).next().is_some();
         // A server that is slow for several clients does not depend on one of them.
@@ -201,7 +201,7 @@ impl Links {
                 self.depends_on.insert(Entity::Client(client));
             }
             if state.role_of(client) == ClientRole::Follower {
-                let leader = problem.headline.occasion.involved.server;
+                let leader = problem.headline.origin.attributes.server;
                 self.disturbs.extend(leader.map(|leader| Entity::Host(leader.host)));
             }
         }
@@ -222,7 +222,7 @@ impl Links {
             self.depends_on.insert(Entity::Voters);
         } else if problem.component.node_id().is_some() && problem.headline.certainty() == Certainty::Symptom {
             self.depends_on.insert(Entity::Quorum);
-        } else if matches!(problem.component, Component::Node(_)) && problem.status == Status::Failing {
+        } else if matches!(problem.component, Component::Node(_)) && problem.status == Status::Problem {
             self.disturbs.insert(Entity::Voters);
             let hosts = problem.server().map(|server| state.host_set(server.host));
             self.named

@@ -8,27 +8,29 @@ use foldhash::{HashMap, HashSet};
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, Severity};
 use kraft_protocol::util::{FindingId, NameTable, PduId, SearchCursor};
 
-use super::finding::{Finding, FindingKey, Location, LoggedFinding, Occasion};
+use super::finding::{Finding, FindingKey, FindingOrigin, Location, LoggedFinding};
 use super::rule::Rule;
 
 /// Where a finding is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Site {
+pub enum PduOrFrame {
     /// In a PDU.
     Pdu(PduId),
     /// In a frame. It is about the connection.
     Frame(u32),
 }
 
-impl From<Location> for Site {
-    fn from(location: Location) -> Site {
-        location.pdu.map_or(Site::Frame(location.at.frame), Site::Pdu)
+impl From<Location> for PduOrFrame {
+    fn from(location: Location) -> PduOrFrame {
+        location
+            .pdu
+            .map_or(PduOrFrame::Frame(location.at.frame), PduOrFrame::Pdu)
     }
 }
 
 /// A place at which a finding is shown.
 ///
-/// Every PDU of a capture can have one. So the site and the evidence are stored as plain numbers with separate flags,
+/// Every PDU of a capture can have one. So the place and the evidence are stored as plain numbers with separate flags,
 /// which avoids the padding of enums.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ExpertItem {
@@ -62,11 +64,11 @@ impl ExpertItem {
     }
 
     /// The PDU or the frame.
-    pub fn site(&self) -> Site {
+    pub fn place(&self) -> PduOrFrame {
         if self.is_in_pdu {
-            Site::Pdu(PduId(self.pdu_or_frame))
+            PduOrFrame::Pdu(PduId(self.pdu_or_frame))
         } else {
-            Site::Frame(self.pdu_or_frame)
+            PduOrFrame::Frame(self.pdu_or_frame)
         }
     }
 
@@ -122,12 +124,15 @@ impl ExpertLog {
     /// The items in a PDU. The newest PDU usually has none, and then nothing is searched.
     #[inline]
     pub fn items_of(&self, pdu: PduId) -> &[ExpertItem] {
-        let is_before = |item: &ExpertItem| matches!(item.site(), Site::Pdu(of) if of < pdu);
+        let is_before = |item: &ExpertItem| matches!(item.place(), PduOrFrame::Pdu(of) if of < pdu);
         if self.in_pdus.last().is_none_or(is_before) {
             return &[];
         }
         let rest = &self.in_pdus[self.places[0].partition_point(&self.in_pdus, is_before)..];
-        &rest[..rest.iter().take_while(|item| item.site() == Site::Pdu(pdu)).count()]
+        &rest[..rest
+            .iter()
+            .take_while(|item| item.place() == PduOrFrame::Pdu(pdu))
+            .count()]
     }
 
     /// The items about all connections.
@@ -140,19 +145,22 @@ impl ExpertLog {
     pub fn items_in(&self, frame: u32) -> &[ExpertItem] {
         let start = self
             .in_frames
-            .partition_point(|item| matches!(item.site(), Site::Frame(of) if of < frame));
+            .partition_point(|item| matches!(item.place(), PduOrFrame::Frame(of) if of < frame));
         let rest = &self.in_frames[start..];
-        &rest[..rest.iter().take_while(|item| item.site() == Site::Frame(frame)).count()]
+        &rest[..rest
+            .iter()
+            .take_while(|item| item.place() == PduOrFrame::Frame(frame))
+            .count()]
     }
 
     /// Each place at which a finding has occurred, with that finding. Repetitions on frames without a PDU are missing.
-    pub fn occurrences(&self) -> impl Iterator<Item = (Site, FindingId)> {
+    pub fn occurrences(&self) -> impl Iterator<Item = (PduOrFrame, FindingId)> {
         let shown = self
             .in_pdus
             .iter()
             .chain(&self.in_frames)
-            .map(|item| (item.site(), item.finding));
-        shown.chain(self.repeats.iter().map(|&(pdu, id)| (Site::Pdu(pdu), id)))
+            .map(|item| (item.place(), item.finding));
+        shown.chain(self.repeats.iter().map(|&(pdu, id)| (PduOrFrame::Pdu(pdu), id)))
     }
 
     /// The findings that a PDU repeats without an item of its own.
@@ -169,7 +177,7 @@ impl ExpertLog {
     /// findings.
     pub(crate) fn retain_pdus(&mut self, needed: &HashSet<PduId>) {
         self.in_pdus
-            .retain(|item| matches!(item.site(), Site::Pdu(pdu) if needed.contains(&pdu)));
+            .retain(|item| matches!(item.place(), PduOrFrame::Pdu(pdu) if needed.contains(&pdu)));
         self.in_frames.retain(|item| self.findings.contains_key(&item.finding));
         self.repeats.retain(|(pdu, _)| needed.contains(pdu));
         self.recoveries.retain(|(pdu, _)| needed.contains(pdu));
@@ -214,17 +222,17 @@ impl ExpertLog {
     }
 
     /// Counts another occurrence of the finding with this key. Returns `None` if there is no such finding.
-    pub(crate) fn repeat(&mut self, key: FindingKey, occasion: &Occasion) -> Option<FindingId> {
+    pub(crate) fn repeat(&mut self, key: FindingKey, origin: &FindingOrigin) -> Option<FindingId> {
         let id = *self.by_key.get(&key)?;
-        Rc::make_mut(self.findings.get_mut(&id)?).repeat(occasion);
+        Rc::make_mut(self.findings.get_mut(&id)?).repeat(origin);
         Some(id)
     }
 
     /// Adds an item about the newest PDU or frame.
     pub(crate) fn show(&mut self, item: ExpertItem) {
-        match item.site() {
-            Site::Pdu(_) => self.in_pdus.push(item),
-            Site::Frame(_) => self.in_frames.push(item),
+        match item.place() {
+            PduOrFrame::Pdu(_) => self.in_pdus.push(item),
+            PduOrFrame::Frame(_) => self.in_frames.push(item),
         }
     }
 

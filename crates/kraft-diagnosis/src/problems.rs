@@ -11,13 +11,13 @@ use kraft_protocol::schema::error_codes::{ClientReaction, code};
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::util::{Endpoint, FindingId, OrderBy, TimeDelta};
 use kraft_state::facts::redirects::is_unavailable;
-use kraft_state::thresholds::{LONG, PATIENCE, STALE};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, STALE};
 use kraft_state::{ClusterKey, Occurrences, State};
 
 use super::component::{Component, ComponentKind, Status};
 use super::engine::Engine;
 use super::episode::{Detail, Episode, MAX_CAUSES, Persistence};
-use super::finding::{Citation, EventLabel, Finding, Location, LoggedFinding, Occasion, hash_of};
+use super::finding::{Citation, EventLabel, Finding, FindingOrigin, Location, LoggedFinding, hash_of};
 use super::frames::FrameSet;
 use super::log::ExpertLog;
 use super::period::{EntryState, Period};
@@ -26,9 +26,9 @@ use super::sentence::Certainty;
 use super::status::{Judgment, judge};
 use super::store::EpisodeStore;
 
-/// A problem of one component, with its cause if one is known.
+/// A problem, warning or note about one component, with its cause if one is known.
 #[derive(Clone, Debug)]
-pub struct Diagnosed {
+pub struct JudgedEpisode {
     /// The component, under its latest name.
     pub component: Component,
     /// The episode, or all episodes with its key.
@@ -49,7 +49,7 @@ pub struct Diagnosed {
     pub(crate) follows_from: Option<FindingId>,
 }
 
-impl Diagnosed {
+impl JudgedEpisode {
     /// The separate times at which the problem has shown. There are several if only its recurrence makes it serious.
     pub(crate) fn periods(&self) -> Vec<Period> {
         let parts = self.episode.parts.iter().map(Episode::extent);
@@ -66,7 +66,7 @@ impl Diagnosed {
     /// The time in which the problem can explain others. An error or damage does not last beyond its evidence.
     pub(crate) fn reach(&self, state: &State) -> Period {
         let lasts = self.episode.is_continuous() || self.is_outage();
-        if lasts && !self.is_over && self.status <= Status::Degraded {
+        if lasts && !self.is_over && self.status <= Status::Warning {
             self.period
                 .join(Period::between(self.period.first, state.latest_frame()))
         } else {
@@ -85,16 +85,16 @@ impl Diagnosed {
         const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
 
         let (Component::Client(client, Some(api)), Some(error)) =
-            (self.component, self.headline.occasion.involved.error)
+            (self.component, self.headline.origin.attributes.error)
         else {
             return false;
         };
-        if !self.headline.rule.repeats_error || self.status <= Status::Degraded {
+        if !self.headline.rule.repeats_error || self.status <= Status::Warning {
             return false;
         }
-        if self.status == Status::Recovered && error == UNKNOWN_TOPIC {
+        if self.status == Status::Resolved && error == UNKNOWN_TOPIC {
             // The topic was being created.
-            return self.period.length() < LONG;
+            return self.period.length() < MIN_OUTAGE_TIME;
         }
 
         // If the client stopped after the error, the error may have made a command-line tool fail.
@@ -125,7 +125,7 @@ impl Diagnosed {
 
     /// Whether a server is late, silent or unavailable, and the capture shows no cause of that.
     pub(crate) fn is_unexplained_wait(&self) -> bool {
-        let is_wait = match self.episode.involved.error {
+        let is_wait = match self.episode.attributes.error {
             Some(code) => is_unavailable(code),
             None => matches!(self.episode.detail, Detail::Server(_)) || self.is_consequence() || self.is_outage(),
         };
@@ -134,19 +134,19 @@ impl Diagnosed {
 
     /// Whether a server has rejected a client for another reason than being unavailable.
     pub(crate) fn is_rejection(&self) -> bool {
-        let is_rejected = self.episode.involved.error.is_some_and(|code| !is_unavailable(code));
+        let is_rejected = self.episode.attributes.error.is_some_and(|code| !is_unavailable(code));
         is_rejected && self.component.client().is_some()
     }
 
     /// The server at which the problem shows, if there is one.
     pub fn server(&self) -> Option<Endpoint> {
-        self.episode.server().or(self.headline.occasion.involved.server)
+        self.episode.server().or(self.headline.origin.attributes.server)
     }
 
     /// The cluster in which the problem shows, if it involves a node or a host.
     pub fn cluster(&self, state: &State) -> Option<ClusterKey> {
-        let occasion = &self.headline.occasion;
-        let of_finding = || occasion.involved.cluster_of(occasion.component, state);
+        let origin = &self.headline.origin;
+        let of_finding = || origin.attributes.cluster_of(origin.component, state);
         match (self.component, self.server()) {
             // A client may use several clusters.
             (Component::Client(client, _), Some(server)) => Some(state.cluster_on_path(client.host, server)),
@@ -192,7 +192,7 @@ impl Diagnosed {
     }
 
     /// Whether the problem only says in other words what another one says about the same component.
-    pub fn restates(&self, other: &Diagnosed) -> bool {
+    pub fn restates(&self, other: &JudgedEpisode) -> bool {
         let names = [other.episode.symptom.name, other.headline.rule.name];
         let restated = [self.episode.symptom.restated, self.headline.rule.restated];
         self.component.as_node() == other.component.as_node()
@@ -214,7 +214,7 @@ impl Diagnosed {
         let has_other_attempts = has_other_count && !cause.frames.is_subset_of(&symptom.frames);
         // The same goes for a cause that counts the attempts of all nodes of a quorum, whatever its certainty.
         let is_of_all_nodes =
-            matches!(cause.occasion.component, Component::Quorum(_)) && !matches!(self.component, Component::Quorum(_));
+            matches!(cause.origin.component, Component::Quorum(_)) && !matches!(self.component, Component::Quorum(_));
         match cause.certainty() {
             Certainty::Symptom => None,
             Certainty::Proven if has_other_attempts => None,
@@ -243,7 +243,7 @@ pub struct FailedConnections {
 /// The episodes of a capture, judged as if it ended now.
 pub struct JudgedCapture<'a> {
     /// Each problem of each component, before anything is grouped or folded.
-    pub problems: Vec<Diagnosed>,
+    pub problems: Vec<JudgedEpisode>,
     /// The episodes in which connections have failed, however briefly.
     pub failed_connections: Vec<FailedConnections>,
     /// The status of each episode that has no entry.
@@ -329,10 +329,10 @@ impl<'a> JudgedCapture<'a> {
                 rank(cause) == rank(best) || (cause.rule != best.rule && cause.certainty() != Certainty::Symptom)
             };
             if cause.rule.role == RuleRole::Cause && (!fits(cause, open) || best.is_some_and(says_more)) {
-                self.problems.push(Diagnosed {
+                self.problems.push(JudgedEpisode {
                     component: self.latest_component(open),
                     episode: Rc::clone(open),
-                    status: Status::Unsure,
+                    status: Status::Note,
                     state: if is_stale {
                         EntryState::LastSeen
                     } else {
@@ -387,11 +387,11 @@ impl<'a> JudgedCapture<'a> {
 
     /// Whether the periods of an episode may have different culprits: they are waits of a component that otherwise works, or
     /// errors that have done damage. Anything else that recurs is one fault.
-    fn may_span_incidents(&self, sum: &Episode, problems: &[Diagnosed]) -> bool {
+    fn may_span_incidents(&self, sum: &Episode, problems: &[JudgedEpisode]) -> bool {
         if sum.persistence() == Persistence::Damage {
             return sum.words.is_some() && matches!(sum.component, Component::Client(..));
         }
-        self.engine.has_worked(sum.component) && problems.iter().all(Diagnosed::is_unexplained_wait)
+        self.engine.has_worked(sum.component) && problems.iter().all(JudgedEpisode::is_unexplained_wait)
     }
 
     /// Judges episodes that have ended, as if no other had followed. Returns `None` for an open one.
@@ -427,7 +427,7 @@ impl<'a> JudgedCapture<'a> {
         let goes_on = if episode.is_open() {
             episode.is_continuous() || headline.rule.is_outage || is_repeated
         } else {
-            judgment.status != Status::Recovered
+            judgment.status != Status::Resolved
         };
         if judgment.is_ongoing && goes_on {
             EntryState::Ongoing
@@ -440,7 +440,7 @@ impl<'a> JudgedCapture<'a> {
 
     /// One problem for each of the best causes of a symptom, or one for the bare symptom if it has no cause. The causes
     /// do not affect the status.
-    fn problems_of(&mut self, judgment: &Judgment) -> Vec<Diagnosed> {
+    fn problems_of(&mut self, judgment: &Judgment) -> Vec<JudgedEpisode> {
         let episode = &judgment.episode;
         let symptom = self.describe(judgment);
         let violation = episode.causes.iter().find(|id| self.is_violation(**id));
@@ -462,7 +462,7 @@ impl<'a> JudgedCapture<'a> {
             period = Period::between(period.first, self.state.latest_frame());
         }
         // A finding that holds without being repeated, such as a wrong setting, has no `symptom`, and does not expire.
-        let is_long_ago = symptom.is_some() && self.state.now - episode.last.at.time > PATIENCE;
+        let is_long_ago = symptom.is_some() && self.state.now - episode.last.at.time > MAX_NORMAL_WAIT;
         let mut problems = Vec::new();
         for mut headline in headlines {
             // The causes that remain would give a count that is too low.
@@ -470,7 +470,7 @@ impl<'a> JudgedCapture<'a> {
                 Rc::make_mut(&mut headline).frames = FrameSet::unknown();
             }
             let state = self.state_of(judgment, &headline);
-            problems.push(Diagnosed {
+            problems.push(JudgedEpisode {
                 component: self.latest_component(episode),
                 episode: Rc::clone(episode),
                 status: judgment.status,
@@ -489,7 +489,7 @@ impl<'a> JudgedCapture<'a> {
     fn is_violation(&self, id: FindingId) -> bool {
         let rule = self.engine.log.get(id).map(|finding| finding.rule);
         self.holding.contains(&id)
-            && rule.is_some_and(|rule| rule.violation.is_some() && rule.role == RuleRole::Symptom(Status::Failing))
+            && rule.is_some_and(|rule| rule.violation.is_some() && rule.role == RuleRole::Symptom(Status::Problem))
     }
 
     fn add_failed_connections(&mut self, episode: &Rc<Episode>) {
@@ -497,7 +497,7 @@ impl<'a> JudgedCapture<'a> {
             return;
         };
         let unjudged = Judgment {
-            status: Status::Unsure,
+            status: Status::Note,
             episode: Rc::clone(episode),
             length: episode.seen().duration(),
             is_ongoing: episode.is_open(),
@@ -533,7 +533,7 @@ impl<'a> JudgedCapture<'a> {
             }
         }
         self.problems.retain(|problem| {
-            problem.symptom.is_some() || problem.status != Status::Unsure || !told.contains(&problem.headline.id)
+            problem.symptom.is_some() || problem.status != Status::Note || !told.contains(&problem.headline.id)
         });
     }
 
@@ -572,13 +572,13 @@ impl<'a> JudgedCapture<'a> {
             is_from_client: None,
             connection: None,
         };
-        let occasion = Occasion {
+        let origin = FindingOrigin {
             location: episode.last,
             event: if episode.last.pdu.is_none() { Some(label) } else { None },
             component,
-            involved: episode.involved.with(component),
+            attributes: episode.attributes.with(component),
         };
-        let mut described = LoggedFinding::new(self.engine.log.new_id(), finding, occasion, self.state);
+        let mut described = LoggedFinding::new(self.engine.log.new_id(), finding, origin, self.state);
         described.occurrences = episode.seen();
         described.frames.clone_from(&episode.frames);
         described.clients.extend(episode.clients());
@@ -588,7 +588,7 @@ impl<'a> JudgedCapture<'a> {
     /// The component as it is known now: a node can turn out to be a broker.
     fn latest_component(&self, episode: &Episode) -> Component {
         match episode.component {
-            Component::Node(node) if episode.involved.cluster.is_some() && self.state.may_be_broker(node) => {
+            Component::Node(node) if episode.attributes.cluster.is_some() && self.state.may_be_broker(node) => {
                 Component::Broker(node)
             }
             component => component,
@@ -602,7 +602,7 @@ impl<'a> JudgedCapture<'a> {
         let judged = self
             .problems
             .iter()
-            .filter(|problem| problem.symptom.is_some() || problem.status != Status::Unsure);
+            .filter(|problem| problem.symptom.is_some() || problem.status != Status::Note);
         let reported = judged.map(|problem| (problem.component, problem.status));
 
         let mut statuses: HashMap<Component, Status> = HashMap::default();
@@ -663,6 +663,6 @@ fn rank(cause: &Finding) -> (Certainty, Reverse<Severity>, &'static str) {
 
 /// Whether a cause can explain the latest failure of an episode. A cause that was found for another error code cannot.
 fn fits(cause: &LoggedFinding, episode: &Episode) -> bool {
-    let codes = cause.occasion.involved.error.zip(episode.involved.error);
+    let codes = cause.origin.attributes.error.zip(episode.attributes.error);
     codes.is_none_or(|(explained, latest)| explained == latest)
 }

@@ -6,7 +6,7 @@ use std::ops::Deref;
 use std::rc::Rc;
 
 use kraft_protocol::util::{FindingId, PduRef};
-use kraft_state::thresholds::{BRIEF, LONG};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MIN_OUTAGE_TIME};
 use kraft_state::{Occurrences, State};
 use smallvec::SmallVec;
 
@@ -14,7 +14,7 @@ use super::circumstance::Circumstance;
 use super::component::Component;
 use super::engine::Engine;
 use super::episode::{Detail, Episode, Failure, Persistence};
-use super::finding::{Finding, FindingKey, LoggedFinding, Occasion, add_client, hash_of};
+use super::finding::{Finding, FindingKey, FindingOrigin, LoggedFinding, add_client, hash_of};
 use super::log::ExpertItem;
 use super::rule::{Rule, RuleRole};
 use super::sentence::Sentence;
@@ -27,7 +27,7 @@ pub struct Recorder<'a> {
     engine: &'a mut Engine,
     state: &'a State,
     /// At the end of the capture, this is the last evidence of the latest failure.
-    occasion: Occasion,
+    origin: FindingOrigin,
     /// The rules of the expert items so far.
     shown: SmallVec<[&'static Rule; 4]>,
     /// Whether successes and recoveries do not count, because the receiver of the message does not read it.
@@ -44,11 +44,11 @@ impl Deref for Recorder<'_> {
 
 impl<'a> Recorder<'a> {
     /// Creates the recorder for a message or an event.
-    pub fn new(engine: &'a mut Engine, state: &'a State, occasion: Occasion) -> Recorder<'a> {
+    pub fn new(engine: &'a mut Engine, state: &'a State, origin: FindingOrigin) -> Recorder<'a> {
         Recorder {
             engine,
             state,
-            occasion,
+            origin,
             shown: SmallVec::new(),
             ignores_successes: false,
         }
@@ -57,8 +57,8 @@ impl<'a> Recorder<'a> {
     /// Runs the `checks` for the end of the capture on a [copy](Engine::copy_for_end) of the engine, and returns that.
     pub(crate) fn at_end(engine: &Engine, state: &State, checks: fn(&State, &mut Recorder)) -> Engine {
         let mut copy = engine.copy_for_end();
-        let occasion = Occasion::in_frame(state.latest_frame(), Component::Quorum(state.unknown_cluster()));
-        let mut out = Recorder::new(&mut copy, state, occasion);
+        let origin = FindingOrigin::in_frame(state.latest_frame(), Component::Quorum(state.unknown_cluster()));
+        let mut out = Recorder::new(&mut copy, state, origin);
         checks(state, &mut out);
         out.release_unconfirmed();
         drop(out);
@@ -70,8 +70,8 @@ impl<'a> Recorder<'a> {
     }
 
     /// The message or event that is checked.
-    pub(crate) const fn occasion(&self) -> &Occasion {
-        &self.occasion
+    pub(crate) const fn origin(&self) -> &FindingOrigin {
+        &self.origin
     }
 
     /// Records that a component works.
@@ -85,12 +85,12 @@ impl<'a> Recorder<'a> {
     pub(crate) fn failure(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_, 'a> {
         self.engine.make_room(self.state);
         if self.is_at_end {
-            self.occasion = occasion_at_last_evidence(component, &failure);
-        } else if self.occasion.event.is_some() {
-            self.engine.mark_evidence(self.occasion.location.at.frame);
+            self.origin = origin_at_last_evidence(component, &failure);
+        } else if self.origin.event.is_some() {
+            self.engine.mark_evidence(self.origin.location.at.frame);
         }
         // A note that explains this failure is about the same error.
-        self.occasion.involved.error = failure.involved.error;
+        self.origin.attributes.error = failure.attributes.error;
         let episode = self.engine.take_episode(component, failure, &self.state.capture.clock);
         OpenEpisode {
             out: self,
@@ -100,7 +100,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Like [`failure`](Recorder::failure), for an episode that ends with its last evidence.
-    pub(crate) fn episode(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_, 'a> {
+    pub(crate) fn past_failure(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_, 'a> {
         let mut episode = self.failure(component, failure);
         episode.is_over = true;
         episode
@@ -131,7 +131,7 @@ impl<'a> Recorder<'a> {
             };
         }
         match earlier.filter(|earlier| earlier.overlaps(&failure)) {
-            Some(same) if !is_alarm && same.seen().duration() >= LONG => return None,
+            Some(same) if !is_alarm && same.seen().duration() >= MIN_OUTAGE_TIME => return None,
             Some(same) => self.engine.discard(&same),
             None => {}
         }
@@ -146,13 +146,13 @@ impl<'a> Recorder<'a> {
         earlier: Option<Rc<Episode>>,
     ) -> Option<OpenEpisode<'_, 'a>> {
         if failure.persistence() == Persistence::Held {
-            failure.last = self.occasion.location;
+            failure.last = self.origin.location;
         }
         // The text contains the offsets of this stall, so it must not be merged with other stalls.
         let start = failure.first.at.frame;
         let failure = failure
             .lasting(Persistence::Snapshot)
-            .normal_for(LONG)
+            .normal_for(MIN_OUTAGE_TIME)
             .separate_for(start);
 
         let weight = |stall: &Failure| (!stall.is_mitigated(), stall.seen().duration());
@@ -172,7 +172,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// At the end of the capture, ends each `Held` episode at its last evidence if a capture gap may hide its recovery.
-    /// Such an episode is dropped if it is shorter than `BRIEF`.
+    /// Such an episode is dropped if it is shorter than `MAX_FAILOVER_TIME`.
     fn release_unconfirmed(&mut self) {
         let is_unconfirmed = |episode: &&Rc<Episode>| {
             if episode.persistence() != Persistence::Held {
@@ -188,7 +188,7 @@ impl<'a> Recorder<'a> {
         let unconfirmed: Vec<_> = self.open.iter().filter(is_unconfirmed).cloned().collect();
         for mut episode in unconfirmed {
             self.engine.discard(&episode);
-            if episode.seen().duration() >= BRIEF {
+            if episode.seen().duration() >= MAX_FAILOVER_TIME {
                 Rc::make_mut(&mut episode).release();
                 self.engine.end(episode, None, &self.state.capture.clock);
             }
@@ -202,15 +202,15 @@ impl<'a> Recorder<'a> {
 
     /// Like [`report`](Recorder::report), for a symptom that a success of this `detail` ends.
     pub(crate) fn report_for(&mut self, detail: Detail, finding: Finding) -> FindingId {
-        let occasion = self.occasion_of(&finding);
-        let key = self.key_of(&finding).and(occasion.involved.cluster);
+        let origin = self.origin_of(&finding);
+        let key = self.key_of(&finding).and(origin.attributes.cluster);
         let is_lint = finding.rule.role == RuleRole::Lint;
         // Only a report needs an episode that cannot end.
         if is_lint || (!self.depth.prepares_report() && !finding.rule.can_end) {
             let owner = if is_lint {
-                occasion.affected()
+                origin.affected()
             } else {
-                occasion.component.as_node()
+                origin.component.as_node()
             };
             self.engine.make_room(self.state);
             // The key has the target already.
@@ -221,25 +221,25 @@ impl<'a> Recorder<'a> {
             };
             return self.log(key.and((owner, part)), finding, None);
         }
-        let mut failure = Failure::new(finding.rule, occasion.location).of(detail);
+        let mut failure = Failure::new(finding.rule, origin.location).of(detail);
         failure.variant = key;
-        self.open_for(failure, &occasion, finding)
+        self.open_for(failure, &origin, finding)
     }
 
     /// At the end of the capture, records a finding about a component that the messages `seen` have shown.
     pub(crate) fn conclude(&mut self, component: Component, seen: Occurrences<PduRef>, finding: Finding) -> FindingId {
         let failure = Failure::repeated(finding.rule, seen).separate_for((self.key_of(&finding), seen.first.pdu));
-        let occasion = Occasion {
+        let origin = FindingOrigin {
             component,
-            involved: failure.involved,
-            ..self.occasion
+            attributes: failure.attributes,
+            ..self.origin
         };
-        self.open_for(failure, &occasion, finding)
+        self.open_for(failure, &origin, finding)
     }
 
     /// Records the failure that a finding describes.
-    fn open_for(&mut self, mut failure: Failure, occasion: &Occasion, finding: Finding) -> FindingId {
-        failure.involved = occasion.involved;
+    fn open_for(&mut self, mut failure: Failure, origin: &FindingOrigin, finding: Finding) -> FindingId {
+        failure.attributes = origin.attributes;
         let persistence = if finding.rule.can_end {
             Persistence::Final
         } else {
@@ -247,9 +247,9 @@ impl<'a> Recorder<'a> {
         };
         // A node may turn out to be a broker before the success that ends the episode.
         let component = if self.is_at_end {
-            occasion.component
+            origin.component
         } else {
-            occasion.component.as_node()
+            origin.component.as_node()
         };
         self.failure(component, failure.lasting(persistence))
             .record_cause(finding)
@@ -269,7 +269,7 @@ impl<'a> Recorder<'a> {
     }
 
     fn recover(&mut self, episode: Rc<Episode>) {
-        let location = self.occasion.location;
+        let location = self.origin.location;
         if let (Detail::Target(_), Some(pdu), Some(cause)) = (episode.detail, location.pdu, episode.causes.first()) {
             self.engine.log.recoveries.push((pdu, *cause));
         }
@@ -277,17 +277,17 @@ impl<'a> Recorder<'a> {
     }
 
     /// Ends the episodes with this symptom of a component, or of one `detail`, without any evidence that it works again.
-    pub(crate) fn lapse(&mut self, component: Component, detail: Option<Detail>, symptom: &Rule) {
+    pub(crate) fn end_without_recovery(&mut self, component: Component, detail: Option<Detail>, symptom: &Rule) {
         let open = match detail {
             Some(detail) => self.open.of_detail(component, detail),
             None => self.open.of(component),
         };
-        let lapsed: Vec<_> = open
+        let ended: Vec<_> = open
             .iter()
             .filter(|episode| episode.symptom == symptom)
             .cloned()
             .collect();
-        for episode in lapsed {
+        for episode in ended {
             self.engine.end(episode, None, &self.state.capture.clock);
         }
     }
@@ -350,7 +350,7 @@ impl<'a> Recorder<'a> {
     pub(crate) fn retract_mixed(&mut self) {
         let namespaces = self.state.names.namespaces();
         let is_mixed = |episode: &&Rc<Episode>| {
-            episode.involved.error.is_none()
+            episode.attributes.error.is_none()
                 && episode
                     .component
                     .group_and_topic()
@@ -402,21 +402,21 @@ impl<'a> Recorder<'a> {
             .collect()
     }
 
-    fn occasion_of(&self, finding: &Finding) -> Occasion {
-        let mut occasion = self.occasion;
+    fn origin_of(&self, finding: &Finding) -> FindingOrigin {
+        let mut origin = self.origin;
         if let Some(component) = finding.component {
-            occasion.component = component;
-            occasion.involved.client = None;
+            origin.component = component;
+            origin.attributes.client = None;
         }
-        occasion.involved.target = finding.target.or(occasion.involved.target);
-        occasion
+        origin.attributes.target = finding.target.or(origin.attributes.target);
+        origin
     }
 
     /// Tells a finding from the others of its episode or sender.
     fn key_of(&self, finding: &Finding) -> FindingKey {
         let key = match finding.once_per {
             Some(key) => key,
-            None if self.occasion.event.is_some() => 0,
+            None if self.origin.event.is_some() => 0,
             None if finding.rule.violation.is_some() => hash_of(&finding.text),
             None => hash_of((&finding.text, &finding.remedy)),
         };
@@ -428,27 +428,27 @@ impl<'a> Recorder<'a> {
 
     /// Counts a finding in the log, and shows it if it is due.
     fn log(&mut self, key: FindingKey, finding: Finding, episode: Option<&Episode>) -> FindingId {
-        let occasion = match episode {
-            Some(stall) if stall.is_snapshot() => occasion_at_last_evidence(stall.component, stall),
-            _ => self.occasion_of(&finding),
+        let origin = match episode {
+            Some(stall) if stall.is_snapshot() => origin_at_last_evidence(stall.component, stall),
+            _ => self.origin_of(&finding),
         };
 
-        let known = self.engine.log.repeat(key, &occasion);
+        let known = self.engine.log.repeat(key, &origin);
         let id = known.unwrap_or_else(|| self.engine.log.new_id());
 
         let rule = finding.rule;
-        let counts_repetitions = finding.once_per.is_some() || occasion.event.is_some();
+        let counts_repetitions = finding.once_per.is_some() || origin.event.is_some();
         let is_due = rule.has_expert_item && (known.is_none() || !counts_repetitions);
         if is_due && (self.shown.len() < MAX_ITEMS || !self.shown.contains(&rule)) {
             self.shown.push(rule);
-            let item = ExpertItem::new(id, &finding, occasion.location, counts_repetitions);
+            let item = ExpertItem::new(id, &finding, origin.location, counts_repetitions);
             self.engine.log.show(item);
-        } else if let (Some(pdu), false) = (occasion.location.pdu, rule.is_only_in_report()) {
+        } else if let (Some(pdu), false) = (origin.location.pdu, rule.is_only_in_report()) {
             self.engine.log.repeats.push((pdu, id));
         }
 
         if known.is_none() {
-            let mut logged = LoggedFinding::new(id, finding, occasion, self.state);
+            let mut logged = LoggedFinding::new(id, finding, origin, self.state);
 
             if let Some(episode) = episode {
                 self.adopt_attempts(&mut logged, episode);
@@ -476,18 +476,18 @@ impl<'a> Recorder<'a> {
             cause.occurrences = streak;
             cause.frames = episode.frames.since(streak.first);
             cause.clients.clone_from(&episode.earlier_clients);
-            add_client(&mut cause.clients, cause.occasion.involved.client);
+            add_client(&mut cause.clients, cause.origin.attributes.client);
         }
     }
 }
 
-/// The occasion for the causes of a failure that was found in the state, and not in the current message.
-fn occasion_at_last_evidence(component: Component, failure: &Failure) -> Occasion {
-    Occasion {
+/// The origin for the causes of a failure that was found in the state, and not in the current message.
+fn origin_at_last_evidence(component: Component, failure: &Failure) -> FindingOrigin {
+    FindingOrigin {
         location: failure.last,
         event: None,
         component,
-        involved: failure.involved.with(component),
+        attributes: failure.attributes.with(component),
     }
 }
 
@@ -508,7 +508,7 @@ impl Deref for OpenEpisode<'_, '_> {
 
 impl Drop for OpenEpisode<'_, '_> {
     fn drop(&mut self) {
-        self.out.occasion.involved.error = None;
+        self.out.origin.attributes.error = None;
         let episode = Rc::clone(&self.episode);
         if self.is_over {
             self.out

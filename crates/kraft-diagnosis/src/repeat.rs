@@ -6,7 +6,7 @@
 
 use kraft_protocol::util::{TimeDelta, Timestamp};
 use kraft_state::Occurrences;
-use kraft_state::thresholds::{LOOP_INTERVAL, MANY_REPEATS, PATIENCE, REPEATED, SAME_EVENT};
+use kraft_state::thresholds::{LOOP_INTERVAL, MANY_REPEATS, MAX_NORMAL_WAIT, REPEATED, SAME_EVENT};
 
 use super::sentence::{Argument, Sentence, api_name, measured};
 use crate::say;
@@ -88,11 +88,11 @@ impl Repeat {
         });
     }
 
-    /// Whether the component has made progress since the first of the repeats `seen`, and less than `PATIENCE` before
+    /// Whether the component has made progress since the first of the repeats `seen`, and less than `MAX_NORMAL_WAIT` before
     /// the last one.
     pub(crate) fn has_progress(&self, seen: Occurrences) -> bool {
         self.progress_at
-            .is_some_and(|at| at > seen.first.time && seen.last.time - at < PATIENCE)
+            .is_some_and(|at| at > seen.first.time && seen.last.time - at < MAX_NORMAL_WAIT)
     }
 
     /// Whether the repeats `seen` are more than normal operation explains.
@@ -101,7 +101,7 @@ impl Repeat {
         if self.is_explained || (self.needs_pattern && !has_pattern) {
             return false;
         }
-        let is_beyond_routine = seen.duration() >= PATIENCE && seen.mean_interval() <= LOOP_INTERVAL;
+        let is_beyond_routine = seen.duration() >= MAX_NORMAL_WAIT && seen.mean_interval() <= LOOP_INTERVAL;
         seen.count >= self.min_count && (is_beyond_routine || !self.has_progress(seen))
     }
 

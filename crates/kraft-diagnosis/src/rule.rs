@@ -149,20 +149,20 @@ impl Rule {
     }
 
     /// The role of a symptom that can be a problem. Its words state what the capture shows, and never guess.
-    pub(crate) const fn symptom(mut self) -> Rule {
-        self.role = RuleRole::Symptom(Status::Failing);
+    pub(crate) const fn problem(mut self) -> Rule {
+        self.role = RuleRole::Symptom(Status::Problem);
         self
     }
 
     /// The role of a symptom that is at most a warning, because the behavior may be intended.
     pub(crate) const fn warning(mut self) -> Rule {
-        self.role = RuleRole::Symptom(Status::Degraded);
+        self.role = RuleRole::Symptom(Status::Warning);
         self
     }
 
     /// The role of a symptom that is only a note, unless it explains another one.
     pub(crate) const fn note(mut self) -> Rule {
-        self.role = RuleRole::Symptom(Status::Unsure);
+        self.role = RuleRole::Symptom(Status::Note);
         self
     }
 
@@ -299,6 +299,6 @@ impl Rule {
 
     /// Whether the rule is a symptom that is only a note.
     pub fn is_note(&self) -> bool {
-        self.role == RuleRole::Symptom(Status::Unsure)
+        self.role == RuleRole::Symptom(Status::Note)
     }
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use kraft_net::CaptureClock;
 use kraft_protocol::util::{TimeDelta, Timestamp};
-use kraft_state::thresholds::{BRIEF, LATE_RESPONSE, LONG, LONG_AGO, REPEATED};
+use kraft_state::thresholds::{LATE_RESPONSE, LONG_AGO, MAX_FAILOVER_TIME, MIN_OUTAGE_TIME, REPEATED};
 
 use super::circumstance::Effect;
 use super::component::Status;
@@ -29,8 +29,12 @@ pub(crate) struct Judgment {
 impl Judgment {
     /// Whether the symptom is worth an entry. A brief transient failure is not.
     pub(crate) fn is_notable(&self) -> bool {
-        let min_length = if self.episode.is_setback { LATE_RESPONSE } else { BRIEF };
-        self.status <= Status::Degraded
+        let min_length = if self.episode.is_setback {
+            LATE_RESPONSE
+        } else {
+            MAX_FAILOVER_TIME
+        };
+        self.status <= Status::Warning
             || self.length >= min_length
             || self.episode.persistence() != Persistence::Transient
     }
@@ -146,15 +150,16 @@ fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Ti
     }
 
     let is_beyond_retries = matches!(episode.persistence(), Persistence::Final | Persistence::Damage);
-    let is_failing = is_beyond_retries || length >= LONG || (has_never_worked && length >= BRIEF);
+    let is_problem =
+        is_beyond_retries || length >= MIN_OUTAGE_TIME || (has_never_worked && length >= MAX_FAILOVER_TIME);
     let status = if episode.is_excused() {
-        Status::Unsure
-    } else if is_failing && !episode.is_tolerable() {
-        Status::Failing
-    } else if is_failing || length >= BRIEF || has_never_worked {
-        Status::Degraded
+        Status::Note
+    } else if is_problem && !episode.is_tolerable() {
+        Status::Problem
+    } else if is_problem || length >= MAX_FAILOVER_TIME || has_never_worked {
+        Status::Warning
     } else {
-        Status::Unsure
+        Status::Note
     };
     Some(status)
 }
@@ -166,11 +171,11 @@ fn status_over_time(total: &Failure, past: &PastEpisodes, has_worked: bool, now:
         && past.recovered_at.is_none();
     let still_counts = (past.recurring_for.is_some() || is_unended) && !has_faded(total, has_worked, now);
     if !total.is_excused() && !total.is_pause() && (still_counts || past.has_lasted()) {
-        Status::Degraded
+        Status::Warning
     } else if past.recovered_at.is_some() && !keeps_recurring(total, past, now) {
-        Status::Recovered
+        Status::Resolved
     } else {
-        Status::Unsure
+        Status::Note
     }
 }
 
@@ -195,11 +200,11 @@ mod tests {
     use crate::component::Component;
     use crate::engine::Engine;
     use crate::episode::Detail;
-    use crate::finding::{Location, Occasion};
+    use crate::finding::{FindingOrigin, Location};
     use crate::recorder::{Recorder, any_of};
     use crate::rule::Rule;
 
-    static SYMPTOM: Rule = Rule::new("symptom", "").symptom();
+    static SYMPTOM: Rule = Rule::new("symptom", "").problem();
     const GROUP: Component = Component::Group(Name::MIN);
 
     fn at(seconds: i64) -> Location {
@@ -216,8 +221,8 @@ mod tests {
         let state = State::default();
         let mut engine = Engine::default();
         for (failures, recovery) in episodes {
-            let occasion = Occasion::in_frame(at(recovery.unwrap_or(0)).at, GROUP);
-            let mut out = Recorder::new(&mut engine, &state, occasion);
+            let origin = FindingOrigin::in_frame(at(recovery.unwrap_or(0)).at, GROUP);
+            let mut out = Recorder::new(&mut engine, &state, origin);
             for failure in failures {
                 out.failure(GROUP, failure.clone());
             }
@@ -244,7 +249,7 @@ mod tests {
         let after = |seconds| status_after(&[(attempts(0..=seconds), None)], true, seconds);
         assert_eq!(
             [after(4), after(5), after(19), after(20)],
-            [Status::Unsure, Status::Degraded, Status::Degraded, Status::Failing].map(Some)
+            [Status::Note, Status::Warning, Status::Warning, Status::Problem].map(Some)
         );
     }
 
@@ -253,14 +258,14 @@ mod tests {
         let after = |seconds| status_after(&[(attempts(0..=seconds), None)], false, 100);
         assert_eq!(
             [after(1), after(2), after(5)],
-            [Status::Unsure, Status::Degraded, Status::Failing].map(Some)
+            [Status::Note, Status::Warning, Status::Problem].map(Some)
         );
     }
 
     #[test]
-    fn what_may_be_intended_is_never_failing() {
+    fn what_may_be_intended_is_never_a_problem() {
         let paused = attempt(0).lasting(Persistence::Held).given(Circumstance::MayBeIntended);
-        assert_eq!(status_after(&[(vec![paused], None)], true, 600), Some(Status::Degraded));
+        assert_eq!(status_after(&[(vec![paused], None)], true, 600), Some(Status::Warning));
     }
 
     #[test]
@@ -271,12 +276,9 @@ mod tests {
         };
         assert_eq!(
             statuses(0),
-            [Status::Failing, Status::Degraded, Status::Degraded].map(Some)
+            [Status::Problem, Status::Warning, Status::Warning].map(Some)
         );
-        assert_eq!(
-            statuses(1),
-            [Status::Failing, Status::Degraded, Status::Unsure].map(Some)
-        );
+        assert_eq!(statuses(1), [Status::Problem, Status::Warning, Status::Note].map(Some));
     }
 
     #[test]
@@ -286,17 +288,14 @@ mod tests {
             status_after(&Vec::from_iter((0..count).map(blip)), true, 9000)
         };
         // The tenth blip makes the warning.
-        assert_eq!(
-            [13, 14].map(hours_after),
-            [Status::Recovered, Status::Degraded].map(Some)
-        );
+        assert_eq!([13, 14].map(hours_after), [Status::Resolved, Status::Warning].map(Some));
     }
 
     #[test]
     fn a_normal_step_does_not_count() {
-        let joining = attempt(0).lasting(Persistence::Held).normal_for(BRIEF);
+        let joining = attempt(0).lasting(Persistence::Held).normal_for(MAX_FAILOVER_TIME);
         assert_eq!(status_after(&[(vec![joining.clone()], None)], true, 4), None);
-        assert_eq!(status_after(&[(vec![joining], None)], true, 20), Some(Status::Failing));
+        assert_eq!(status_after(&[(vec![joining], None)], true, 20), Some(Status::Problem));
     }
 
     /// The status at the last of `count` repeats, which come every `interval` seconds.
@@ -311,14 +310,14 @@ mod tests {
     }
 
     #[test]
-    fn a_loop_without_progress_is_failing() {
+    fn a_loop_without_progress_is_a_problem() {
         assert_eq!(status_of_loop(4, 10, false), None);
-        assert_eq!(status_of_loop(5, 10, false), Some(Status::Failing));
+        assert_eq!(status_of_loop(5, 10, false), Some(Status::Problem));
     }
 
     #[test]
-    fn a_loop_with_progress_is_degraded_if_it_lasts_and_is_faster_than_cron() {
-        assert_eq!(status_of_loop(5, 10, true), Some(Status::Degraded));
+    fn a_loop_with_progress_is_a_warning_if_it_lasts_and_is_faster_than_cron() {
+        assert_eq!(status_of_loop(5, 10, true), Some(Status::Warning));
         assert_eq!(status_of_loop(20, 1, true), None);
         assert_eq!(status_of_loop(20, 60, true), None);
     }
@@ -326,7 +325,7 @@ mod tests {
     #[test]
     fn damage_is_not_forgotten() {
         let loss = attempt(0).lasting(Persistence::Damage);
-        assert_eq!(status_after(&[(vec![loss], Some(1))], true, 600), Some(Status::Failing));
+        assert_eq!(status_after(&[(vec![loss], Some(1))], true, 600), Some(Status::Problem));
     }
 
     #[test]
@@ -337,7 +336,7 @@ mod tests {
         };
         assert_eq!(
             [restarts(100), restarts(200)],
-            [Status::Degraded, Status::Recovered].map(Some)
+            [Status::Warning, Status::Resolved].map(Some)
         );
     }
 }

@@ -4,7 +4,7 @@ use kraft_protocol::util::Timestamp;
 
 use super::half_stream::{PayloadAnalysis, PayloadKind};
 use super::tcp::TcpHeader;
-use crate::thresholds::{PATIENCE, TRANSIT};
+use crate::thresholds::{MAX_NORMAL_WAIT, TRANSIT};
 
 /// The payload of one direction. Each byte counts once, and also if only the sequence numbers show it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -18,7 +18,7 @@ pub struct SentPayload {
     /// The number of bytes within [`TRANSIT`] of the first one.
     pub early_bytes: u32,
     /// The number of first bytes that may be the end of one message: they came without a long pause and within
-    /// [`PATIENCE`], and no segment was a whole message.
+    /// [`MAX_NORMAL_WAIT`], and no segment was a whole message.
     pub first_run: u32,
     /// The time of the last segment that was one whole message.
     pub last_whole_at: Timestamp,
@@ -53,7 +53,7 @@ impl SentPayload {
             self.proxy_header = header.proxy_header;
         }
         let is_pause = before > 0 && time - self.last_at > TRANSIT;
-        let continues_run = before == u64::from(self.first_run) && !is_pause && time - self.first_at <= PATIENCE;
+        let continues_run = before == u64::from(self.first_run) && !is_pause && time - self.first_at <= MAX_NORMAL_WAIT;
         self.last_at = time;
         if time - self.first_at <= TRANSIT {
             self.early_bytes = self.early_bytes.saturating_add(extension);

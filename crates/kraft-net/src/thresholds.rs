@@ -11,7 +11,7 @@ pub const TRANSIT: TimeDelta = TimeDelta::from_secs(5);
 
 /// How long a normal wait may last before it is reported. This applies to records that wait for an application, and to
 /// steps whose duration depends on the size of the cluster.
-pub const PATIENCE: TimeDelta = TimeDelta::from_secs(30);
+pub const MAX_NORMAL_WAIT: TimeDelta = TimeDelta::from_secs(30);
 
 /// No client gives up a new connection sooner than this. KafkaJS has the shortest timeout, 1 s.
 pub const SHORTEST_CONNECT_TIMEOUT: TimeDelta = TimeDelta::from_millis(900);

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::{
-    Argument, Certainty, Circumstance, Component, ComponentKind, Diagnosed, EntryGroup, EntryState, FrameSet,
+    Argument, Certainty, Circumstance, Component, ComponentKind, EntryGroup, EntryState, FrameSet, JudgedEpisode,
     LoggedFinding, Sentence, Status, say,
 };
 use kraft_protocol::bytes::Severity;
@@ -227,7 +227,7 @@ impl EntryRoom {
         self.left -= listed.len();
         for group in omitted {
             let count = 1 + group.related.len() as u64;
-            if group.main().status <= Status::Degraded {
+            if group.main().status <= Status::Warning {
                 self.omitted += count;
             } else {
                 self.omitted_notes += count;
@@ -279,9 +279,9 @@ impl<'a> EntryBuilder<'a> {
 
     /// The entries that are folded under a `culprit`. Their remedies are left empty, because the culprit has the
     /// remedy.
-    fn related_entries(&self, groups: &[EntryGroup], culprit: &Diagnosed) -> Vec<Entry> {
+    fn related_entries(&self, groups: &[EntryGroup], culprit: &JudgedEpisode) -> Vec<Entry> {
         let mut told_servers = HashSet::from_iter([culprit.server()]);
-        let mut told_errors = HashSet::from_iter([None, culprit.episode.involved.error]);
+        let mut told_errors = HashSet::from_iter([None, culprit.episode.attributes.error]);
         let mut entries = Vec::new();
         for group in groups {
             let main = group.main();
@@ -289,7 +289,7 @@ impl<'a> EntryBuilder<'a> {
                 || group.members.iter().all(|member| member.restates(culprit));
             // The count of waiting clients must hide neither a further server that hangs, nor an error that persists.
             let is_news = (main.is_outage() && told_servers.insert(main.server()))
-                || (main.status == Status::Failing && told_errors.insert(main.episode.involved.error));
+                || (main.status == Status::Problem && told_errors.insert(main.episode.attributes.error));
             entries.push(Entry {
                 remedy: RedactableText::default(),
                 redundant: is_restatement || (main.is_waiting_client() && !is_news),
@@ -318,10 +318,10 @@ impl<'a> EntryBuilder<'a> {
                 name: build_text(|out| main.component.name().write(names, out)),
             },
             severity: match main.status {
-                Status::Failing => explanation.rule.severity.max(Severity::Warn),
-                Status::Degraded => Severity::Warn,
-                Status::Unsure => Severity::Note,
-                Status::Recovered | Status::Ok => explanation.rule.severity,
+                Status::Problem => explanation.rule.severity.max(Severity::Warn),
+                Status::Warning => Severity::Warn,
+                Status::Note => Severity::Note,
+                Status::Resolved | Status::Ok => explanation.rule.severity,
             },
             certainty: explanation.certainty(),
             text,
@@ -365,7 +365,7 @@ impl<'a> EntryBuilder<'a> {
     /// label if a single party is affected.
     fn text_and_cause(
         &self,
-        main: &Diagnosed,
+        main: &JudgedEpisode,
         parties: &[Component],
         tally: &Tally,
     ) -> (RedactableText, Option<Cause>) {
@@ -471,7 +471,7 @@ fn affected_parties(group: &EntryGroup) -> Vec<Component> {
 }
 
 /// The named arguments of a symptom and its explanation, sorted by name. Those of the cause take precedence.
-fn named_values(problem: &Diagnosed, tally: &Tally, names: &NameTable) -> Cells {
+fn named_values(problem: &JudgedEpisode, tally: &Tally, names: &NameTable) -> Cells {
     let symptom = problem.symptom.as_ref().map(|symptom| tally.words_of(symptom));
     let headline = tally.words_of(&problem.headline);
     let mut arguments = BTreeMap::new();
@@ -510,7 +510,7 @@ pub(crate) fn build_text(write: impl FnOnce(&mut RedactableText)) -> RedactableT
 /// Returns `Broker 3: ` or `Node 3: `, spelled as in the second argument. Returns `None` if the finding affects no
 /// node, or if the finding already names that node or is about the metadata log.
 pub(crate) fn label(finding: &LoggedFinding, [broker, node]: [&str; 2]) -> Option<String> {
-    let affected = finding.occasion.affected();
+    let affected = finding.origin.affected();
     let id = affected.node_id()?;
     let kind = if affected.kind() == ComponentKind::Broker {
         broker

@@ -174,7 +174,7 @@ enum EventKey {
 
 impl EventKey {
     fn for_finding(finding: &LoggedFinding) -> EventKey {
-        let who = finding.occasion.affected();
+        let who = finding.origin.affected();
         let is_unnamed_client = who.client().is_some() && !finding.text.names_party();
         EventKey::Finding {
             text_hash: finding.text_hash,
@@ -214,7 +214,7 @@ impl PendingEvent {
             },
             EventSource::Change { .. } | EventSource::Hidden => smallvec![Labels::default()],
             EventSource::Finding(id) | EventSource::Recovered(id) => match analysis.engine().log.get(id) {
-                Some(finding) => Labels::of_finding(finding, finding.occasion.component, analysis.state()),
+                Some(finding) => Labels::of_finding(finding, finding.origin.component, analysis.state()),
                 None => SmallVec::new(),
             },
         }
@@ -277,13 +277,13 @@ impl PendingEvent {
 }
 
 fn importance_of_finding(finding: &LoggedFinding) -> Importance {
-    let occasion = &finding.occasion;
-    let is_redirect = occasion.involved.error.is_some_and(|code| REDIRECTS.contains(&code));
+    let origin = &finding.origin;
+    let is_redirect = origin.attributes.error.is_some_and(|code| REDIRECTS.contains(&code));
     if [&BROKER_FENCED, &BROKER_UNREGISTERED].contains(&finding.rule) {
         Importance::Fencing
     } else if finding.rule.repeats_error && (is_redirect || finding.rule.severity <= Severity::Note) {
         Importance::Routine
-    } else if occasion.component.kind() <= ComponentKind::Partition {
+    } else if origin.component.kind() <= ComponentKind::Partition {
         Importance::Cluster
     } else {
         Importance::Normal
@@ -386,7 +386,7 @@ impl EventLog {
         let mut connection_log = EventLog::default();
         let mut latest = LatestConnectionEvents::default();
         let items = analysis.engine().log.connection_items().iter();
-        for item in items.filter(|item| selection.contains_site(item.site())) {
+        for item in items.filter(|item| selection.contains_place(item.place())) {
             connection_log.add_connection_finding(item.finding, &mut latest, &analysis.engine().log);
         }
 
@@ -471,7 +471,7 @@ impl EventLog {
         if !self.counted_in_pdu.insert(key) {
             return;
         }
-        let is_second_fencing = *rule == BROKER_FENCED && self.record_fencing(logged.occasion.component);
+        let is_second_fencing = *rule == BROKER_FENCED && self.record_fencing(logged.origin.component);
         let event = self.record(key, EventSource::Finding(finding), frame);
         event.is_second_fencing = is_second_fencing;
         if event.lacks_finding(log) {
@@ -515,7 +515,7 @@ impl EventLog {
             let Some(problem) = log.get(id) else {
                 continue;
             };
-            if targets.insert(problem.occasion.involved.target) {
+            if targets.insert(problem.origin.attributes.target) {
                 let key = self.unique_key();
                 self.record(key, EventSource::Recovered(id), pdu.frame_ref);
             }
@@ -528,7 +528,7 @@ impl EventLog {
         let Some(logged) = log.get(finding) else {
             return;
         };
-        let shown_at = logged.occasion.location.at;
+        let shown_at = logged.origin.location.at;
         let occurrences = Occurrences::new(shown_at, logged.occurrences.last, logged.occurrences.count);
 
         let text_key = (logged.rule.name, EventKey::for_finding(logged));
@@ -621,7 +621,7 @@ fn finding_of_record(change: Change, findings: &[ExpertItem], listed: &[usize], 
     else {
         return None;
     };
-    let broker_of = |item: &ExpertItem| log.get(item.finding)?.occasion.component.node_id();
+    let broker_of = |item: &ExpertItem| log.get(item.finding)?.origin.component.node_id();
     let is_about_broker = |finding: &ExpertItem| finding.rule.is_about_log && broker_of(finding) == Some(broker);
     (0..findings.len()).find(|index| is_about_broker(&findings[*index]) && !listed.contains(index))
 }
@@ -670,8 +670,8 @@ fn prefix(finding: &LoggedFinding) -> String {
 
 /// Returns `shop can use topic orders, 3 s after the first error`, or `None` unless a client's topic has recovered.
 fn describe_recovery(errors: &LoggedFinding, time: Timestamp) -> Option<Sentence> {
-    let client = errors.occasion.component.client()?;
-    let TopicPartition { topic, partition } = errors.occasion.involved.target?;
+    let client = errors.origin.component.client()?;
+    let TopicPartition { topic, partition } = errors.origin.attributes.target?;
     // After a long pause, the capture does not show when the client could first have used it.
     if time - errors.occurrences.last.time > STALE {
         return None;

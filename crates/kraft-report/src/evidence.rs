@@ -5,7 +5,7 @@
 use foldhash::HashSet;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::{
-    Argument, Certainty, Citation, Component, Diagnosed, Engine, Finding, Location, Occasion, Sentence, say,
+    Argument, Certainty, Citation, Component, Engine, Finding, FindingOrigin, JudgedEpisode, Location, Sentence, say,
 };
 use kraft_protocol::schema;
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, OrderBy, PduId, RedactableText};
@@ -106,7 +106,7 @@ impl EvidenceLog {
     }
 
     /// Gives an entry the proof of its main problem, and the filter for that.
-    pub(crate) fn add_proof(&self, entry: &mut Entry, problem: &Diagnosed, state: &State) {
+    pub(crate) fn add_proof(&self, entry: &mut Entry, problem: &JudgedEpisode, state: &State) {
         let mut items: Vec<EvidenceItem> = Vec::new();
         let mut counterparts: Vec<&MessageDigest> = Vec::new();
         let mut listed = HashSet::default();
@@ -144,7 +144,7 @@ impl EvidenceLog {
     }
 
     /// The packets that show a problem, the most telling first.
-    fn citations_for(&self, problem: &Diagnosed, state: &State) -> Vec<Citation> {
+    fn citations_for(&self, problem: &JudgedEpisode, state: &State) -> Vec<Citation> {
         let headline = &problem.headline;
         let mut citations = chosen_citations(problem);
         let is_shown_by_tcp = citations.iter().any(|citation| citation.places[0].pdu.is_none());
@@ -155,18 +155,18 @@ impl EvidenceLog {
             citations.push(self.first_and_last(problem));
         }
         if headline.rule.has_expert_item {
-            citations.push(Citation::new(headline.occasion.location, summary_of(headline)));
+            citations.push(Citation::new(headline.origin.location, summary_of(headline)));
         }
-        citations.extend(advertisement(occasion_of(problem), state));
+        citations.extend(advertisement(origin_of(problem), state));
         citations.extend(self.context_of(problem, state));
         citations
     }
 
     /// The messages that lead up to a problem, and the one that ends it.
-    fn context_of(&self, problem: &Diagnosed, state: &State) -> Vec<Citation> {
+    fn context_of(&self, problem: &JudgedEpisode, state: &State) -> Vec<Citation> {
         let headline = &problem.headline;
-        let occasion = occasion_of(problem);
-        let own_request = self.message_at(occasion.location).map(|message| message.request);
+        let origin = origin_of(problem);
+        let own_request = self.message_at(origin.location).map(|message| message.request);
         let mut citations = Vec::new();
         let mut cite = |message: Option<&MessageDigest>, reason: Sentence| {
             let other = message.filter(|message| Some(message.request) != own_request);
@@ -178,13 +178,13 @@ impl EvidenceLog {
             Some(pdu) if needs_evidence => self.get(pdu),
             _ => None,
         };
-        for earlier in self.message_before_event(occasion).into_iter().chain(evidence) {
+        for earlier in self.message_before_event(origin).into_iter().chain(evidence) {
             cite(
                 Some(earlier),
                 say!("Earlier {message}", message = earlier.describe(state)),
             );
         }
-        if let Some(message) = self.last_records(occasion, state) {
+        if let Some(message) = self.last_records(origin, state) {
             let verb = if message.class.is_request { "sends" } else { "receives" };
             let client = message.class.client;
             cite(
@@ -198,7 +198,7 @@ impl EvidenceLog {
     }
 
     /// The last message of a problem, and the few messages before it that have the same client and direction.
-    fn last_exchanges(&self, problem: &Diagnosed) -> Option<Citation> {
+    fn last_exchanges(&self, problem: &JudgedEpisode) -> Option<Citation> {
         let last = self.message_at(problem.episode.last)?;
         let is_alike = |digest: &&MessageDigest| {
             digest.class.client == last.class.client && digest.class.is_request == last.class.is_request
@@ -208,9 +208,9 @@ impl EvidenceLog {
     }
 
     /// The first and the last occurrence of what the text of a problem describes.
-    fn first_and_last(&self, problem: &Diagnosed) -> Citation {
+    fn first_and_last(&self, problem: &JudgedEpisode) -> Citation {
         let described = problem.described();
-        let own = described.occasion.location;
+        let own = described.origin.location;
         let model = self.message_at(own);
         let locate = |at: FrameRef| {
             if at == own.at {
@@ -227,32 +227,38 @@ impl EvidenceLog {
     }
 
     /// The item for a frame without a digest: a packet of TCP, TLS or DNS, or a message that was evicted.
-    fn frame_item(&self, place: Location, reason: RedactableText, problem: &Diagnosed, state: &State) -> EvidenceItem {
-        let occasion = occasion_of(problem);
-        let label = if occasion.location.at == place.at {
-            occasion.event
+    fn frame_item(
+        &self,
+        place: Location,
+        reason: RedactableText,
+        problem: &JudgedEpisode,
+        state: &State,
+    ) -> EvidenceItem {
+        let origin = origin_of(problem);
+        let label = if origin.location.at == place.at {
+            origin.event
         } else {
             None
         };
         // The previous message may identify the client better than the event does.
-        let previous = self.message_before_event(occasion);
+        let previous = self.message_before_event(origin);
         let is_evicted = place.pdu.is_some_and(|pdu| self.get(pdu).is_none());
         let client = match previous {
             // It may be the message of somebody else, such as a lag exporter.
             _ if is_evicted => "a client".to_owned().into(),
             Some(message) => message.client_name(state),
-            None => build_text(|out| write_who(occasion.affected(), &state.names, out)),
+            None => build_text(|out| write_who(origin.affected(), &state.names, out)),
         };
         let occurrences = problem.described().occurrences;
-        let is_occurrence = [occasion.location.at, occurrences.first, occurrences.last].contains(&place.at);
-        let server = occasion.involved.server.unwrap_or(Endpoint::UNKNOWN);
+        let is_occurrence = [origin.location.at, occurrences.first, occurrences.last].contains(&place.at);
+        let server = origin.attributes.server.unwrap_or(Endpoint::UNKNOWN);
         EvidenceItem {
             time: place.at.time,
             frame: place.at.frame,
             client,
             server: build_text(|out| state.names.write_endpoint(server, out)),
             is_from_client: label.and_then(|label| label.is_from_client),
-            is_error: occasion.event.is_some() && is_occurrence,
+            is_error: origin.event.is_some() && is_occurrence,
             text: label.map_or_else(|| reason.clone(), |label| label.text.to_owned().into()),
             reason,
         }
@@ -300,24 +306,24 @@ impl EvidenceLog {
     }
 
     /// The last message in which the affected client has produced or consumed records of the affected topic.
-    fn last_records(&self, occasion: &Occasion, state: &State) -> Option<&MessageDigest> {
-        let client = occasion.affected().client()?;
-        let topic = occasion.involved.target?.topic;
+    fn last_records(&self, origin: &FindingOrigin, state: &State) -> Option<&MessageDigest> {
+        let client = origin.affected().client()?;
+        let topic = origin.attributes.target?.topic;
         let is_of_topic = |(counted, _)| state.names.resolve_placeholder(counted) == topic;
-        self.backwards_from(occasion.location.at)
+        self.backwards_from(origin.location.at)
             .find(|digest| digest.class.client == client && digest.records.is_some_and(is_of_topic))
     }
 
     /// The last message on the connection of an event.
-    fn message_before_event(&self, occasion: &Occasion) -> Option<&MessageDigest> {
-        let connection = occasion.event?.connection?;
-        self.backwards_from(occasion.location.at)
+    fn message_before_event(&self, origin: &FindingOrigin) -> Option<&MessageDigest> {
+        let connection = origin.event?.connection?;
+        self.backwards_from(origin.location.at)
             .find(|digest| digest.connection == connection)
     }
 }
 
 /// The packets that the checks have chosen. One that shows the symptom and its cause has both reasons.
-fn chosen_citations(problem: &Diagnosed) -> Vec<Citation> {
+fn chosen_citations(problem: &JudgedEpisode) -> Vec<Citation> {
     let mut citations = problem.episode.citations.clone();
     let Some(cause) = problem.headline.citation.as_deref() else {
         return citations;
@@ -336,13 +342,13 @@ fn chosen_citations(problem: &Diagnosed) -> Vec<Citation> {
 }
 
 /// The response that has advertised the address of a connection on which nothing was read.
-fn advertisement(occasion: &Occasion, state: &State) -> Option<Citation> {
-    let is_endpoint = matches!(occasion.component, Component::Endpoint { .. });
-    if !is_endpoint || occasion.event?.connection.is_some() {
+fn advertisement(origin: &FindingOrigin, state: &State) -> Option<Citation> {
+    let is_endpoint = matches!(origin.component, Component::Endpoint { .. });
+    if !is_endpoint || origin.event?.connection.is_some() {
         return None;
     }
     let advertised = &state.endpoints.advertised;
-    let found = advertised.find(occasion.involved.server?, &state.names)?;
+    let found = advertised.find(origin.attributes.server?, &state.names)?;
     let reason = say!(
         "Broker {id} advertises {address}",
         id = found.broker?,
@@ -362,25 +368,25 @@ fn summary_of(finding: &Finding) -> Sentence {
 }
 
 /// The message or event at which a problem was found. A cause that is found at the end of the capture has none of its own.
-fn occasion_of(problem: &Diagnosed) -> &Occasion {
-    let own = &problem.headline.occasion;
+fn origin_of(problem: &JudgedEpisode) -> &FindingOrigin {
+    let own = &problem.headline.origin;
     match (own.event, own.location.pdu, &problem.symptom) {
-        (None, None, Some(symptom)) => &symptom.occasion,
+        (None, None, Some(symptom)) => &symptom.origin,
         _ => own,
     }
 }
 
 /// The reason that is shown for any occurrence of a problem: the summary of its rule, after its error code or its
 /// partition.
-pub(crate) fn reason_of_occurrence(problem: &Diagnosed) -> Sentence {
+pub(crate) fn reason_of_occurrence(problem: &JudgedEpisode) -> Sentence {
     let episode = &problem.episode;
     let described = problem.described();
     // The symptom of a client that is slow all along says little about one of its messages.
     let has_better_cause = problem.headline.rule.is_note() && described.frames.numbers().is_none();
     let summary = summary_of(if has_better_cause { &problem.headline } else { described });
-    match episode.involved.error {
+    match episode.attributes.error {
         Some(code) if !episode.has_mixed_failures => say!("{error}: {summary}", error = Argument::Error(code), summary),
-        _ => match episode.involved.with(problem.component).target {
+        _ => match episode.attributes.with(problem.component).target {
             Some(target) => say!("{target}: {summary}", target, summary),
             None => summary,
         },
@@ -395,7 +401,7 @@ fn exchanges_to_keep(old: &[MessageDigest], engine: &Engine) -> HashSet<PduId> {
     for finding in engine.log.findings() {
         referenced_frames.extend([
             finding.occurrences.first.frame,
-            finding.occasion.location.at.frame,
+            finding.origin.location.at.frame,
             finding.occurrences.last.frame,
         ]);
         referenced_pdus.extend(finding.evidence);

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
-use kraft_diagnosis::{Diagnosed, Diagnosis, EntryGroup, LoggedFinding, Sentence, Site};
+use kraft_diagnosis::{Diagnosis, EntryGroup, JudgedEpisode, LoggedFinding, PduOrFrame, Sentence};
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
 use kraft_protocol::util::{FindingId, RedactableText};
 
@@ -146,10 +146,10 @@ type LoggedFrames = HashMap<FindingId, Vec<u32>>;
 
 fn logged_frames(analysis: &Analysis) -> LoggedFrames {
     let mut logged = LoggedFrames::default();
-    for (site, finding) in analysis.engine().log.occurrences() {
-        let frame = match site {
-            Site::Pdu(pdu) => analysis.state().capture.pdus.frame(pdu),
-            Site::Frame(frame) => Some(frame),
+    for (place, finding) in analysis.engine().log.occurrences() {
+        let frame = match place {
+            PduOrFrame::Pdu(pdu) => analysis.state().capture.pdus.frame(pdu),
+            PduOrFrame::Frame(frame) => Some(frame),
         };
         logged.entry(finding).or_default().extend(frame);
     }
@@ -226,7 +226,7 @@ fn cited_messages(group: &EntryGroup) -> HashSet<u32> {
 /// The frames in which a problem was `observed`. If they are too many to list, or if the problem is a lasting state,
 /// returns the frames in `of_finding` that are within the period of the entry. The first and the last occurrence are
 /// then added, unless a check has cited specific packets.
-fn occurrences(problem: &Diagnosed, observed: &LoggedFinding, of_finding: &[u32], entry: &Entry) -> Vec<u32> {
+fn occurrences(problem: &JudgedEpisode, observed: &LoggedFinding, of_finding: &[u32], entry: &Entry) -> Vec<u32> {
     if let Some(frames) = observed.frames.numbers() {
         return frames.to_vec();
     }

@@ -139,7 +139,7 @@ impl Report {
         let members = self.presence(CLIENT);
         let mut clients = HashSet::default();
         for row in self.rows_of(table) {
-            let has_failures = row.number("failed") > Some(0) || status_of(row) < Status::Recovered;
+            let has_failures = row.number("failed") > Some(0) || status_of(row) < Status::Resolved;
             let has_records = row.number("acknowledged") > Some(0) || row.number("received") > Some(0);
             let client = CLIENT.map(|column| row.text(column));
             // A member that its group has dropped has no row.

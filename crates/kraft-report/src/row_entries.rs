@@ -1,7 +1,7 @@
 //! The entries of the report, by the row of a table that they belong to. So a table cannot contradict the report.
 
 use foldhash::HashMap;
-use kraft_diagnosis::{Component, ComponentKind, Diagnosed, Diagnosis, Status};
+use kraft_diagnosis::{Component, ComponentKind, Diagnosis, JudgedEpisode, Status};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{Endpoint, Name};
 use kraft_state::facts::{ClientKey, TopicPartition};
@@ -10,10 +10,10 @@ use smallvec::SmallVec;
 
 /// The words of the *Status* column, which are those for the sections of the report, from worst to best.
 const STATUS_WORDS: [(Status, &str); 4] = [
-    (Status::Failing, "problem"),
-    (Status::Degraded, "warning"),
-    (Status::Unsure, "note"),
-    (Status::Recovered, "resolved"),
+    (Status::Problem, "problem"),
+    (Status::Warning, "warning"),
+    (Status::Note, "note"),
+    (Status::Resolved, "resolved"),
 ];
 
 /// The word for a status in the *Status* column. A row without an entry has none, because it may not have been seen working.
@@ -60,7 +60,7 @@ pub(crate) struct RowEntry<'a> {
     /// The section that has the entry. A related entry is in the section of the one that it follows from.
     pub(crate) status: Status,
     /// The problem that gives the entry its words.
-    pub(crate) problem: &'a Diagnosed,
+    pub(crate) problem: &'a JudgedEpisode,
 }
 
 /// The first entry in the report that each row has.
@@ -91,11 +91,11 @@ impl<'a> RowEntries<'a> {
 }
 
 /// The rows that a problem belongs to.
-fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
+fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<[RowOwner; 8]> {
     let target = problem
         .component
         .target()
-        .or(problem.headline.occasion.involved.target)
+        .or(problem.headline.origin.attributes.target)
         .or(problem.headline.text.target());
     let topic = target.map(|target| target.topic);
 
@@ -131,7 +131,7 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
 }
 
 /// The brokers and controllers that have a problem.
-fn nodes_of(problem: &Diagnosed, state: &State) -> impl Iterator<Item = NodeId> {
+fn nodes_of(problem: &JudgedEpisode, state: &State) -> impl Iterator<Item = NodeId> {
     let components = problem.headline.affected().chain([problem.component]);
     components.filter_map(|component| {
         let id = component.node_id()?;
@@ -153,11 +153,11 @@ fn role_of(client: ClientKey, component: Component, topic: Option<Name>) -> Opti
 }
 
 /// The error codes of the latest failure of a problem, and of its cause.
-fn error_codes(problem: &Diagnosed) -> impl Iterator<Item = i64> {
+fn error_codes(problem: &JudgedEpisode) -> impl Iterator<Item = i64> {
     problem
         .episode
-        .involved
+        .attributes
         .error
         .into_iter()
-        .chain(problem.headline.occasion.involved.error)
+        .chain(problem.headline.origin.attributes.error)
 }

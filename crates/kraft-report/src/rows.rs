@@ -9,7 +9,7 @@ use foldhash::fast::RandomState;
 use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
 use kraft_analysis::Analysis;
-use kraft_diagnosis::{Diagnosed, Diagnosis, EntryGroup, FailedConnections, Status};
+use kraft_diagnosis::{Diagnosis, EntryGroup, FailedConnections, JudgedEpisode, Status};
 use kraft_protocol::util::{BoundedMap, Endpoint, Name, OrderBy, RedactableText, TextSink, TimeDelta, Timestamp};
 use kraft_state::facts::ClientKey;
 use kraft_state::{ClusterKey, State};
@@ -110,7 +110,7 @@ pub(crate) const fn problem<R: Row>() -> Column<R> {
         if let Some(entry) = context.entry_of(row) {
             let explanation = &entry.problem.headline;
             explanation.write(&context.state.names, &mut text);
-            let _ = write!(text.text, " (frame {})", explanation.occasion.location.at.frame);
+            let _ = write!(text.text, " (frame {})", explanation.origin.location.at.frame);
         }
         text.compact().into()
     })
@@ -280,7 +280,7 @@ pub(crate) struct TableContext<'a> {
     /// The rows that are wanted; `None` for all.
     pub(crate) scope: Option<&'a Scope>,
     /// The problems of all entries that have passed the filter.
-    pub(crate) problems: Vec<&'a Diagnosed>,
+    pub(crate) problems: Vec<&'a JudgedEpisode>,
     /// The episodes of failed connections that have passed the filter.
     pub(crate) failed_connections: Vec<&'a FailedConnections>,
     /// The entry of each row.

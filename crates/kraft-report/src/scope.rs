@@ -4,7 +4,7 @@
 use std::io;
 
 use foldhash::HashSet;
-use kraft_diagnosis::{Argument, Component, ComponentKind, Diagnosed, LoggedFinding};
+use kraft_diagnosis::{Argument, Component, ComponentKind, JudgedEpisode, LoggedFinding};
 use kraft_protocol::util::text::write_text;
 use kraft_protocol::util::{Name, NameKind, RedactableText, TextSink};
 use kraft_state::facts::ClientKey;
@@ -120,7 +120,7 @@ impl Labels {
         if is_of_cluster(component) {
             return smallvec![own];
         }
-        let target = finding.occasion.involved.target.or(finding.text.target());
+        let target = finding.origin.attributes.target.or(finding.text.target());
         if let (None, Some(target)) = (own.topic, target) {
             own = own.with_topic(target.topic, state);
         }
@@ -135,7 +135,7 @@ impl Labels {
     }
 
     /// The labels by which a narrowed report selects a problem.
-    pub fn of_problem(problem: &Diagnosed, state: &State) -> SmallVec<[Labels; 2]> {
+    pub fn of_problem(problem: &JudgedEpisode, state: &State) -> SmallVec<[Labels; 2]> {
         Labels::of_finding(&problem.headline, problem.component, state)
     }
 }
@@ -432,7 +432,7 @@ impl Scope {
 
     /// Whether a problem is in the scope, or may be because its topic is only known by id. Hiding such a problem could
     /// wrongly suggest that the selected topic is fine.
-    pub(crate) fn has_problem(&self, problem: &Diagnosed, state: &State) -> bool {
+    pub(crate) fn has_problem(&self, problem: &JudgedEpisode, state: &State) -> bool {
         let is_contained = |labels: &Labels| self.contains(*labels) || self.may_contain(*labels);
         self.parts.is_empty() || Labels::of_problem(problem, state).iter().any(is_contained)
     }

@@ -5,7 +5,7 @@
 
 use foldhash::HashSet;
 use kraft_analysis::{Analysis, Dissection, Pdu};
-use kraft_diagnosis::{Episode, Site};
+use kraft_diagnosis::{Episode, PduOrFrame};
 use kraft_net::{ForwardedHeader, PduKind, api_waits_for_group};
 use kraft_protocol::bytes::{StructView, Tape};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST};
@@ -325,10 +325,10 @@ impl Selection {
     }
 
     /// Whether a PDU, or a frame with a finding about its connection, has passed the filter.
-    pub(crate) fn contains_site(&self, site: Site) -> bool {
-        match site {
-            Site::Pdu(pdu) => self.contains(pdu),
-            Site::Frame(frame) => self.is_all || self.frames.contains(&frame),
+    pub(crate) fn contains_place(&self, place: PduOrFrame) -> bool {
+        match place {
+            PduOrFrame::Pdu(pdu) => self.contains(pdu),
+            PduOrFrame::Frame(frame) => self.is_all || self.frames.contains(&frame),
         }
     }
 
@@ -340,12 +340,12 @@ impl Selection {
             let occurrences = analysis.engine().log.occurrences();
             findings.extend(
                 occurrences
-                    .filter(|(site, _)| self.contains_site(*site))
+                    .filter(|(place, _)| self.contains_place(*place))
                     .map(|(_, finding)| finding),
             );
         }
         move |episode| {
-            let has_evidence = self.contains_site(episode.first.into()) || self.contains_site(episode.last.into());
+            let has_evidence = self.contains_place(episode.first.into()) || self.contains_place(episode.last.into());
             has_evidence || episode.causes.iter().any(|cause| findings.contains(cause))
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
 use kraft_analysis::Analysis;
-use kraft_diagnosis::{Diagnosed, EntryGroup, EntryState, Incident, Status, incidents};
+use kraft_diagnosis::{EntryGroup, EntryState, Incident, JudgedEpisode, Status, incidents};
 use kraft_protocol::util::FrameRef;
 use kraft_state::thresholds::QUIET;
 
@@ -64,7 +64,7 @@ impl ProblemTracker {
             let main = group.main();
             let is_known = main.keys().iter().any(|key| self.known.contains(key));
             let is_news = !is_known || main.period.last.frame > self.last_frame;
-            if main.status == Status::Failing && (is_news || group.state() == EntryState::Ongoing) {
+            if main.status == Status::Problem && (is_news || group.state() == EntryState::Ongoing) {
                 opened.extend(self.confirm(group, builder.entry(group), now));
             }
         }
@@ -74,8 +74,8 @@ impl ProblemTracker {
         let failing = judged
             .problems
             .iter()
-            .filter(|problem| problem.status == Status::Failing);
-        self.known = failing.flat_map(Diagnosed::keys).collect();
+            .filter(|problem| problem.status == Status::Problem);
+        self.known = failing.flat_map(JudgedEpisode::keys).collect();
         updates
     }
 
@@ -93,8 +93,8 @@ impl ProblemTracker {
                 is_closed: false,
             });
         }
-        let failing = group.all_members().filter(|member| member.status == Status::Failing);
-        for key in failing.flat_map(Diagnosed::keys) {
+        let failing = group.all_members().filter(|member| member.status == Status::Problem);
+        for key in failing.flat_map(JudgedEpisode::keys) {
             self.numbers.entry(key).or_insert(numbers[0]);
         }
         for number in numbers {
@@ -154,8 +154,8 @@ impl ProblemTracker {
     }
 
     /// The numbers of the open incidents to which these problems belong, in ascending order.
-    fn numbers_of<'a>(&self, problems: impl Iterator<Item = &'a Diagnosed>) -> Vec<u64> {
-        let keys = problems.flat_map(Diagnosed::keys);
+    fn numbers_of<'a>(&self, problems: impl Iterator<Item = &'a JudgedEpisode>) -> Vec<u64> {
+        let keys = problems.flat_map(JudgedEpisode::keys);
         let mut numbers: Vec<u64> = keys.filter_map(|key| self.numbers.get(&key).copied()).collect();
         numbers.sort_unstable();
         numbers.dedup();

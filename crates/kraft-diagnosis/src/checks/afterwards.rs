@@ -4,7 +4,7 @@
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Endpoint, Timestamp};
 use kraft_state::State;
-use kraft_state::thresholds::{BRIEF, LONG, PATIENCE};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME};
 
 use crate::checks::endpoint::closed::DISCONNECTED;
 use crate::checks::endpoint::step::{CANNOT_CONNECT, CLOSED_EARLY, NO_FIRST_RESPONSE};
@@ -68,18 +68,18 @@ fn last_served(state: &State) -> HashMap<Endpoint, Timestamp> {
 
 /// Whether the client of an episode was still at work when its next attempt was long overdue.
 fn has_moved_on(episode: &Episode, state: &State) -> bool {
-    let client = episode.involved.client.or(episode.component.client());
+    let client = episode.attributes.client.or(episode.component.client());
     let Some(client) = client.and_then(|client| state.clients.get(client)) else {
         return false;
     };
-    let patience = PATIENCE.max(episode.seen().mean_interval() * 2);
+    let patience = MAX_NORMAL_WAIT.max(episode.seen().mean_interval() * 2);
     state
         .activity_of(client)
         .any(|(connection, work)| connection.has_worked() && work.last_request_at - episode.last.at.time > patience)
 }
 
 /// Whether a broker seems to be still down, although its clients have stopped trying to connect. Attempts that last
-/// less than `BRIEF` do not count: after a controlled shutdown, clients stop trying at once.
+/// less than `MAX_FAILOVER_TIME` do not count: after a controlled shutdown, clients stop trying at once.
 fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     let Some(address) = episode.server() else { return false };
     let server = state.endpoints.servers.get(address);
@@ -87,8 +87,8 @@ fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     let down_for = state.capture.clock.observed_time(failures.first.time, state.now);
     if !server.is_broker
         || server.accepted_frame > failures.last.frame
-        || failures.duration() < BRIEF
-        || down_for < LONG
+        || failures.duration() < MAX_FAILOVER_TIME
+        || down_for < MIN_OUTAGE_TIME
     {
         return false;
     }
@@ -97,5 +97,5 @@ fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     let listings = advertised
         .find(address, &state.names)
         .and_then(|found| advertised.responses(found.address));
-    listings.is_none_or(|listings| listings.last.time - failures.first.time < LONG)
+    listings.is_none_or(|listings| listings.last.time - failures.first.time < MIN_OUTAGE_TIME)
 }

@@ -8,13 +8,15 @@ use kraft_net::{Exchange, ForeignProtocol, Side, TcpEvent, TcpFrame};
 use kraft_protocol::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, NameKind, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, Facts, RequestInfo, raft_node_id};
-use kraft_state::thresholds::{EPISODE_GAP, LATE_RESPONSE, NODE_RETRY_INTERVAL, PATIENCE, REPEATED, WRONG_ADDRESS};
+use kraft_state::thresholds::{
+    EPISODE_GAP, LATE_RESPONSE, MAX_NORMAL_WAIT, NODE_RETRY_INTERVAL, REPEATED, WRONG_ADDRESS,
+};
 use kraft_state::{
     Broker, Client, ClientRole, ClusterKey, Connection, HostFacts, Occurrences, PendingRequest, SaslTurn, Server,
     ServerKind, Session, State,
 };
 
-use crate::{Argument, Component, Detail, Episode, Failure, Involved, Occasion, Persistence, Rule, say};
+use crate::{Argument, Attributes, Component, Detail, Episode, Failure, FindingOrigin, Persistence, Rule, say};
 
 /// The minimum number of unanswered SYNs for a controller to count as unreachable. TCP doubles its intervals.
 pub(super) const SYNS: u32 = 4;
@@ -51,17 +53,17 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// The message as the occasion of findings. They are about the broker, node or client that has sent the request.
-    pub(crate) fn occasion(&self) -> Occasion {
+    /// The message as the origin of findings. They are about the broker, node or client that has sent the request.
+    pub(crate) fn origin(&self) -> FindingOrigin {
         let node = self.requesting_node();
-        Occasion {
+        FindingOrigin {
             location: self.pdu_ref().into(),
             event: None,
             component: node.unwrap_or(self.requests()),
-            involved: Involved {
+            attributes: Attributes {
                 cluster: node.and_then(Component::node).map(|node| node.cluster),
                 server: Some(self.server),
-                ..Involved::default()
+                ..Attributes::default()
             },
         }
     }
@@ -222,8 +224,8 @@ impl<'a> EventContext<'a> {
     /// The event as a failed attempt. It only names the client if that has spoken Kafka.
     pub(crate) fn failure(&self, symptom: &'static Rule) -> Failure {
         let mut failure = Failure::new(symptom, self.at);
-        failure.involved.server = Some(self.server);
-        failure.involved.client = self.kafka_client();
+        failure.attributes.server = Some(self.server);
+        failure.attributes.client = self.kafka_client();
         failure
     }
 
@@ -385,7 +387,7 @@ pub(super) fn is_like_node(
 
 /// Whether failures have gone on for too long to pass by themselves.
 pub(super) fn has_lasted(streak: &Occurrences) -> bool {
-    streak.count >= REPEATED && streak.duration() >= PATIENCE
+    streak.count >= REPEATED && streak.duration() >= MAX_NORMAL_WAIT
 }
 
 /// The state of the broker that an episode is about.

@@ -13,19 +13,19 @@ use kraft_protocol::util::{Direction, NameKind, TimeDelta};
 use kraft_protocol::views::AnyMessage;
 use kraft_state::facts::redirects::NOT_LEADER;
 use kraft_state::facts::{Facts, RequestInfo};
-use kraft_state::thresholds::{BRIEF, PATIENCE};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT};
 use kraft_state::{Leader, NodeId};
 
 use super::context::Context;
 use super::request::access::ACCESS_DENIED;
 use super::words::{principal, the_client};
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, JoinStep, LIKELY, Occasion, Persistence,
+    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, FindingOrigin, JoinStep, LIKELY, Persistence,
     Recorder, api_name, rules, say,
 };
 
 rules! {
-    symptom CONTROLLER_ERROR = "controller_error", "Controller responds with an error";
+    problem CONTROLLER_ERROR = "controller_error", "Controller responds with an error";
     cause WRONG_CLUSTER = "wrong_cluster", Error, Response, "Controller belongs to another cluster";
     event NOT_ACTIVE = "not_controller", Note, Response, "Node is not the active controller";
     lint QUORUM_NOT_LEADER = "quorum_not_leader", Chat, Response, "Node is not the leader of the quorum";
@@ -79,9 +79,9 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
     let Some((code, range)) = context.main_error() else {
         return;
     };
-    let Occasion {
-        component, involved, ..
-    } = *out.occasion();
+    let FindingOrigin {
+        component, attributes, ..
+    } = *out.origin();
     let voter = context
         .request_info
         .quorum_request()
@@ -95,8 +95,8 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
     }
 
     let mut failure = failure(context, component, code);
-    failure.involved.cluster = involved.cluster;
-    failure.involved.error = Some(code);
+    failure.attributes.cluster = attributes.cluster;
+    failure.attributes.error = Some(code);
     failure.step = JoinStep::of_api(context.kind.key);
     // What other voters respond says nothing about a request that has reached the wrong one.
     failure.detail = match voter {
@@ -143,7 +143,7 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
 fn grace_of(error: i64, response: &Context) -> Option<TimeDelta> {
     // A broker is fenced after a few heartbeats that fail.
     if response.kind.id == BROKER_HEARTBEAT_RESPONSE.id && error == REQUEST_TIMED_OUT {
-        return Some(BRIEF);
+        return Some(MAX_FAILOVER_TIME);
     }
     // After a controlled shutdown, the next process has to wait until the old session has timed out.
     let has_shut_down = response
@@ -151,7 +151,7 @@ fn grace_of(error: i64, response: &Context) -> Option<TimeDelta> {
         .is_some_and(|(cluster, id)| response.state.completed_shutdown(cluster, id).is_some());
     let is_waiting = has_shut_down && error == const { code("DUPLICATE_BROKER_REGISTRATION") };
     if is_passing(error) || is_late_vote(response) || is_waiting {
-        Some(PATIENCE)
+        Some(MAX_NORMAL_WAIT)
     } else {
         None
     }

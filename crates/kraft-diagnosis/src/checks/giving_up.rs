@@ -7,7 +7,7 @@ use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{Endpoint, Name, is_loopback};
 use kraft_state::facts::ClientKey;
 use kraft_state::facts::redirects::REDIRECTS;
-use kraft_state::thresholds::{BRIEF, GIVING_UP, REPEATED};
+use kraft_state::thresholds::{GIVING_UP, MAX_FAILOVER_TIME, REPEATED};
 use kraft_state::{Connection, LEADER_NOT_AVAILABLE, State, UNKNOWN_TOPIC, is_ipv6, is_workload_api};
 
 use crate::checks::context::is_node;
@@ -120,7 +120,8 @@ impl<'a> ClientSuccesses<'a> {
         }
         let has_ended = |connection: &Connection| {
             let activity = connection.usage.activity;
-            let has_gone_on = activity.is_some_and(|work| work.last_request_at - episode.last.at.time > BRIEF);
+            let has_gone_on =
+                activity.is_some_and(|work| work.last_request_at - episode.last.at.time > MAX_FAILOVER_TIME);
             connection.is_closed_by_client() && !has_gone_on
         };
         self.state.connections_of(client).next().is_some() && self.state.connections_of(client).all(has_ended)
@@ -134,7 +135,7 @@ impl<'a> ClientSuccesses<'a> {
         let is_connected = self.connected_hosts.contains(&host) || self.connecting_hosts.contains(&host);
         // Nodes start in any order, and keep trying.
         let is_of_node = episode
-            .involved
+            .attributes
             .client
             .is_some_and(|client| is_node(client, self.state));
         !self.is_served(host)
@@ -152,7 +153,7 @@ impl<'a> ClientSuccesses<'a> {
             AddressKind::Ipv4 => &[AddressKind::Ipv6],
             AddressKind::Ipv6 => &[AddressKind::Ipv4],
         };
-        let id = episode.involved.client.and_then(|client| client.id);
+        let id = episode.attributes.client.and_then(|client| client.id);
         other_kinds
             .iter()
             .any(|kind| self.successful_kinds.contains(&(*kind, id)))
@@ -162,7 +163,7 @@ impl<'a> ClientSuccesses<'a> {
 /// Whether an error is a redirect, or has told a tool that it has to create a topic which now exists.
 fn is_normal_step(episode: &Episode, state: &State) -> bool {
     let is_metadata = matches!(episode.component, Component::Client(_, Some(api)) if api == METADATA_REQUEST.key);
-    match (episode.involved.error, episode.involved.target) {
+    match (episode.attributes.error, episode.attributes.target) {
         (Some(UNKNOWN_TOPIC), Some(target)) if is_metadata => state
             .partitions
             .failing_topics
@@ -211,7 +212,7 @@ fn connecting_hosts(state: &State) -> HashSet<Name> {
         let has_request = stream
             .connection
             .is_some_and(|id| state.connection(id).client.is_some());
-        let is_new = state.now - stream.last_frame.time < BRIEF;
+        let is_new = state.now - stream.last_frame.time < MAX_FAILOVER_TIME;
         if is_new && !has_failed && !has_request && state.may_be_kafka_server(stream.addresses[client.other() as usize])
         {
             hosts.extend(state.names.known_host(stream.addresses[client as usize].ip()));

@@ -33,7 +33,7 @@ use kraft_protocol::util::{ConnectionId, PduId};
 use kraft_state::{State, Transition};
 
 use crate::checks::giving_up::ClientSuccesses;
-use crate::{Component, Engine, EventLabel, Involved, Location, Occasion, Recorder, Rule};
+use crate::{Attributes, Component, Engine, EventLabel, FindingOrigin, Location, Recorder, Rule};
 
 /// The rules of one module of the checks.
 #[derive(Debug)]
@@ -82,7 +82,7 @@ pub fn on_message(context: &Context, engine: &mut Engine) {
     if !engine.depth.diagnoses() {
         return;
     }
-    let out = &mut Recorder::new(engine, context.state, context.occasion());
+    let out = &mut Recorder::new(engine, context.state, context.origin());
     out.ignores_successes = context.is_too_late;
     // Responses end the episodes of connections, whose expert items are never skipped.
     endpoint::on_message(context, out);
@@ -108,7 +108,7 @@ pub fn on_transitions(context: &Context, engine: &mut Engine) {
         }
     }
 
-    let out = &mut Recorder::new(engine, context.state, context.occasion());
+    let out = &mut Recorder::new(engine, context.state, context.origin());
     for transition in &context.state.transitions {
         broker::on_transition(transition, context, out);
         delivery::on_transition(context, transition, out);
@@ -124,7 +124,7 @@ pub fn on_event(context: &EventContext, connection: Option<ConnectionId>, pdu: O
     }
     let (text, is_from_client) = context.event.description();
     let is_from_client = is_from_client.or(context.tcp.map(|tcp| tcp.sender == context.side));
-    let occasion = Occasion {
+    let origin = FindingOrigin {
         location: Location { at: context.at, pdu },
         event: Some(EventLabel {
             text,
@@ -132,13 +132,13 @@ pub fn on_event(context: &EventContext, connection: Option<ConnectionId>, pdu: O
             connection,
         }),
         component: context.endpoint(),
-        involved: Involved {
+        attributes: Attributes {
             client: Some(context.client),
             server: Some(context.server),
-            ..Involved::default()
+            ..Attributes::default()
         },
     };
-    let out = &mut Recorder::new(engine, context.state, occasion);
+    let out = &mut Recorder::new(engine, context.state, origin);
     let violation = protocol::closing::on_event(context, out);
     endpoint::on_event(context, violation, out);
 }

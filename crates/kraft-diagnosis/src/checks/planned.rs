@@ -3,7 +3,7 @@
 
 use kraft_protocol::util::TimeDelta;
 use kraft_state::facts::redirects::is_unavailable;
-use kraft_state::thresholds::{BRIEF, LONG, PATIENCE, SAME_EVENT};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, SAME_EVENT};
 use kraft_state::{NodeId, PlannedRestart, State};
 
 use crate::checks::broker::response::{CANNOT_REGISTER, NOT_CONTROLLER};
@@ -33,7 +33,9 @@ fn excuse_restarts(state: &State, out: &mut Recorder) {
 
     let is_explained = |episode: &Episode| {
         // A broker only opens its listeners after it is unfenced.
-        lies_within(episode, &restarts, BRIEF, |broker| may_concern(episode, broker, state))
+        lies_within(episode, &restarts, MAX_FAILOVER_TIME, |broker| {
+            may_concern(episode, broker, state)
+        })
     };
     let symptoms = [&NOT_RUNNING[..], &[&DISCONNECTED, &REQUESTS_RETRIED]].concat();
     out.resolve(&symptoms, |episode, _| is_explained(episode));
@@ -46,7 +48,7 @@ fn excuse_restarts(state: &State, out: &mut Recorder) {
         &[&SLOW_RESPONSES, &REQUEST_TIMEOUT],
         Circumstance::PlannedRestart,
         |episode, _| {
-            lies_within(episode, &restarts, PATIENCE, |broker| {
+            lies_within(episode, &restarts, MAX_NORMAL_WAIT, |broker| {
                 episode.cluster(state) == Some(broker.cluster)
             })
         },
@@ -60,11 +62,15 @@ fn excuse_first_start(state: &State, out: &mut Recorder) {
         starts.extend(record.first_start.map(|time| (broker.cluster, time)));
     }
     let has_waited = |episode: &Episode| {
-        let error = episode.involved.error;
+        let error = episode.attributes.error;
         let is_wait = error.is_none_or(|code| is_unavailable(code) || code == NOT_CONTROLLER);
         // The other brokers start a little after the first one, so allow some extra time. An open episode gets none,
         // because it may be the beginning of a real fault.
-        let delay = if episode.is_open() { TimeDelta::ZERO } else { LONG };
+        let delay = if episode.is_open() {
+            TimeDelta::ZERO
+        } else {
+            MIN_OUTAGE_TIME
+        };
         let has_stopped = !episode.is_open() || episode.is_stale(state.now);
         let mut later = starts
             .iter()
@@ -98,7 +104,7 @@ fn lies_within(
             (is_during && is_concerned(*broker)).then(|| restart.ended - began)
         })
     };
-    let first = length_of_restart_at(episode.first.at.time, BRIEF);
+    let first = length_of_restart_at(episode.first.at.time, MAX_FAILOVER_TIME);
     let last = length_of_restart_at(episode.last.at.time, delay);
     let (Some(first), Some(last)) = (first, last) else {
         return false;
@@ -111,7 +117,7 @@ fn may_concern(episode: &Episode, broker: NodeId, state: &State) -> bool {
     if episode.cluster(state) != Some(broker.cluster) {
         return false;
     }
-    if let Some(code) = episode.involved.error {
+    if let Some(code) = episode.attributes.error {
         return is_unavailable(code);
     }
     let Some(server) = episode.server() else { return false };

@@ -60,7 +60,7 @@ fn table(columns: &[(&'static str, ColumnType)], rows: &[&Cells], limits: PageLi
                 thead { tr { @for &(name, column_type) in columns { th.number[!column_type.is_text()] { (name) } } } }
                 tbody {
                     @for row in rows {
-                        tr.failing[status_of(row) == Status::Failing].degraded[status_of(row) == Status::Degraded] {
+                        tr.failing[status_of(row) == Status::Problem].degraded[status_of(row) == Status::Warning] {
                             @for &(name, column_type) in columns {
                                 @let text = limits.cell_text(row, &json_key(name), column_type);
                                 td.number[!column_type.is_text()].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }

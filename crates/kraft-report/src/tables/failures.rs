@@ -47,7 +47,7 @@ impl Row for FailureRow {
         }),
         text("Finding", |row, state, out| {
             row.headline.write(&state.names, out);
-            let frame = row.headline.occasion.location.at.frame;
+            let frame = row.headline.origin.location.at.frame;
             let _ = write!(out.text, " ({}, frame {frame})", row.state);
         }),
     ];

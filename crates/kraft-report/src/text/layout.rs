@@ -94,8 +94,8 @@ impl<'a> TextTable<'a> {
     /// Adds the heading and the rows, each after `margin`. Text is aligned left, and numbers are aligned right.
     pub(super) fn add_to(&self, margin: &str, lines: &mut Lines) {
         let row_styles = self.rows.iter().map(|row| match status_of(row) {
-            Status::Failing => Red.on_default(),
-            Status::Degraded => Yellow.on_default(),
+            Status::Problem => Red.on_default(),
+            Status::Warning => Yellow.on_default(),
             _ => NORMAL,
         });
         for (index, style) in [FAINT].into_iter().chain(row_styles).enumerate() {

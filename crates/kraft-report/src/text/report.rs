@@ -234,7 +234,7 @@ impl Report {
         for (kind, singular, table) in kinds {
             let statuses = self.components.get(&kind).into_iter().flatten();
             let mut count: u64 = statuses
-                .filter(|(status, _)| **status >= Status::Recovered)
+                .filter(|(status, _)| **status >= Status::Resolved)
                 .map(|(_, count)| count)
                 .sum();
             if kind == ComponentKind::Group {

@@ -147,7 +147,7 @@ impl AffectedParties {
             .flat_map(|entry| &entry.members);
         for member in members {
             let explained = &member.headline;
-            parties.node_ids.extend(explained.occasion.component.node_id());
+            parties.node_ids.extend(explained.origin.component.node_id());
             parties.clusters.extend(member.cluster(state));
             for (_, argument) in explained.text.values() {
                 match argument {

@@ -13,7 +13,7 @@ use kraft_protocol::util::Endpoint;
 use crate::State;
 use crate::capture::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
 use crate::connection::Connection;
-use crate::thresholds::{PATIENCE, TRANSIT};
+use crate::thresholds::{MAX_NORMAL_WAIT, TRANSIT};
 
 impl State {
     /// The account of all bytes, as if the capture ended now.
@@ -350,7 +350,7 @@ impl HalfAccount<'_> {
             self.state.now
         };
         // A wrong size prefix swallows later messages, which would look like progress for ever.
-        let is_flowing = end - sent.last_at <= TRANSIT && end - self.read.message_started_at <= PATIENCE;
+        let is_flowing = end - sent.last_at <= TRANSIT && end - self.read.message_started_at <= MAX_NORMAL_WAIT;
         let has_swallowed_message = sent.last_whole_at > self.read.message_started_at;
         let is_in_transit = (is_flowing || sent.is_blocked) && !has_swallowed_message;
         let has_worked = connection

@@ -8,7 +8,7 @@ use kraft_protocol::util::{Endpoint, Timestamp};
 use super::{Connection, PendingRequest};
 use crate::State;
 use crate::facts::ClientKey;
-use crate::thresholds::{LATE_RESPONSE, LONG, STALE};
+use crate::thresholds::{LATE_RESPONSE, MIN_OUTAGE_TIME, STALE};
 
 /// The packet that a client has waited for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl State {
     pub fn awaited_on(&self, connection: &Connection, since: Timestamp) -> Option<Awaited> {
         // TCP doubles its retransmission timeout each time, so the last retransmission may come only halfway through
         // the silence.
-        let explains_silence = |end: Timestamp| (end - since) * 3 > self.now - since || end - since >= LONG;
+        let explains_silence = |end: Timestamp| (end - since) * 3 > self.now - since || end - since >= MIN_OUTAGE_TIME;
         if connection.transport.retransmitted_at.is_some_and(explains_silence) {
             return Some(Awaited::Ack);
         }

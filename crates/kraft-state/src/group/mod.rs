@@ -24,8 +24,8 @@ use crate::group::rebalance::Rebalances;
 use crate::occurrences::{Occurrences, RepeatedOffset, UsualDelay};
 use crate::partition::log_end::LogEnd;
 use crate::thresholds::{
-    ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG, LONG_WAIT, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, REPEATED,
-    STALE, WINDOW,
+    ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG_WAIT, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MISSED_COMMITS,
+    MONITORING_INTERVAL, REPEATED, STALE, WINDOW,
 };
 use crate::{Connection, State};
 
@@ -591,7 +591,7 @@ pub(crate) fn consumer_lag(log_end: i64, committed: Option<i64>) -> Option<i64> 
 impl GroupProgress {
     /// How long records may wait for a commit before that is unusual for this group.
     pub fn commit_patience(&self) -> TimeDelta {
-        PATIENCE.max(self.usual_commit_delay.longest * MISSED_COMMITS.into())
+        MAX_NORMAL_WAIT.max(self.usual_commit_delay.longest * MISSED_COMMITS.into())
     }
 
     /// The response since which the group has had records beyond its committed offset, if it has any.
@@ -623,13 +623,16 @@ impl GroupProgress {
                 .map(|backlog| backlog.occurrences.first),
             self.restarts.as_ref().map(|restarts| restarts.starts.occurrences.first),
         ];
-        starts.into_iter().flatten().any(|start| now - start.time >= LONG)
+        starts
+            .into_iter()
+            .flatten()
+            .any(|start| now - start.time >= MIN_OUTAGE_TIME)
     }
 
     /// Whether a new committed `offset` ends a long time without progress.
     pub(crate) fn is_resumed_by(&self, offset: i64, now: Timestamp) -> bool {
         self.committed.is_none_or(|committed| committed.offset < offset)
-            && self.advanced_at.is_none_or(|at| now - at >= LONG)
+            && self.advanced_at.is_none_or(|at| now - at >= MIN_OUTAGE_TIME)
     }
 
     /// Compares the `offset` that was just committed with that of the last record that the consumer has received.
@@ -1065,7 +1068,7 @@ impl ConsumerGroup {
 
     /// Records a response that shows a member of a group which had none.
     fn record_first_member(&mut self, response: PduRef) {
-        if self.active_at.is_none_or(|at| response.time - at >= LONG) {
+        if self.active_at.is_none_or(|at| response.time - at >= MIN_OUTAGE_TIME) {
             self.occupied_since = Some(response);
         }
     }

@@ -23,7 +23,7 @@ use crate::partition::producer_account::ProducerAccounts;
 use crate::partition::reader_account::ReaderAccounts;
 use crate::partition::replicas::ReplicaSets;
 use crate::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
-use crate::thresholds::{LONG, NOTICEABLE_DELAY, REPEATED};
+use crate::thresholds::{MIN_OUTAGE_TIME, NOTICEABLE_DELAY, REPEATED};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
 const MAX_PAIRS: usize = 200_000;
@@ -113,7 +113,10 @@ impl Truncation {
     /// logs: it cannot have truncated its log, caught up and become the leader again in so short a time.
     pub(crate) fn record_append(&mut self, append: LastAppend) {
         let is_at_former_leader = self.servers.is_some_and(|[former, _]| former == append.server);
-        if is_at_former_leader && append.offset >= self.from && append.response.time - self.response.time < LONG {
+        if is_at_former_leader
+            && append.offset >= self.from
+            && append.response.time - self.response.time < MIN_OUTAGE_TIME
+        {
             self.has_two_logs = true;
         }
     }

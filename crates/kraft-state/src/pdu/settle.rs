@@ -7,7 +7,7 @@ use kraft_protocol::schema::messages::API_VERSIONS_REQUEST;
 use kraft_protocol::util::Direction;
 
 use super::{DecodedPdu, Dissection, Pdu};
-use crate::thresholds::PATIENCE;
+use crate::thresholds::MAX_NORMAL_WAIT;
 use crate::{Connection, State, UnreadExample, UnreadReason, count_with_example};
 
 impl DecodedPdu<'_> {
@@ -114,9 +114,9 @@ fn is_foreign_response(dissection: &Dissection, pdu: &Pdu, connection: &Connecti
 fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> bool {
     let is_response = decoded.dissection.direction == Direction::Response && decoded.new_pdu.correlation_id.is_some();
     // A server responds in order, so responses to uncaptured requests come first. That explanation is no longer
-    // plausible once the oldest captured request has waited longer than `PATIENCE`.
+    // plausible once the oldest captured request has waited longer than `MAX_NORMAL_WAIT`.
     let oldest = connection.exchanges.first();
-    let is_overdue = oldest.is_some_and(|oldest| decoded.pdu.frame.time - oldest.sent_at > PATIENCE);
+    let is_overdue = oldest.is_some_and(|oldest| decoded.pdu.frame.time - oldest.sent_at > MAX_NORMAL_WAIT);
     is_response && !is_overdue && connection.transport.gaps.lacks_start && !connection.exchanges.has_seen_response()
 }
 

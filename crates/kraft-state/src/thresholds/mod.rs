@@ -1,11 +1,11 @@
 //! The durations and counts by which health is judged and causes are recognized, each with its reason.
 
-pub use kraft_net::thresholds::{LATE_RESPONSE, PATIENCE, SHORTEST_CONNECT_TIMEOUT, TRANSIT};
+pub use kraft_net::thresholds::{LATE_RESPONSE, MAX_NORMAL_WAIT, SHORTEST_CONNECT_TIMEOUT, TRANSIT};
 use kraft_protocol::util::TimeDelta;
 
-/// An episode that is shorter than this counts as a blip. Normal elections, leader changes and rebalances take less
-/// time.
-pub const BRIEF: TimeDelta = TimeDelta::from_secs(5);
+/// Normal elections, leader changes and rebalances take less time than this. A shorter episode counts as a blip, and a
+/// longer one can be a warning.
+pub const MAX_FAILOVER_TIME: TimeDelta = TimeDelta::from_secs(5);
 
 /// An observation, such as a failure or a fetch, is out of date after this time. Clients and nodes retry at shorter
 /// intervals, so a condition that still holds would have been seen again.
@@ -14,8 +14,8 @@ pub const STALE: TimeDelta = TimeDelta::from_secs(10);
 /// After this time without a failure, the next one belongs to another incident.
 pub const QUIET: TimeDelta = TimeDelta::from_secs(15);
 
-/// A component that has not worked for this long is failing. If it then recovers, the episode is still worth a warning.
-pub const LONG: TimeDelta = TimeDelta::from_secs(20);
+/// A component that has not worked for this long has a problem. If it then recovers, the episode is still a warning.
+pub const MIN_OUTAGE_TIME: TimeDelta = TimeDelta::from_secs(20);
 
 /// A server responds within `request.timeout.ms` (30 s), if only with an error. Until then, a request is just pending.
 pub const RESPONSE_TIMEOUT: TimeDelta = TimeDelta::from_secs(35);

@@ -6,7 +6,7 @@ use kraft_protocol::bytes::Severity;
 use kraft_protocol::schema::messages::FETCH_REQUEST;
 use kraft_protocol::util::{Endpoint, PduId, PduRef};
 use kraft_state::facts::{HeartbeatRequest, MessageContent};
-use kraft_state::thresholds::{PATIENCE, REPEATED};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, REPEATED};
 use kraft_state::{Awaited, Broker, BrokerStatus, LastHeartbeat, NodeId, ProcessStatus, SessionEnd, State, Unfencing};
 
 use super::heartbeat::{answer, beat, broker_id};
@@ -19,9 +19,9 @@ use crate::{
 };
 
 rules! {
-    symptom HEARTBEATS_STOPPED = "heartbeats_stopped", "Broker has stopped sending heartbeats", state, outage;
-    symptom BROKER_WAS_FENCED = "broker_was_fenced", "Running broker was fenced, or has crashed", state, outage;
-    symptom BROKER_NOT_UNFENCED = "broker_not_unfenced", "Broker has registered but is not unfenced", state, stuck_at(JoinStep::Unfencing);
+    problem HEARTBEATS_STOPPED = "heartbeats_stopped", "Broker has stopped sending heartbeats", state, outage;
+    problem BROKER_WAS_FENCED = "broker_was_fenced", "Running broker was fenced, or has crashed", state, outage;
+    problem BROKER_NOT_UNFENCED = "broker_not_unfenced", "Broker has registered but is not unfenced", state, stuck_at(JoinStep::Unfencing);
     note HEARTBEAT_GAP = "heartbeat_gap", Warn, Sequence, "No heartbeat for longer than the session timeout", can_end;
     note STILL_FENCED = "still_fenced", Warn, Sequence, "Broker stays fenced", can_end;
     note HEARTBEAT_INTERVAL_TOO_LONG = "heartbeat_interval_too_long",
@@ -34,9 +34,9 @@ const SILENCE_REMEDY: &str = "Check whether its process was down or paused, or c
 /// Records that a broker is unfenced. If it was running before, that ends an outage.
 pub(super) fn on_unfenced(node: NodeId, unfencing: Unfencing, out: &mut Recorder) {
     if let Some(since) = unfencing.crashed_at {
-        out.episode(Component::Broker(node), crashed(node.id, since, unfencing.at));
+        out.past_failure(Component::Broker(node), crashed(node.id, since, unfencing.at));
     } else if let Some(since) = unfencing.down_since {
-        add_causes(&mut out.episode(Component::Broker(node), fenced(node.id, unfencing.at).since(since)));
+        add_causes(&mut out.past_failure(Component::Broker(node), fenced(node.id, unfencing.at).since(since)));
     }
     out.recovery(
         Component::Node(node),
@@ -102,7 +102,7 @@ fn not_unfenced(node: NodeId, record: &Broker, out: &mut Recorder) {
     let failure = Failure::new(&BROKER_NOT_UNFENCED, seen.last)
         .saying(text, remedy)
         .since(seen.first)
-        .normal_for(PATIENCE);
+        .normal_for(MAX_NORMAL_WAIT);
     if let Some(mut episode) = out.stall(Component::Broker(node), failure) {
         add_causes(&mut episode);
     }
@@ -263,7 +263,7 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
         .saying(text, SILENCE_REMEDY)
         .since(before)
         .lasting(Persistence::Final);
-    out.episode(Component::Broker(context.cluster().node(id)), failure)
+    out.past_failure(Component::Broker(context.cluster().node(id)), failure)
         .because(cause);
 }
 
@@ -280,7 +280,7 @@ pub(super) fn still_fenced(context: &Context, out: &mut Recorder) {
     let (Some((true, place)), false) = (answer.is_fenced, beat.wants_shutdown) else {
         return;
     };
-    if context.now - fenced.began >= PATIENCE && beat.epoch == fenced.epoch {
+    if context.now - fenced.began >= MAX_NORMAL_WAIT && beat.epoch == fenced.epoch {
         let id = beat.broker;
         let (why, remedy) = match answer.is_caught_up {
             true if beat.wants_fence => (": it has caught up, but it is still starting", "See its log"),

@@ -9,7 +9,7 @@ use crate::checks::context::{Context, broker_of};
 use crate::{Episode, Recorder, rules, say};
 
 rules! {
-    symptom FORWARDING_STUCK = "forwarding_stuck", Warn, Sequence,
+    problem FORWARDING_STUCK = "forwarding_stuck", Warn, Sequence,
         "Broker does not forward requests to the new leader", can_end;
 }
 

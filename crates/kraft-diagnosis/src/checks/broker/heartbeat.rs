@@ -11,7 +11,7 @@ use crate::{Argument, Finding, LIKELY, Recorder, rules, say};
 
 rules! {
     note STALE_EPOCH = "stale_epoch", Warn, Sequence, "Heartbeat with an outdated broker epoch", can_end;
-    symptom LOG_DIR_OFFLINE = "log_dir_offline", Warn, Request, "Log directory has failed";
+    problem LOG_DIR_OFFLINE = "log_dir_offline", Warn, Request, "Log directory has failed";
     cause EPOCH_UNKNOWN = "stale_broker_epoch", Error, Response, "Broker epoch is unknown to the controller";
 }
 

@@ -12,10 +12,10 @@ use crate::{Detail, Recorder, Sentence, any_of, rules, say};
 rules! {
     note UNKNOWN_SECURITY_PROTOCOL = "unknown_security_protocol", Error, Request,
         "Security protocol does not exist", can_end;
-    symptom UNUSABLE_HOST = "unusable_host", Warn, Request, "Listener address that other machines cannot reach", state, can_end;
+    problem UNUSABLE_HOST = "unusable_host", Warn, Request, "Listener address that other machines cannot reach", state, can_end;
     note LOCAL_LISTENER = "local_listener", Note, Request, "Listener for clients on the broker's own machine";
-    symptom PORT_ZERO = "port_zero", Warn, Request, "Listener with port 0";
-    symptom DUPLICATE_LISTENER = "duplicate_listener", Warn, Request, "Listener name is used twice";
+    problem PORT_ZERO = "port_zero", Warn, Request, "Listener with port 0";
+    problem DUPLICATE_LISTENER = "duplicate_listener", Warn, Request, "Listener name is used twice";
 }
 
 /// Checks a BrokerRegistration request.
@@ -92,7 +92,7 @@ fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mu
     }
     if is_usable {
         out.recovery(
-            out.occasion().component.as_node(),
+            out.origin().component.as_node(),
             Detail::Whole,
             any_of(&[&UNUSABLE_HOST]),
         );

@@ -14,10 +14,10 @@ rules! {
     event RESTART = "restart", Note, Sequence, "Broker has restarted", evidence(Evidence::PreviousRegistration);
     event ANOTHER_PROCESS = "another_process", Note, Sequence,
         "Broker id is registered by another process", evidence(Evidence::PreviousRegistration);
-    symptom SECOND_PROCESS = "second_process", Warn, Sequence,
+    problem SECOND_PROCESS = "second_process", Warn, Sequence,
         "Broker id is in use by another running process", evidence(Evidence::PreviousRegistration);
     event UNCLEAN_SHUTDOWN = "unclean_shutdown", Note, Sequence, "Broker was not shut down cleanly";
-    symptom TWO_PROCESSES = "two_processes", Error, Sequence, "Broker id is used by two processes";
+    problem TWO_PROCESSES = "two_processes", Error, Sequence, "Broker id is used by two processes";
     note TWO_ADDRESSES = "two_addresses", Warn, Sequence, "Broker id is used from two addresses";
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kraft_state::facts::{NO_LEADER, TopicPartition};
-use kraft_state::thresholds::{BRIEF, METADATA_AGE, PATIENCE, WINDOW};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, METADATA_AGE, WINDOW};
 use kraft_state::{ClusterKey, IsrSource, MAX_BROKERS, NodeId, OutOfSyncReplica, PartitionChange, ShrunkIsr, State};
 
 use crate::checks::context::Context;
@@ -11,16 +11,16 @@ use crate::checks::words::counted;
 use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
-    symptom PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
-    symptom UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader", restates("lost_in_unclean_election");
-    symptom ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";
-    symptom REPLICA_OUT_OF_SYNC = "replica_out_of_sync", "Broker is outside the in-sync replicas", state, outage;
+    problem PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
+    problem UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader", restates("lost_in_unclean_election");
+    problem ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";
+    problem REPLICA_OUT_OF_SYNC = "replica_out_of_sync", "Broker is outside the in-sync replicas", state, outage;
     warning ISR_SHRUNK = "isr_shrunk", "Partition's ISR has shrunk and has not recovered", state, consequence;
 }
 
 /// Checks a change of the leader or the ISR of a partition.
 pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut Recorder) {
-    let at = out.occasion().location;
+    let at = out.origin().location;
     let target = change.target;
     let partition = Component::Partition(target);
     let update = &change.update;
@@ -40,7 +40,10 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
                 .saying(text, remedy)
                 .of(incarnation)
                 .in_cluster(cluster);
-            out.failure(partition, failure.lasting(Persistence::Held).normal_for(BRIEF));
+            out.failure(
+                partition,
+                failure.lasting(Persistence::Held).normal_for(MAX_FAILOVER_TIME),
+            );
         }
         Some(_) => {
             out.success(partition);
@@ -76,7 +79,7 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
         let remedy = "Each time, it had been fenced or had lagged for replica.lag.time.max.ms. Check it for pauses, and check its link to the leader";
 
         let failure = Failure::new(&ISR_FLAPS, at).saying(text, remedy).in_cluster(cluster);
-        out.episode(partition, failure.separate_for(broker).setback());
+        out.past_failure(partition, failure.separate_for(broker).setback());
     }
 }
 
@@ -149,7 +152,11 @@ fn shrunk_isr(shrunk: &ShrunkIsr) -> Failure {
     );
     let remedy = "Run kafka-topics.sh --describe --under-replicated-partitions, and check the follower logs for ReplicaFetcher messages";
     // A leader only removes a follower that has already lagged for `replica.lag.time.max.ms`.
-    let grace = if shrunk.is_requested { BRIEF } else { PATIENCE };
+    let grace = if shrunk.is_requested {
+        MAX_FAILOVER_TIME
+    } else {
+        MAX_NORMAL_WAIT
+    };
     Failure::new(&ISR_SHRUNK, shrunk.at)
         .saying(text, remedy)
         .lasting(Persistence::Held)
@@ -237,8 +244,8 @@ fn has_dropped_out(node: NodeId, replica: &OutOfSyncReplica, state: &State) -> b
     let is_lasting = match replica.source {
         // A leader only removes a follower that has not caught up for `replica.lag.time.max.ms`.
         IsrSource::AlterPartition => true,
-        IsrSource::Log => state.silence_since(seen.first.time) >= PATIENCE,
-        IsrSource::Metadata => seen.duration() >= PATIENCE && state.now - seen.last.time <= METADATA_AGE,
+        IsrSource::Log => state.silence_since(seen.first.time) >= MAX_NORMAL_WAIT,
+        IsrSource::Metadata => seen.duration() >= MAX_NORMAL_WAIT && state.now - seen.last.time <= METADATA_AGE,
     };
     // After a planned restart, a broker has to copy all that it has missed.
     let record = state.cluster.brokers.all.get(&node);

@@ -11,7 +11,7 @@ use kraft_protocol::util::{Endpoint, Name, PduId, TimeDelta};
 use kraft_protocol::views::BrokerRegistrationResponse;
 use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
 use kraft_state::facts::{Registration, RegistrationOrigin, RequestInfo};
-use kraft_state::thresholds::{LONG, RESPONSE_TIMEOUT};
+use kraft_state::thresholds::{MIN_OUTAGE_TIME, RESPONSE_TIMEOUT};
 use kraft_state::{Broker, BrokerStatus, DEFAULT_SESSION_TIMEOUT, Senders, State};
 
 use super::duplicates::for_duplicates;
@@ -28,7 +28,7 @@ use crate::{
 };
 
 rules! {
-    symptom CANNOT_REGISTER = "cannot_register", "Broker tries to register but is not accepted", state, stuck_at(JoinStep::Registering);
+    problem CANNOT_REGISTER = "cannot_register", "Broker tries to register but is not accepted", state, stuck_at(JoinStep::Registering);
     cause UNSUPPORTED_FEATURE = "unsupported_feature", Error, Response,
         "Broker does not support a finalized feature level";
     cause DUPLICATE_REGISTRATION = "duplicate_registration", Error, Response, "Broker id is in use by another process";
@@ -39,7 +39,7 @@ rules! {
         "Registration is invalid, likely its log directories";
     cause CONTROLLER_FAILED = "controller_failed", Error, Response,
         "Controller failed while processing the registration";
-    symptom EPOCH_CHANGED = "epoch_changed", Warn, Sequence, "Broker epoch of a running process has changed", can_end;
+    problem EPOCH_CHANGED = "epoch_changed", Warn, Sequence, "Broker epoch of a running process has changed", can_end;
     note THROTTLED = "registration_throttled", Note, Response, "Request was throttled by a quota";
 }
 
@@ -106,7 +106,7 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
         .lasting(Persistence::Final);
     failure.attempts = u32::from(attempt.retries) + 1;
     if let Some(idle) = time_without_retry(cluster, id, state) {
-        failure.involved.error = attempt.error;
+        failure.attributes.error = attempt.error;
         let text = say!(
             "Broker {id} is not registered: its request got {response}, and it then fetched the metadata log for {seconds} s \
              without sending the leader another one",
@@ -131,7 +131,7 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
         let remedy = "See the controller log";
         return Some(failure.saying(text, remedy));
     };
-    failure.involved.error = broker.registration_error;
+    failure.attributes.error = broker.registration_error;
     let text = say!(
         "Broker {id} cannot register: it has tried {often}, and the last error was {error}",
         id,
@@ -165,7 +165,7 @@ fn time_without_retry(cluster: Name, id: i32, state: &State) -> Option<TimeDelta
     let served = state.cluster.quorums.node(cluster, id)?.served?;
     let idle = served.last.time - served.first.time.max(attempt.time);
     let limit = if attempt.error.is_some() {
-        LONG
+        MIN_OUTAGE_TIME
     } else {
         RESPONSE_TIMEOUT
     };

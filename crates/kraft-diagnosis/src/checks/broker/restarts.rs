@@ -12,8 +12,8 @@ use crate::{
 };
 
 rules! {
-    symptom BROKER_RESTARTS = "broker_restarts", "Broker keeps restarting";
-    symptom BROKER_STOPS_AFTER_START = "broker_stops_after_start", "Broker shuts down right after startup";
+    problem BROKER_RESTARTS = "broker_restarts", "Broker keeps restarting";
+    problem BROKER_STOPS_AFTER_START = "broker_stops_after_start", "Broker shuts down right after startup";
     note BROKER_RESTART_LOOP = "broker_restart_loop", "Broker is in a restart loop", severity(Severity::Error);
 }
 
@@ -21,7 +21,7 @@ rules! {
 pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder) {
     let id = node.id;
     let broker = Component::Broker(node);
-    let at = out.occasion().location;
+    let at = out.origin().location;
     if steps.completed_start.is_some() {
         out.recovery(broker, Detail::Whole, any_of(&[&BROKER_STOPS_AFTER_START]));
     }
@@ -48,7 +48,7 @@ pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder)
         let text = say!("Broker {id} started {often}", id, often = Extent::HowOften);
         let remedy = "Check the last log lines before each restart to find out what stops it";
 
-        out.episode(
+        out.past_failure(
             broker,
             Failure::new(&BROKER_RESTARTS, at).saying(text, remedy).setback(),
         );

@@ -29,7 +29,7 @@ pub(super) fn on_revert(subject: ChangeSubject, context: &Context, out: &mut Rec
         (None, Some(target)) => Component::Partition(target),
         (None, None) => Component::Quorum(context.cluster()),
     };
-    let at = out.occasion().location;
+    let at = out.origin().location;
     let failure = Failure::new(&CHANGE_REVERTED, at)
         .saying(text, remedy)
         .separate_for(subject)

@@ -2,7 +2,7 @@
 
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::util::FindingId;
-use kraft_state::thresholds::PATIENCE;
+use kraft_state::thresholds::MAX_NORMAL_WAIT;
 use kraft_state::{BrokerStatus, Occurrences, ProcessId, ProcessStatus, State};
 
 use super::fencing::HEARTBEATS_STOPPED;
@@ -11,7 +11,7 @@ use crate::checks::context::{Context, broker_of};
 use crate::{Component, Episode, Extent, Failure, Recorder, rules, say};
 
 rules! {
-    symptom SHUTDOWN_PENDING = "shutdown_pending", "Broker waits for permission to shut down", state;
+    problem SHUTDOWN_PENDING = "shutdown_pending", "Broker waits for permission to shut down", state;
     note SHUTDOWN_TAKES_LONG = "shutdown_takes_long", Note, Sequence, "Controlled shutdown is slow", can_end;
     note BROKER_SHUT_DOWN = "broker_shut_down", "Broker has shut down", severity(Severity::Note);
 }
@@ -32,7 +32,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
             let failure = Failure::new(&SHUTDOWN_PENDING, seen.last).saying(text, remedy);
             // How long a shutdown takes depends on the broker's partitions.
-            out.failure(broker, failure.since(seen.first).normal_for(PATIENCE));
+            out.failure(broker, failure.since(seen.first).normal_for(MAX_NORMAL_WAIT));
         }
     }
     for (number, _) in state.cluster.brokers.newest() {
@@ -50,7 +50,7 @@ pub(super) fn takes_long(context: &Context, out: &mut Recorder) {
     let Some((false, place)) = answer.should_shut_down else {
         return;
     };
-    if context.now - since >= PATIENCE {
+    if context.now - since >= MAX_NORMAL_WAIT {
         let id = broker_id(context);
         let cause = say!(
             "Broker {id} is still waiting to shut down: partition leaders are being moved, or another broker is \

@@ -3,7 +3,7 @@
 use foldhash::HashSet;
 use kraft_protocol::util::{FindingId, Name};
 use kraft_state::facts::{FetchedPartition, MessageContent, TopicPartition};
-use kraft_state::thresholds::{PATIENCE, STALE};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, STALE};
 use kraft_state::{ConsumerGroup, GroupProgress, LagSample, LagTrend, State};
 
 use super::reader::{damage, offset_in};
@@ -12,10 +12,10 @@ use crate::checks::words::counted;
 use crate::{Argument, Circumstance, Component, Extent, Failure, Finding, LIKELY, Persistence, Recorder, rules, say};
 
 rules! {
-    symptom READ_AGAIN = "read_again", "Group without committed offsets has consumed records again";
-    symptom LAST_RECORD_READ_AGAIN = "last_record_read_again",
+    problem READ_AGAIN = "read_again", "Group without committed offsets has consumed records again";
+    problem LAST_RECORD_READ_AGAIN = "last_record_read_again",
         "New consumer starts at the last record that its group had received";
-    symptom WAITS_AT_END = "waits_at_end", "New group has skipped the existing records, and receives none";
+    problem WAITS_AT_END = "waits_at_end", "New group has skipped the existing records, and receives none";
     cause NEVER_COMMITS = "never_commits", "Group never commits offsets";
     cause COMMITS_ONE_SHORT = "commits_one_short", "Group's commits are off by one";
     event CONSUMER_LAG_GROWING = "consumer_lag_growing", Note, Sequence, "Consumer lag is growing", observation;
@@ -162,7 +162,7 @@ fn waits_at_end(name: Name, group: &ConsumerGroup, state: &State) -> Option<Fail
     let last = state.clients.get(client)?.fetches?.last;
     // If the committed offset has advanced again, the group gets records from a broker that is not in the capture.
     let has_advanced = partitions.values().any(|progress| progress.advance_count > 1);
-    if last.time - first.time < PATIENCE
+    if last.time - first.time < MAX_NORMAL_WAIT
         || has_advanced
         || state.clients.get(client)?.group().is_some_and(|it| it != name)
     {

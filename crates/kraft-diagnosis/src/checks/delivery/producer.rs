@@ -15,9 +15,9 @@ use crate::checks::words::{counted, the_client};
 use crate::{Argument, Component, Detail, Failure, LIKELY, LoggedFinding, Persistence, Recorder, rules, say};
 
 rules! {
-    symptom RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";
-    symptom RECORDS_DROPPED = "records_dropped", "Producer has dropped rejected records";
-    symptom RECORDS_EXPIRED = "records_expired", "Records were deleted soon after they were produced";
+    problem RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";
+    problem RECORDS_DROPPED = "records_dropped", "Producer has dropped rejected records";
+    problem RECORDS_EXPIRED = "records_expired", "Records were deleted soon after they were produced";
     cause RETRY_WITHOUT_IDEMPOTENCE = "retry_without_idempotence", "Producer retries without idempotence";
     note OLD_TIMESTAMPS = "old_timestamps",
         "Records have timestamps older than the retention", severity(Severity::Note);
@@ -100,12 +100,12 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
         let remedy = "Check that the application handles errors from send()";
 
         let mut failure = Failure::new(&RECORDS_DROPPED, response).saying(text, remedy);
-        failure.involved.error = Some(code);
+        failure.attributes.error = Some(code);
         let requests = Component::Client(client, Some(PRODUCE_REQUEST.key));
         let mut causes = out.causes_of(requests, Detail::Target(target));
         causes.extend(out.causes_of(requests, Detail::Target(TopicPartition::topic(target.topic))));
         let explains = |cause: &LoggedFinding| {
-            let is_of_error = cause.occasion.involved.error == Some(code) && !cause.rule.repeats_error;
+            let is_of_error = cause.origin.attributes.error == Some(code) && !cause.rule.repeats_error;
             is_of_error || cause.rule.violation.is_some()
         };
         causes.retain(|id| out.log.get(*id).is_some_and(|cause| explains(cause)));

@@ -5,7 +5,7 @@
 
 use kraft_protocol::util::PduRef;
 use kraft_state::facts::TopicPartition;
-use kraft_state::thresholds::{MANY_DELIVERIES, PATIENCE, STALE};
+use kraft_state::thresholds::{MANY_DELIVERIES, MAX_NORMAL_WAIT, STALE};
 use kraft_state::{ReaderChange, ReaderId, ReaderKey, Rewind};
 
 use crate::checks::context::Context;
@@ -16,11 +16,11 @@ use crate::{
 };
 
 rules! {
-    symptom FETCH_STALLED = "fetch_stalled", "Fetch offset does not advance although the log has more records", state;
+    problem FETCH_STALLED = "fetch_stalled", "Fetch offset does not advance although the log has more records", state;
     warning RECORDS_REFETCHED = "records_refetched", "Consumer advances, but keeps refetching records", state;
-    symptom OFFSETS_SKIPPED = "offsets_skipped", "Consumer has skipped offsets";
-    symptom REDELIVERED = "redelivered", "Records were delivered many times";
-    symptom ABORTED_RECORDS_DELIVERED = "aborted_records_delivered",
+    problem OFFSETS_SKIPPED = "offsets_skipped", "Consumer has skipped offsets";
+    problem REDELIVERED = "redelivered", "Records were delivered many times";
+    problem ABORTED_RECORDS_DELIVERED = "aborted_records_delivered",
         "Consumer has received records from aborted transactions";
     cause READS_UNCOMMITTED = "reads_uncommitted", "Consumer reads transactions with read_uncommitted";
 }
@@ -95,7 +95,7 @@ fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response:
         return failure.saying(text, remedy).normal_for(STALE);
     }
     let remedy = "See the consumer log";
-    failure.saying(text, remedy).normal_for(PATIENCE)
+    failure.saying(text, remedy).normal_for(MAX_NORMAL_WAIT)
 }
 
 /// The failure for one rewind to earlier records, which counts toward a loop. It only matters if most delivered records

@@ -9,7 +9,7 @@ use std::cell::OnceCell;
 use kraft_protocol::schema::messages::FETCH_REQUEST;
 use kraft_protocol::util::{Endpoint, Name, TimeDelta};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::thresholds::{LONG_STANDSTILL, MISSED_COMMITS, MONITORING_INTERVAL, PATIENCE, STALE};
+use kraft_state::thresholds::{LONG_STANDSTILL, MAX_NORMAL_WAIT, MISSED_COMMITS, MONITORING_INTERVAL, STALE};
 use kraft_state::{
     CommittedOffset, Connection, ConsumedPartition, ConsumerGroup, GroupProgress, GroupState, ReaderId, Standstill,
     State,
@@ -19,7 +19,7 @@ use super::reader::offset_in;
 use crate::{Circumstance, Extent, Failure, Persistence, Sentence, measured, rules, say};
 
 rules! {
-    symptom OFFSET_STANDSTILL = "offset_standstill", "Group's committed offset does not advance while the log grows", state,
+    problem OFFSET_STANDSTILL = "offset_standstill", "Group's committed offset does not advance while the log grows", state,
         consequence, restates("backlog_growing");
 }
 
@@ -242,11 +242,11 @@ impl<'a> StandstillFinder<'a> {
             let connection = state.connection(last.connection);
             let fetched_at = connection.last_fetch_of(last.key, last.response.time);
             let due_at = fetched_at + connection.fetch.max_wait_of(FETCH_REQUEST.key);
-            let waits_at_end = last.next_offset >= last.end_offset && until - due_at < PATIENCE;
+            let waits_at_end = last.next_offset >= last.end_offset && until - due_at < MAX_NORMAL_WAIT;
             if waits_at_end && committed.offset >= last.end_offset {
                 return None;
             }
-            if waits_at_end || consumed.advanced_at.is_some_and(|at| until - at < PATIENCE) {
+            if waits_at_end || consumed.advanced_at.is_some_and(|at| until - at < MAX_NORMAL_WAIT) {
                 return Some(Fetching::Advancing(owner));
             }
         }
@@ -256,10 +256,10 @@ impl<'a> StandstillFinder<'a> {
         let is_visible = state.connections_of(owner).any(is_at_leader)
             && state
                 .connections_of(owner)
-                .all(|it| it.is_complete_since(until - PATIENCE))
+                .all(|it| it.is_complete_since(until - MAX_NORMAL_WAIT))
             && state
                 .last_gap(owner.into())
-                .is_none_or(|gap| until - gap.time >= PATIENCE);
+                .is_none_or(|gap| until - gap.time >= MAX_NORMAL_WAIT);
         let account = state
             .partitions
             .reader_accounts
@@ -276,14 +276,15 @@ impl<'a> StandstillFinder<'a> {
     /// Whether a consumer goes on fetching, so that it may have paused a partition on purpose.
     fn may_pause(&self, consumer: ClientKey) -> bool {
         let fetches = self.state.clients.get(consumer).and_then(|client| client.fetches);
-        fetches.is_some_and(|fetches| self.state.now - fetches.last.time < PATIENCE)
+        fetches.is_some_and(|fetches| self.state.now - fetches.last.time < MAX_NORMAL_WAIT)
     }
 
     /// The mean time between the commits in the partition that advances most often. `None` if none has done so lately.
     fn commit_interval(&self) -> Option<TimeDelta> {
         *self.commit_interval.get_or_init(|| {
             let now = self.state.now;
-            let is_recent = |progress: &&GroupProgress| progress.advanced_at.is_some_and(|at| now - at < PATIENCE);
+            let is_recent =
+                |progress: &&GroupProgress| progress.advanced_at.is_some_and(|at| now - at < MAX_NORMAL_WAIT);
             let recent = self
                 .group
                 .partitions

@@ -6,15 +6,14 @@ use foldhash::HashMap;
 use kraft_protocol::decode::schema_registry::is_internal_topic;
 use kraft_protocol::util::{Name, PduRef};
 use kraft_state::facts::{ClientKey, Library, TopicPartition};
-use kraft_state::thresholds::{PATIENCE, REPEATED, STALE};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, REPEATED, STALE};
 use kraft_state::{
     BackwardCommits, ClientOccurrences, ConsumedPartition, ConsumerGroup, GroupMember, GroupProgress, LastFetch,
     Occurrences, ReaderId, RecordDefect, RepeatedOffset, Restarts, State,
 };
 
 use super::position::one_short;
-use super::reader::REDELIVERED;
-use super::reader::offset_in;
+use super::reader::{REDELIVERED, offset_in};
 use super::standstill::{MAX_SEARCHED, STUCK_REMEDY, StandstillFinder};
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
@@ -24,13 +23,13 @@ use crate::{
 };
 
 rules! {
-    symptom GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state,
+    problem GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state,
         restates("backlog_growing");
-    symptom COMMITS_STOPPED = "commits_stopped", "Group gets records but no longer commits", state, consequence;
-    symptom CONSUMER_RESTART_LOOP = "consumer_restart_loop", "Consumers keep restarting at the same offset", state;
-    symptom REFETCH_LOOP = "refetch_loop", "Consumer keeps fetching the same records", state;
-    symptom PARTITION_NOT_FETCHED = "partition_not_fetched", "Consumer owns a partition but does not fetch it", state;
-    symptom OFFSET_REWIND = "offset_rewind", "Group's committed offset moves backward";
+    problem COMMITS_STOPPED = "commits_stopped", "Group gets records but no longer commits", state, consequence;
+    problem CONSUMER_RESTART_LOOP = "consumer_restart_loop", "Consumers keep restarting at the same offset", state;
+    problem REFETCH_LOOP = "refetch_loop", "Consumer keeps fetching the same records", state;
+    problem PARTITION_NOT_FETCHED = "partition_not_fetched", "Consumer owns a partition but does not fetch it", state;
+    problem OFFSET_REWIND = "offset_rewind", "Group's committed offset moves backward";
     cause MISSING_SCHEMA_PREFIX = "stuck_at_unknown_magic_byte",
         "Consumer is stuck at a record without the Schema Registry prefix";
     cause UNKNOWN_CODEC = "stuck_at_compressed_batch", "Consumer is stuck at a batch whose codec its library may lack";
@@ -157,7 +156,7 @@ impl Progress<'_> {
         let Some(mut episode) = out.stall(Component::GroupPartition(self.name, self.target), failure) else {
             return;
         };
-        if let (Some(client), true) = (episode.involved.client, episode.causes.is_empty()) {
+        if let (Some(client), true) = (episode.attributes.client, episode.causes.is_empty()) {
             let defect = inspector.explain(client, self.target, offset);
             episode.because(defect.or_else(|| self.waits_for_last_record(client, offset)));
         }
@@ -183,7 +182,7 @@ impl Progress<'_> {
         if commits.count < REPEATED || commits.duration() < STALE {
             return None;
         }
-        let is_uncertain = commits.duration() < PATIENCE;
+        let is_uncertain = commits.duration() < MAX_NORMAL_WAIT;
         let may_be_slow = self.is_busy_elsewhere(client, commits);
         let text = say!(
             "{stuck}: {client} has kept committing this offset for {seconds} s",
@@ -362,7 +361,7 @@ impl Progress<'_> {
             .shown_by(commits.last, after)
             .saying(text, remedy)
             .of_client(client);
-        let is_over = self.state.now - commits.last.time >= PATIENCE;
+        let is_over = self.state.now - commits.last.time >= MAX_NORMAL_WAIT;
         let failure = failure
             .lasting(Persistence::Damage)
             .given_if(is_over, Circumstance::MayBeIntended);
@@ -380,7 +379,7 @@ fn not_fetched(
 ) -> Option<(Component, Failure)> {
     let known = state.clients.get(client)?;
     let latest = known.fetches?.last;
-    if latest.time - last.response.time < PATIENCE {
+    if latest.time - last.response.time < MAX_NORMAL_WAIT {
         return None;
     }
     let account = state
@@ -461,7 +460,7 @@ fn refetch_loop(
         .lasting(Persistence::Final);
     Some((
         offset,
-        failure.given_if(occurrences.duration() < PATIENCE, Circumstance::Inconclusive),
+        failure.given_if(occurrences.duration() < MAX_NORMAL_WAIT, Circumstance::Inconclusive),
     ))
 }
 

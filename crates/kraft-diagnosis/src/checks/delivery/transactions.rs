@@ -5,14 +5,14 @@ use std::cell::LazyCell;
 use foldhash::HashMap;
 use kraft_protocol::util::{Name, PduRef, TimeDelta};
 use kraft_state::facts::{MessageContent, TopicPartition};
-use kraft_state::thresholds::{PATIENCE, STALE};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, STALE};
 use kraft_state::{ConsumedPartition, ReaderId, RepeatedOffset, State};
 
 use crate::checks::context::Context;
 use crate::{Circumstance, Component, Detail, Episode, Failure, Persistence, Recorder, any_of, measured, rules, say};
 
 rules! {
-    symptom TRANSACTION_OPEN = "transaction_open", "Open transaction blocks read_committed consumers", state;
+    problem TRANSACTION_OPEN = "transaction_open", "Open transaction blocks read_committed consumers", state;
 }
 
 /// The producer of a transaction.
@@ -54,7 +54,7 @@ pub(super) fn on_fetch_response(context: &Context, out: &mut Recorder) {
         let Some((open, length)) = consumed.and_then(|consumed| long_transaction(consumed, state)) else {
             continue;
         };
-        if length < PATIENCE || fetched.open_transaction_offset == Some(open.offset) {
+        if length < MAX_NORMAL_WAIT || fetched.open_transaction_offset == Some(open.offset) {
             continue;
         }
         let is_writing = owners.get(&(target, open.offset)).is_some_and(|owner| owner.is_writing);
@@ -120,7 +120,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             .saying(text, remedy)
             .lasting(Persistence::Final)
             .given_if(is_writing || !is_blocked, Circumstance::MakesProgress)
-            .given_if(length < PATIENCE, Circumstance::Inconclusive);
+            .given_if(length < MAX_NORMAL_WAIT, Circumstance::Inconclusive);
         out.failure(component, failure);
     }
 }

@@ -10,7 +10,7 @@ use crate::checks::words::the_client;
 use crate::{Circumstance, Component, Failure, Finding, Persistence, Recorder, measured, rules, say};
 
 rules! {
-    symptom LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
+    problem LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
     cause LOST_IN_UNCLEAN_ELECTION = "lost_in_unclean_election", "Records were lost in an unclean election";
 }
 

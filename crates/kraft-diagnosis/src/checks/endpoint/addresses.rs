@@ -8,7 +8,7 @@ use kraft_protocol::util::{Endpoint, FindingId, Name, NameKind, is_loopback};
 use kraft_protocol::views::{MetadataResponse, View};
 use kraft_state::facts::{BrokerAddress, BrokerList, ClientKey, metadata};
 use kraft_state::thresholds::{
-    BOOTSTRAP_INTERVAL, BRIEF, GIVING_UP, LATE_RESPONSE, MAX_SEARCH_DOMAIN_DELAY, REPEATED, RESTART,
+    BOOTSTRAP_INTERVAL, GIVING_UP, LATE_RESPONSE, MAX_FAILOVER_TIME, MAX_SEARCH_DOMAIN_DELAY, REPEATED, RESTART,
 };
 use kraft_state::{Client, Connection, HostSet, LookupSeries, State, is_ipv6};
 
@@ -23,8 +23,8 @@ use crate::{
 };
 
 rules! {
-    symptom NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
-    symptom CLIENT_AT_CONTROLLER = "client_at_controller", "Client is connected to a controller, not a broker";
+    problem NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
+    problem CLIENT_AT_CONTROLLER = "client_at_controller", "Client is connected to a controller, not a broker";
     cause ADVERTISED_NAME = "advertised_name", Warn, Response,
         "Client cannot resolve, or does not connect to, the address that a broker advertises";
     note BROKERS_SHARE_ADDRESS = "brokers_share_address", Note, Sequence, "Several brokers advertise the same address";
@@ -52,7 +52,7 @@ pub(super) fn name_behind_tls(context: &EventContext) -> Option<Finding> {
 
 /// Records that DNS has resolved the name of the recorder's endpoint after all.
 pub fn on_name_resolved(out: &mut Recorder) {
-    out.recovery(out.occasion().component, Detail::Whole, any_of(&[&UNKNOWN_HOST]));
+    out.recovery(out.origin().component, Detail::Whole, any_of(&[&UNKNOWN_HOST]));
 }
 
 /// Judges each advertised address by what has happened to it, and the clients by whether they have found a broker.
@@ -111,7 +111,7 @@ fn judge_unused_addresses(state: &State, successes: &ClientSuccesses, out: &mut 
         }
         // An advertised localhost is correct if Docker forwards a published port from there.
         let is_forwarded =
-            successes.has_begun_work(client) || working_paths.contains(&(client.host, episode.involved.server));
+            successes.has_begun_work(client) || working_paths.contains(&(client.host, episode.attributes.server));
         keeps_asking || (!is_forwarded && wants_broker(client, episode, state))
     });
     out.resolve(&[&NEVER_CONNECTS], |episode, _| {
@@ -215,7 +215,7 @@ fn unresolved_name(
     let mut failure =
         FailedStep::of_lookups(lookups, &state.names).failures(client_host, Endpoint::host_only(name), seen);
     if !progress.is_at_work {
-        failure.involved.client = progress.client;
+        failure.attributes.client = progress.client;
     }
     let mut remedy = CHECK_NAMES;
     if has_resolved || progress.is_at_work {
@@ -224,7 +224,7 @@ fn unresolved_name(
         }
         failure = failure.given(Circumstance::WorksElsewhere);
         remedy = "Check whether that broker is down: Kubernetes and Docker then remove its name. Otherwise check advertised.listeners";
-    } else if state.now - seen.first.time >= BRIEF {
+    } else if state.now - seen.first.time >= MAX_FAILOVER_TIME {
         // Resolvers cache the failure, so the client may keep trying without another query.
         failure = failure.lasting(Persistence::Final);
     }
@@ -268,7 +268,7 @@ fn wants_broker(key: ClientKey, episode: &Failure, state: &State) -> bool {
         .is_some_and(|client| client.topic.is_some() || client.coordinator_group.is_some());
     let has_stayed = |connection: &Connection| {
         let span = connection.usage.first_request_at.zip(state.last_frame_of(connection));
-        span.is_some_and(|(first, last)| last.time - first >= BRIEF)
+        span.is_some_and(|(first, last)| last.time - first >= MAX_FAILOVER_TIME)
     };
     (has_asked || state.connections_of(key).any(has_stayed)) && state.would_show(key.into(), episode.first.at)
 }
@@ -316,7 +316,7 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
         .shown_by(context.pdu_ref(), say!("Broker {id} advertises {address}", id, address))
         .saying(text, remedy)
         .lasting(Persistence::Final);
-    failure.involved.server = Some(context.server);
+    failure.attributes.server = Some(context.server);
     let mut episode = out.failure(Component::Client(context.client, None), failure);
     if !keeps_asking {
         return None;

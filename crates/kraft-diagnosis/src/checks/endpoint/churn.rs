@@ -4,7 +4,7 @@ use kraft_net::{IDLE_THRESHOLD, LOSS_TIMEOUT, SIZE_PREFIX_LENGTH, seen};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{FindingId, Timestamp};
 use kraft_state::facts::group::is_member_api;
-use kraft_state::thresholds::{BRIEF, MANY_BLIPS, NOTICEABLE_DELAY, REPEATED};
+use kraft_state::thresholds::{MANY_BLIPS, MAX_FAILOVER_TIME, NOTICEABLE_DELAY, REPEATED};
 use kraft_state::{Connection, State};
 
 use super::waiting::{is_closed_after_records, is_response_under_way};
@@ -13,7 +13,7 @@ use crate::checks::words::the_client;
 use crate::{Argument, Component, Detail, Episode, Extent, Failure, Finding, Recorder, Repeat, api_name, rules, say};
 
 rules! {
-    symptom RECONNECT_LOOP = "reconnect_loop", "Connections of a producer or consumer keep being closed", consequence;
+    problem RECONNECT_LOOP = "reconnect_loop", "Connections of a producer or consumer keep being closed", consequence;
     note CLOSED_REPEATEDLY = "connections_closed_repeatedly", Warn, Sequence,
         "Server repeatedly closes working connections", of_connection, observation, can_end;
     warning CONNECTION_PER_MESSAGE = "connection_per_message", Warn, Sequence,
@@ -68,7 +68,8 @@ fn has_reason_to_close(context: &EventContext, opened_at: Timestamp) -> bool {
         .and_then(|it| it.membership?.changed_at);
     let stays =
         |other: &Connection| !other.is_closed() && other.usage.first_request_at.is_some_and(|at| at < opened_at);
-    changed_at.is_some_and(|at| context.at.time - at <= BRIEF) || !state.connections_of(context.client).any(stays)
+    changed_at.is_some_and(|at| context.at.time - at <= MAX_FAILOVER_TIME)
+        || !state.connections_of(context.client).any(stays)
 }
 
 /// The failure for one closed connection, which counts toward a reconnect loop. The client has made progress if a
@@ -150,7 +151,7 @@ pub(super) fn on_server_close(context: &EventContext, out: &mut Recorder) -> Opt
     let failure = context.tally(&CLOSED_REPEATEDLY).outcome("closed");
     let mut episode = out.failure(context.endpoint(), failure);
     // A server that stops may accept some more connections, and close them.
-    let has_lasted = episode.attempts >= REPEATED && episode.seen().duration() >= BRIEF;
+    let has_lasted = episode.attempts >= REPEATED && episode.seen().duration() >= MAX_FAILOVER_TIME;
     if !has_lasted {
         return None;
     }
@@ -182,7 +183,8 @@ pub(super) fn on_client_close(context: &EventContext, out: &mut Recorder) -> Opt
     let failure = context.tally(&CONNECTION_PER_MESSAGE).separate_for(stem);
     let mut episode = out.failure(context.endpoint(), failure);
     // Tools and scripts open a few such connections, too.
-    let is_habit = episode.attempts >= MANY_BLIPS && episode.seen().duration() <= BRIEF * i64::from(episode.attempts);
+    let is_habit =
+        episode.attempts >= MANY_BLIPS && episode.seen().duration() <= MAX_FAILOVER_TIME * i64::from(episode.attempts);
     if !is_habit {
         return None;
     }
@@ -225,14 +227,14 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
 
 /// Whether a later connection of the client has lasted much longer than those that were closed.
 fn a_connection_lasts(episode: &Episode, state: &State) -> bool {
-    let Some(client) = episode.involved.client else {
+    let Some(client) = episode.attributes.client else {
         return false;
     };
     let streak = episode.seen();
     let usual = streak.mean_interval();
     let later = state
         .connections_of(client)
-        .filter(|it| it.server() == episode.involved.server && it.usage.first_request_at > Some(streak.last.time));
+        .filter(|it| it.server() == episode.attributes.server && it.usage.first_request_at > Some(streak.last.time));
     later
         .filter_map(|it| Some(it.usage.activity?.last_request_at - it.usage.first_request_at?))
         .any(|lasts| lasts > usual * 2)

@@ -21,7 +21,7 @@ use crate::{
 };
 
 rules! {
-    symptom DISCONNECTED = "disconnected", "Server closes the connection instead of responding";
+    problem DISCONNECTED = "disconnected", "Server closes the connection instead of responding";
     cause PROXY_HEADER_REJECTED = "proxy_header_rejected", Error, Protocol,
         "Server closes connections that begin with a PROXY protocol header", of_connection;
     cause CLIENT_TOO_OLD = "client_too_old", Error, Sequence,

@@ -3,7 +3,7 @@
 use kraft_net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use kraft_net::{LOSS_TIMEOUT, TcpEvent};
 use kraft_protocol::util::{Endpoint, Timestamp, is_loopback};
-use kraft_state::thresholds::{BRIEF, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
 use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, is_ipv6};
 
 use super::step::CANNOT_CONNECT;
@@ -61,13 +61,17 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
         let now = context.at.time;
         let is_replaced = context
             .hosts()
-            .has_other_controller_responded(context.server, now - BRIEF, now);
-        failure = failure.normal_for(if known.is_up && !is_replaced { RESTART } else { PATIENCE });
+            .has_other_controller_responded(context.server, now - MAX_FAILOVER_TIME, now);
+        failure = failure.normal_for(if known.is_up && !is_replaced {
+            RESTART
+        } else {
+            MAX_NORMAL_WAIT
+        });
     }
     // Nodes retry within a second, so a longer pause lies between two outages.
     let may_be_controller = state.server_kind(context.client.host, context.server).is_some();
     if is_refused(context) && may_be_controller && context.hosts().has_controllers() && advertised.is_none() {
-        failure.max_pause = BRIEF;
+        failure.max_pause = MAX_FAILOVER_TIME;
     }
     Some(failure)
 }
@@ -250,7 +254,7 @@ fn is_down(context: &EventContext, streak: &Occurrences) -> bool {
     let hosts = context.hosts();
     let was_up = context.known_server().is_up;
     let is_replaced = was_up && hosts.has_other_controller_responded(context.server, streak.first.time, now);
-    if is_replaced && streak.duration() < PATIENCE {
+    if is_replaced && streak.duration() < MAX_NORMAL_WAIT {
         return false;
     }
     if !is_refused(context) {
@@ -266,7 +270,7 @@ fn is_down(context: &EventContext, streak: &Occurrences) -> bool {
         WRONG_ADDRESS
     } else {
         // Brokers may be started before their controllers.
-        PATIENCE
+        MAX_NORMAL_WAIT
     };
     let since = streak.first.time.max(hosts.controllers_since.unwrap_or(Timestamp::MIN));
     streak.count >= REFUSALS && now - since >= patience
@@ -336,7 +340,10 @@ fn advertised_over_tls(context: &EventContext, contact: BootstrapContact, streak
 
     let is_local = |machine: Endpoint| is_loopback(&state.names.bytes(machine.host));
     // A client tries an address soon after it has learned it.
-    let is_new = !context.known_server().is_up && contact.opened_at.is_some_and(|at| streak.first.time - at <= BRIEF);
+    let is_new = !context.known_server().is_up
+        && contact
+            .opened_at
+            .is_some_and(|at| streak.first.time - at <= MAX_FAILOVER_TIME);
     // A broker that restarts refuses connections, too. But then its clients have others to go on with.
     let is_wrong = is_new && (!contact.has_moved_on || (is_local(server) && !is_local(contact.server)));
     if streak.count < REPEATED || streak.duration() < if is_wrong { LOSS_TIMEOUT } else { RESTART } {

@@ -77,7 +77,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 /// Checks an encrypted response of the recorder's endpoint. After a few of them, the client must be past its SASL
 /// authentication.
 pub fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
-    let endpoint = out.occasion().component;
+    let endpoint = out.origin().component;
     path::on_response(endpoint, 0, out);
     out.recovery(
         endpoint,

@@ -2,7 +2,7 @@
 
 use kraft_net::{Exchange, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, PduProgress, TcpEvent, seen};
 use kraft_protocol::util::FindingId;
-use kraft_state::thresholds::{BRIEF, HANG, SAME_EVENT};
+use kraft_state::thresholds::{HANG, MAX_FAILOVER_TIME, SAME_EVENT};
 use kraft_state::{Connection, PendingRequest, State};
 
 use super::encrypted;
@@ -10,14 +10,14 @@ use super::waiting::{given_up, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::{
-    Circumstance, Component, Detail, Extent, Failure, Finding, Involved, LIKELY, Persistence, Recorder, any_of, rules,
-    say,
+    Attributes, Circumstance, Component, Detail, Extent, Failure, Finding, LIKELY, Persistence, Recorder, any_of,
+    rules, say,
 };
 
 rules! {
-    symptom IDLE_CONNECTION_LOST = "idle_connection_lost", "Request is lost on a connection that was idle";
-    symptom TRANSFER_INCOMPLETE = "transfer_incomplete", "Connections are closed in the middle of a large message";
-    symptom DATA_UNACKNOWLEDGED = "data_unacknowledged", "TCP retransmits data without getting an ACK", outage;
+    problem IDLE_CONNECTION_LOST = "idle_connection_lost", "Request is lost on a connection that was idle";
+    problem TRANSFER_INCOMPLETE = "transfer_incomplete", "Connections are closed in the middle of a large message";
+    problem DATA_UNACKNOWLEDGED = "data_unacknowledged", "TCP retransmits data without getting an ACK", outage;
     cause IDLE_CONNECTION_DROPPED = "idle_connection_dropped", Warn, Sequence,
         "Idle connection was dropped between client and broker", of_connection;
     note MTU_BLACK_HOLE = "mtu_black_hole", Warn, Sequence,
@@ -60,16 +60,16 @@ pub(super) fn on_response(endpoint: Component, size: u32, out: &mut Recorder) {
 
 /// Drops the losses of idle connections whose server turned out to be down, because that explains them.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
-    let has_exited = |involved: Involved, lost_at| {
-        involved
+    let has_exited = |attributes: Attributes, lost_at| {
+        attributes
             .server
             .is_some_and(|server| state.endpoints.servers.get(server).went_down_after(lost_at))
     };
     out.revise(&[&IDLE_CONNECTION_LOST], |episode, _| {
-        !has_exited(episode.involved, episode.first.at)
+        !has_exited(episode.attributes, episode.first.at)
     });
     out.withdraw(&IDLE_CONNECTION_DROPPED, |cause| {
-        has_exited(cause.occasion.involved, cause.occurrences.first)
+        has_exited(cause.origin.attributes, cause.occurrences.first)
     });
 }
 
@@ -147,7 +147,7 @@ fn on_incomplete_transfer(context: &EventContext, out: &mut Recorder) -> Option<
     let failure = context
         .failure(&TRANSFER_INCOMPLETE)
         .saying(text, remedy)
-        .normal_for(BRIEF)
+        .normal_for(MAX_FAILOVER_TIME)
         .outcome(NO_RESPONSE_OUTCOME);
     let mut episode = out.failure(context.endpoint(), failure);
     let is_reachable = episode.attempts > 1 && context.known_server().accepted_frame > episode.first.at.frame;

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use foldhash::{HashMap, HashSet};
 use kraft_net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, OrderBy, TimeDelta, is_loopback};
-use kraft_state::thresholds::{BRIEF, REPEATED, SAME_EVENT};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, REPEATED, SAME_EVENT};
 use kraft_state::{Occurrences, State};
 
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
@@ -54,7 +54,7 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recor
         |episode, engine| {
             let connects = engine.current(episode.component, &CANNOT_CONNECT);
             let goes_on = connects.is_some_and(|connects| connects.outcome == Some(NO_RESPONSE_OUTCOME));
-            goes_on && episode.is_open() && episode.seen().duration() >= BRIEF
+            goes_on && episode.is_open() && episode.seen().duration() >= MAX_FAILOVER_TIME
         },
     );
 
@@ -98,7 +98,7 @@ fn end_shared_outages(out: &mut Recorder) {
         let outages = ended.get(&(episode.server(), episode.symptom.name));
         outages.into_iter().flatten().any(|(other, recovery)| {
             // Hosts notice an outage at different times, and some give up at once.
-            let noticed_until = own.last.time.max(own.first.time + BRIEF);
+            let noticed_until = own.last.time.max(own.first.time + MAX_FAILOVER_TIME);
             let overlaps = other.first.time <= noticed_until && own.first.frame < other.last.frame;
             overlaps && own.last.frame < recovery.frame
         })
@@ -116,7 +116,7 @@ fn drop_one_way(state: &State, out: &mut Recorder) {
     let two_way = sets_of(&account.two_way_hosts);
     let is_credible = |episode: &Episode| {
         let client_host = episode.component.client().map(|client| client.host);
-        let server_host = episode.involved.server.map(|server| server.host);
+        let server_host = episode.attributes.server.map(|server| server.host);
         let is_in = |sets: &HashSet<_>| {
             client_host
                 .iter()
@@ -170,14 +170,14 @@ fn is_conclusive(episode: &Episode, state: &State) -> bool {
         .component
         .client()
         .map(|client| client.host)
-        .zip(episode.involved.server)
+        .zip(episode.attributes.server)
     else {
         return false;
     };
     let is_kafka = is_kafka(client_host, server, state);
     let known = state.endpoints.servers.get(server);
-    // Within `BRIEF` of the last attempt, the server may still be starting, and the client may still retry.
-    let has_stayed_away = state.capture.clock.observed_time(episode.last.at.time, state.now) >= BRIEF;
+    // Within `MAX_FAILOVER_TIME` of the last attempt, the server may still be starting, and the client may still retry.
+    let has_stayed_away = state.capture.clock.observed_time(episode.last.at.time, state.now) >= MAX_FAILOVER_TIME;
     if *episode.symptom == CANNOT_CONNECT {
         return is_kafka && !known.is_up && has_stayed_away;
     }
@@ -200,7 +200,7 @@ fn has_kafka_client(episode: &Failure, server: Endpoint, state: &State) -> bool 
     let is_configured = ports.is_server_port(server.port) || ports.is_tls_only_port(server.port);
     let has_begun_tls =
         is_at_client_hello(episode) || episode.is_for(FailedStep::new(Step::EncryptedRequest, Ending::ByServer));
-    episode.involved.client.is_some()
+    episode.attributes.client.is_some()
         || [&HANDSHAKE_FAILED, &ENCRYPTED_UNANSWERED].contains(&episode.symptom)
         || (is_configured && has_begun_tls)
 }

@@ -110,8 +110,8 @@ pub(super) fn on_failure(
     };
     let endpoint = Component::Endpoint { client_host, server };
     let mut failure = failed.failure(client_host, server, context.at);
-    failure.involved.server = Some(server);
-    failure.involved.client = context.kafka_client();
+    failure.attributes.server = Some(server);
+    failure.attributes.client = context.kafka_client();
     let Some(failure) = weigh(failure, failed, context, out) else {
         return;
     };
@@ -184,10 +184,10 @@ pub(super) fn on_served(endpoint: Component, client: Option<ClientKey>, out: &mu
     out.success(endpoint);
     out.recovery(endpoint, Detail::Whole, |failure| {
         // Java authenticates without its client id.
-        let has_id = failure.involved.client.is_some_and(|client| client.id.is_some());
+        let has_id = failure.attributes.client.is_some_and(|client| client.id.is_some());
         let is_of_settings =
             failure.outcome == Some(REJECTED_OUTCOME) || (*failure.symptom == step::SASL_ABANDONED && has_id);
-        let is_of_other_client = is_of_settings && failure.involved.client != client;
+        let is_of_other_client = is_of_settings && failure.attributes.client != client;
         let is_of_setup =
             step::RULES.contains(&failure.symptom) || *failure.symptom == unanswered::ENCRYPTED_UNANSWERED;
         is_of_setup && !is_of_other_client

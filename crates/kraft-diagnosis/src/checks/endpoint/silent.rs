@@ -2,7 +2,7 @@
 
 use kraft_protocol::util::FrameRef;
 use kraft_state::facts::ClientKey;
-use kraft_state::thresholds::PATIENCE;
+use kraft_state::thresholds::MAX_NORMAL_WAIT;
 use kraft_state::{Connection, State};
 
 use crate::checks::context::{EventContext, is_node};
@@ -28,7 +28,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.revise(&[&CLIENT_SILENT], |episode, _| {
         // The capture of a broker lacks the connections on which its clients work with other brokers.
         let server = episode
-            .involved
+            .attributes
             .server
             .map(|server| state.endpoints.servers.get(server));
         if server.is_some_and(|server| server.is_broker) {
@@ -54,7 +54,7 @@ fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Reco
         host: connection.endpoints[connection.likely_client() as usize].host,
         id: connection.parties.client_name(),
     };
-    if until.time - last_response.frame.time < PATIENCE || !has_done_nothing(client, state) {
+    if until.time - last_response.frame.time < MAX_NORMAL_WAIT || !has_done_nothing(client, state) {
         return;
     }
 
@@ -78,7 +78,7 @@ fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Reco
         .of(Detail::Server(server))
         .separate_for(last_response.frame.frame)
         .lasting(Persistence::Final)
-        .normal_for(PATIENCE);
+        .normal_for(MAX_NORMAL_WAIT);
     out.absence(Component::Client(client, None), failure);
 }
 

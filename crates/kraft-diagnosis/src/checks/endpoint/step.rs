@@ -8,14 +8,14 @@ use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::{Argument, Component, Extent, Failure, JoinStep, Recorder, Rule, Sentence, api_name, rules, say};
 
 rules! {
-    symptom UNKNOWN_HOST = "unknown_host", "Broker's host name does not resolve";
-    symptom CANNOT_CONNECT = "cannot_connect", "Connection attempts fail", outage;
-    symptom HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake", outage;
-    symptom HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
-    symptom SASL_ABANDONED = "sasl_abandoned", "Client keeps abandoning SASL authentication";
-    symptom FOREIGN_RESPONSE = "foreign_response", "Server responds in another protocol";
-    symptom CLOSED_EARLY = "closed_early", "Server closes new connections during setup or at their first request";
-    symptom NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response", outage;
+    problem UNKNOWN_HOST = "unknown_host", "Broker's host name does not resolve";
+    problem CANNOT_CONNECT = "cannot_connect", "Connection attempts fail", outage;
+    problem HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake", outage;
+    problem HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
+    problem SASL_ABANDONED = "sasl_abandoned", "Client keeps abandoning SASL authentication";
+    problem FOREIGN_RESPONSE = "foreign_response", "Server responds in another protocol";
+    problem CLOSED_EARLY = "closed_early", "Server closes new connections during setup or at their first request";
+    problem NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response", outage;
 }
 
 /// The outcome of a SYN that gets a reset.

@@ -3,7 +3,9 @@
 use kraft_net::{Exchange, Framer, LOSS_TIMEOUT};
 use kraft_protocol::util::{Endpoint, FindingId, FrameRef, PduRef, TimeDelta};
 use kraft_state::facts::{ClientKey, RequestInfo};
-use kraft_state::thresholds::{BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, REPEATED, RESPONSE_TIMEOUT, STALE};
+use kraft_state::thresholds::{
+    CONNECT_TIMEOUT, HANG, LATE_RESPONSE, MAX_FAILOVER_TIME, REPEATED, RESPONSE_TIMEOUT, STALE,
+};
 use kraft_state::{Awaited, Connection, Occurrences, PendingRequest, SaslTurn, State, is_fetch_api, is_workload_api};
 
 use super::connect::CONTROLLER_UNREACHABLE;
@@ -20,10 +22,10 @@ use crate::{
 };
 
 rules! {
-    symptom REQUEST_TIMEOUT = "request_timeout", "Client gives up on a request whose response is late", consequence;
-    symptom NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
-    symptom ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response", outage;
-    symptom CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
+    problem REQUEST_TIMEOUT = "request_timeout", "Client gives up on a request whose response is late", consequence;
+    problem NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
+    problem ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response", outage;
+    problem CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
     note BROKER_HANGS = "broker_hangs", Warn, Sequence,
         "Broker receives requests but does not respond", of_connection, can_end, observation, outage;
     cause CONTROLLER_UNRESPONSIVE = "controller_unresponsive", Warn, Sequence,
@@ -49,7 +51,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     // Other threads of a broker that hangs may still respond to Metadata requests, and to other clients.
     if is_workload_api(context.kind.key) {
         out.recovery(context.endpoint(), Detail::Whole, |failure| {
-            *failure.symptom == BROKER_HANGS && failure.involved.client == Some(context.client)
+            *failure.symptom == BROKER_HANGS && failure.attributes.client == Some(context.client)
         });
     }
 }
@@ -268,7 +270,7 @@ fn silent(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         server = context.server
     );
     let remedy = "See its log. A thread dump shows where the request hangs";
-    let has_lasted = streak.count >= REPEATED && streak.duration() >= BRIEF;
+    let has_lasted = streak.count >= REPEATED && streak.duration() >= MAX_FAILOVER_TIME;
     has_lasted.then(|| CONTROLLER_UNRESPONSIVE.says(cause, remedy))
 }
 

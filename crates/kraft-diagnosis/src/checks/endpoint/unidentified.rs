@@ -12,7 +12,7 @@ use kraft_net::tls::TlsEvent;
 use kraft_net::{DnsKind, Side};
 use kraft_protocol::util::{Endpoint, Name, NameKind, OrderBy};
 use kraft_state::facts::ClientKey;
-use kraft_state::thresholds::{BRIEF, PATIENCE, REPEATED, SHORTEST_CONNECT_TIMEOUT};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, REPEATED, SHORTEST_CONNECT_TIMEOUT};
 use kraft_state::{
     ClientAndServer, FailedHandshakes, Frontend, LookupSeries, Occurrences, State, TlsHint, UnidentifiedTls,
     has_assumed_port, is_like_broker, may_be_sought, may_be_sought_name, tls_servers,
@@ -67,7 +67,7 @@ impl Observation<'_> {
     /// Whether this is a lasting failure on an assumed port. No retry cures a rejected handshake.
     fn is_warning(&self, state: &State) -> bool {
         let is_rejected = matches!(self, Observation::Handshakes(_, failed, _) if failed.rejection.is_some());
-        let is_lasting = is_rejected || self.seen().duration() >= BRIEF;
+        let is_lasting = is_rejected || self.seen().duration() >= MAX_FAILOVER_TIME;
         let is_refused = matches!(self, Observation::Connect(.., Ending::ByServer));
         is_lasting
             && self
@@ -162,7 +162,7 @@ fn failed_lookups<'a>(state: &'a State, out: &Recorder) -> Vec<Observation<'a>> 
             .names
             .known_host(*host)
             .is_some_and(|host| state.endpoints.servers.has_node(host));
-        !is_of_node || (lookups.messages.count >= REPEATED && state.now - lookups.messages.last.time <= PATIENCE)
+        !is_of_node || (lookups.messages.count >= REPEATED && state.now - lookups.messages.last.time <= MAX_NORMAL_WAIT)
     });
     if out.episodes().any(|episode| *episode.symptom == UNKNOWN_HOST) {
         failures.retain(|(_, lookups)| lookups.kind == DnsKind::Query);
@@ -198,7 +198,8 @@ fn is_covered(observation: &Observation, state: &State, out: &Recorder) -> bool 
 /// Whether an episode of failed connections is enough for a warning.
 pub(super) fn is_serious(episode: &Episode) -> bool {
     let length = episode.seen().duration();
-    let is_lasting = episode.attempts >= REPEATED || length >= BRIEF || episode.persistence() == Persistence::Final;
+    let is_lasting =
+        episode.attempts >= REPEATED || length >= MAX_FAILOVER_TIME || episode.persistence() == Persistence::Final;
     episode.words.is_some() && !episode.is_excused() && length >= episode.grace() && is_lasting
 }
 

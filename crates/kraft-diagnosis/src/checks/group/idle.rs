@@ -6,7 +6,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{Name, NameKind, PduRef};
 use kraft_state::facts::{GroupResponse, PendingGroupRequest};
-use kraft_state::thresholds::{BRIEF, PATIENCE, STALE};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, STALE};
 use kraft_state::{Client, Connection, GroupMember, State};
 
 use super::leaving::is_settled;
@@ -17,9 +17,9 @@ use crate::{
 };
 
 rules! {
-    symptom MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;
-    symptom MEMBER_IDLE = "member_idle", "Consumer sends heartbeats but does not fetch", state;
-    symptom SOURCE_TOPICS_MISSING = "source_topics_missing", Warn, Sequence,
+    problem MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;
+    problem MEMBER_IDLE = "member_idle", "Consumer sends heartbeats but does not fetch", state;
+    problem SOURCE_TOPICS_MISSING = "source_topics_missing", Warn, Sequence,
         "Source topics of a Streams application are missing", can_end;
     note NO_COMMON_VERSION = "no_common_version", Warn, Sequence,
         "Consumer supports no version of Fetch that Kafka 4 accepts";
@@ -46,7 +46,7 @@ pub(super) fn on_success(
     let new_count = assigned.map(|partitions| partitions.len() as u32);
     if new_count > Some(0) {
         out.recovery(Component::Group(group), Detail::Whole, |failure| {
-            *failure.symptom == MEMBER_WITHOUT_PARTITION && failure.involved.client == Some(context.client)
+            *failure.symptom == MEMBER_WITHOUT_PARTITION && failure.attributes.client == Some(context.client)
         });
     } else if new_count.or(member.assigned.map(|(count, _)| count)) == Some(0) {
         let text = say!(
@@ -108,7 +108,7 @@ pub(super) fn follow_member(group: Name, member: &GroupMember, state: &State, ou
         let fetches = state.clients.get(member.client).and_then(|client| client.fetches);
         let has_worked = fetches.is_some_and(|it| is_later(it.last)) || member.last_advance.is_some_and(is_later);
         let has_taken_over = member.assigned.is_some_and(|(_, response)| is_later(response));
-        *idle.symptom == MEMBER_IDLE && has_worked && (has_taken_over || idle.involved.client == Some(member.client))
+        *idle.symptom == MEMBER_IDLE && has_worked && (has_taken_over || idle.attributes.client == Some(member.client))
     });
     if let Some(failure) = idle_member(group, member, state) {
         record_idle(group, member, failure, state, out);
@@ -184,7 +184,10 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
             .lasting(Persistence::Final)
             .given(Circumstance::MayBeIntended)
             .given_if(!is_visible, Circumstance::PartialView)
-            .given_if(pause < PATIENCE && client.fetches.is_some(), Circumstance::Inconclusive),
+            .given_if(
+                pause < MAX_NORMAL_WAIT && client.fetches.is_some(),
+                Circumstance::Inconclusive,
+            ),
     )
 }
 
@@ -227,7 +230,7 @@ pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
             .flat_map(|client| context.state.activity_of(client))
     };
     let has_stopped = work().any(|(connection, work)| {
-        let is_idle = context.state.silence_since(work.last_request_at) >= BRIEF && !connection.is_closed();
+        let is_idle = context.state.silence_since(work.last_request_at) >= MAX_FAILOVER_TIME && !connection.is_closed();
         work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
     });
     let never_fetches = || {

@@ -19,9 +19,9 @@ use crate::{
 };
 
 rules! {
-    symptom MEMBER_TIMED_OUT = "member_timed_out", "Consumer drops out of its group";
-    symptom MEMBERS_DROPPED = "members_dropped", "Group keeps losing members that have not left";
-    symptom UNPROMPTED_REJOIN = "unprompted_rejoin", "Consumer keeps rejoining its group unprompted", restates("member_timed_out");
+    problem MEMBER_TIMED_OUT = "member_timed_out", "Consumer drops out of its group";
+    problem MEMBERS_DROPPED = "members_dropped", "Group keeps losing members that have not left";
+    problem UNPROMPTED_REJOIN = "unprompted_rejoin", "Consumer keeps rejoining its group unprompted", restates("member_timed_out");
     note MAX_POLL_INTERVAL_EXCEEDED = "max_poll_interval_exceeded", Warn, Sequence,
         "Consumer left its group because it did not call poll() in time", can_end;
     note REJOIN_LOOP = "rejoin_loop", Warn, Sequence, "Consumer has to rejoin its group because it polls too late", can_end;
@@ -120,7 +120,7 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
             "Each rejoin triggers a rebalance. Check in its log why it ends its session or changes its subscription";
 
         let failure = Failure::new(&UNPROMPTED_REJOIN, context.pdu_ref()).saying(text, remedy);
-        let mut episode = out.episode(Component::Group(group), failure.of_client(client).setback());
+        let mut episode = out.past_failure(Component::Group(group), failure.of_client(client).setback());
         // A member that has timed out has left first.
         if has_left {
             episode.inherit(
@@ -224,7 +224,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// Whether the consumer of an episode is now a stable member of its group.
 pub(super) fn is_settled(episode: &Episode, state: &State) -> bool {
-    let client = episode.involved.client.or(episode.component.client());
+    let client = episode.attributes.client.or(episode.component.client());
     client
         .and_then(|client| membership(client, state))
         .is_some_and(|membership| membership.is_stable(state.now))
@@ -244,7 +244,7 @@ fn on_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Re
     let remedy = "Check the end of the logs of these members";
 
     let failure = Failure::new(&MEMBERS_DROPPED, context.pdu_ref()).saying(text, remedy);
-    out.episode(Component::Group(group), failure.of_client(client).setback())
+    out.past_failure(Component::Group(group), failure.of_client(client).setback())
         .explained_by(cause);
 }
 
@@ -281,8 +281,8 @@ fn timed_out(
     cause: Finding,
     out: &mut Recorder,
 ) -> Option<FindingId> {
-    let failure = timeout(client, out.occasion().location, lost_membership(context, group, client));
-    out.episode(Component::Group(group), failure)
+    let failure = timeout(client, out.origin().location, lost_membership(context, group, client));
+    out.past_failure(Component::Group(group), failure)
         .because(cause.of(Component::Client(client, None)).once_per(group))
 }
 
@@ -299,7 +299,7 @@ fn count_leaves(context: &Context, group: Name, observed: &Sentence, cause: Find
         .usage
         .unexplained_leaves;
     for &leave in leaves.iter().filter(|leave| Some(leave.pdu) > counted) {
-        out.episode(component, timeout(client, leave.into(), observed.clone()))
+        out.past_failure(component, timeout(client, leave.into(), observed.clone()))
             .explained_by(Some(cause));
     }
     cause

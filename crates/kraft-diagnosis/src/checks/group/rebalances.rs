@@ -3,7 +3,9 @@
 use kraft_net::Exchange;
 use kraft_protocol::schema::messages::JOIN_GROUP_REQUEST;
 use kraft_protocol::util::Name;
-use kraft_state::thresholds::{BRIEF, EPISODE_GAP, LONG, MANY_REPEATS, PATIENCE, REPEATED, STALE};
+use kraft_state::thresholds::{
+    EPISODE_GAP, MANY_REPEATS, MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, REPEATED, STALE,
+};
 use kraft_state::{ClientOccurrences, ConsumerGroup, GroupMember, State};
 
 use crate::checks::context::Context;
@@ -13,10 +15,10 @@ use crate::{
 };
 
 rules! {
-    symptom REBALANCE_STUCK = "rebalance_stuck", "Group does not finish its rebalance", state;
-    symptom JOIN_REJECTED = "join_rejected", "JoinGroup requests of a member keep failing", state;
-    symptom REBALANCE_STORM = "rebalance_storm", "Group keeps rebalancing", state, consequence;
-    symptom MEMBER_CHURN = "member_churn", "Consumers keep leaving their group soon after they have joined", restates("member_timed_out");
+    problem REBALANCE_STUCK = "rebalance_stuck", "Group does not finish its rebalance", state;
+    problem JOIN_REJECTED = "join_rejected", "JoinGroup requests of a member keep failing", state;
+    problem REBALANCE_STORM = "rebalance_storm", "Group keeps rebalancing", state, consequence;
+    problem MEMBER_CHURN = "member_churn", "Consumers keep leaving their group soon after they have joined", restates("member_timed_out");
 }
 
 const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that has not rejoined: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)";
@@ -26,7 +28,7 @@ const NO_ASSIGNMENT: &str = "Members have joined, but none gets an assignment: c
 /// Checks how long a successful JoinGroup request has waited.
 pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
     let sent = context.request.and_then(|pdu| context.state.capture.pdus.pdu_ref(pdu));
-    let Some(sent) = sent.filter(|sent| context.now - sent.time >= LONG) else {
+    let Some(sent) = sent.filter(|sent| context.now - sent.time >= MIN_OUTAGE_TIME) else {
         return;
     };
     let text = say!(
@@ -42,7 +44,7 @@ pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
     let failure = Failure::new(&REBALANCE_STUCK, context.pdu_ref())
         .shown_by(context.pdu_ref(), waited)
         .saying(text, WAITS_FOR_MEMBER);
-    out.episode(Component::Group(group), failure.since(sent).of_client(context.client));
+    out.past_failure(Component::Group(group), failure.since(sent).of_client(context.client));
 }
 
 /// Counts a member that leaves soon after it has joined. A deployment replaces older members.
@@ -85,9 +87,9 @@ pub(super) fn follow_storm(name: Name, group: &ConsumerGroup, state: &State, out
         return;
     };
     let calm = state.now - series.all.last.time;
-    if calm >= PATIENCE {
+    if calm >= MAX_NORMAL_WAIT {
         out.recovery(Component::Group(name), Detail::Whole, any_of(&[&REBALANCE_STORM]));
-    } else if calm < BRIEF {
+    } else if calm < MAX_FAILOVER_TIME {
         if let Some(failure) = rebalance_storm(name, group, state) {
             out.stall(Component::Group(name), failure);
         }
@@ -99,10 +101,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (name, group) in state.groups.current() {
         let stuck = stuck_rebalance(name, group, state);
         if let Some(mut episode) = stuck.and_then(|failure| out.absence(Component::Group(name), failure)) {
-            if let (Some(client), Some(code)) = (episode.involved.client, episode.involved.error) {
+            if let (Some(client), Some(code)) = (episode.attributes.client, episode.attributes.error) {
                 let joins = Component::Client(client, Some(JOIN_GROUP_REQUEST.key));
                 episode.inherit(joins, Detail::Key(name), |cause| {
-                    cause.occasion.involved.error == Some(code)
+                    cause.origin.attributes.error == Some(code)
                 });
             }
         }
@@ -137,7 +139,7 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
         );
 
         let mut failure = Failure::repeated(&JOIN_REJECTED, occurrences).saying(text, SEE_LOGS);
-        failure.involved.error = Some(code);
+        failure.attributes.error = Some(code);
         failure
     } else {
         let text = say!(
@@ -166,7 +168,12 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
     } else {
         Persistence::Final
     };
-    Some(failure.of_client(client).lasting(persistence).normal_for(PATIENCE))
+    Some(
+        failure
+            .of_client(client)
+            .lasting(persistence)
+            .normal_for(MAX_NORMAL_WAIT),
+    )
 }
 
 /// The failure of a group that rebalances until the end. If it still makes progress, the reason may just be a rolling
@@ -178,7 +185,7 @@ fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
     if occurrences.count < MANY_REPEATS || !occurrences.is_ongoing(state.now) {
         return None;
     }
-    let advances = group.is_caught_up() || group.advanced_at.is_some_and(|at| state.now - at < PATIENCE);
+    let advances = group.is_caught_up() || group.advanced_at.is_some_and(|at| state.now - at < MAX_NORMAL_WAIT);
     // In a rolling restart, each member comes back once.
     let membership = group
         .last_joined
@@ -208,7 +215,7 @@ fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
     Some(
         failure
             .lasting(Persistence::Final)
-            .normal_for(PATIENCE + time_of_first_joins)
+            .normal_for(MAX_NORMAL_WAIT + time_of_first_joins)
             .given_if(may_be_deployed, Circumstance::MakesProgress),
     )
 }

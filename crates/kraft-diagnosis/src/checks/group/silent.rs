@@ -4,15 +4,15 @@ use kraft_net::Exchange;
 use kraft_protocol::util::Name;
 use kraft_state::facts::MemberId;
 use kraft_state::facts::group::REBALANCE_IN_PROGRESS;
-use kraft_state::thresholds::{LONG, PATIENCE};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME};
 use kraft_state::{ConsumerGroup, GroupMember, State};
 
 use crate::checks::words::consumer;
 use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
-    symptom MEMBERS_GONE = "members_gone", "All consumers have disconnected without leaving or committing", consequence;
-    symptom MEMBER_SILENT = "member_silent", "Consumer stays connected, but neither sends heartbeats nor rejoins", state;
+    problem MEMBERS_GONE = "members_gone", "All consumers have disconnected without leaving or committing", consequence;
+    problem MEMBER_SILENT = "member_silent", "Consumer stays connected, but neither sends heartbeats nor rejoins", state;
 }
 
 /// Records the silence that the request of a member ends.
@@ -20,7 +20,7 @@ pub(super) fn on_request(name: Name, group: &ConsumerGroup, id: MemberId, state:
     let Some(member) = group.members.all().get(&id) else {
         return;
     };
-    if state.now - member.last_request.time >= LONG {
+    if state.now - member.last_request.time >= MIN_OUTAGE_TIME {
         check(name, group, id, member, state, out);
         out.recovery(
             Component::Group(name),
@@ -107,7 +107,7 @@ fn overdue_step(name: Name, member: &GroupMember) -> Failure {
                 seconds
             ),
             "Check its log to see if it is still consuming. With Sarama, Consume() must be called again after each rebalance",
-            PATIENCE,
+            MAX_NORMAL_WAIT,
         ),
         _ => (
             say!(

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Direction, Name, PduRef, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::thresholds::{EPISODE_GAP, PATIENCE, STALE, WINDOW};
+use kraft_state::thresholds::{EPISODE_GAP, MAX_NORMAL_WAIT, STALE, WINDOW};
 use kraft_state::{Assignment, ConsumerGroup, GroupMember, ProducedPartition, State};
 
 use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
 
 rules! {
-    symptom PARTITION_UNASSIGNED = "partition_unassigned", "Partition is assigned to no member of a group", state;
-    symptom GROUP_ABANDONED = "group_abandoned", "Group has lost its last consumer", state;
+    problem PARTITION_UNASSIGNED = "partition_unassigned", "Partition is assigned to no member of a group", state;
+    problem GROUP_ABANDONED = "group_abandoned", "Group has lost its last consumer", state;
 }
 
 /// The maximum number of unassigned partitions that are reported for one topic of a group.
@@ -53,7 +53,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 /// When a rebalance begins, records the stalls that it will end: a group without a consumer, and unassigned partitions.
 pub(super) fn before_rebalance(name: Name, group: &ConsumerGroup, state: &State, out: &mut Recorder) {
     let last = state.groups.rebalances.series(name).map(|series| series.all.last);
-    if group.members.all().is_empty() || last.is_some_and(|last| state.now - last.time < PATIENCE) {
+    if group.members.all().is_empty() || last.is_some_and(|last| state.now - last.time < MAX_NORMAL_WAIT) {
         return;
     }
     let is_of_group = |target: &TopicPartition| {
@@ -194,7 +194,7 @@ fn unassigned_since(
         .lasting(Persistence::Final)
         .normal_for(STALE)
         .given_if(
-            member.last_request.time - since.time < PATIENCE,
+            member.last_request.time - since.time < MAX_NORMAL_WAIT,
             Circumstance::Inconclusive,
         )
 }
@@ -256,7 +256,9 @@ impl<'a> Abandoned<'a> {
 
         let is_still_written = |target: &TopicPartition| {
             let last = written.last.get(target);
-            last.is_some_and(|(at, host)| *at - member.last_request.time >= PATIENCE && *host != member.client.host)
+            last.is_some_and(|(at, host)| {
+                *at - member.last_request.time >= MAX_NORMAL_WAIT && *host != member.client.host
+            })
         };
         let consumed = partitions.iter().filter(|(_, progress)| progress.is_consumed());
         let target = consumed.map(|(target, _)| target).find(is_still_written)?;

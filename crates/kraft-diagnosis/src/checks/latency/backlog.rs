@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Name, OrderBy, PduRef};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::thresholds::{BRIEF, EPISODE_GAP, REPEATED};
+use kraft_state::thresholds::{EPISODE_GAP, MAX_FAILOVER_TIME, REPEATED};
 use kraft_state::{
     CommitTrend, ConnectionRole, ConsumedPartition, CurrentOffsets, GroupMember, GroupProgress, LagSample, LagTrend,
     Occurrences, Phase, ReaderId, State,
@@ -20,7 +20,7 @@ use crate::{
 };
 
 rules! {
-    symptom BACKLOG_GROWING = "backlog_growing", "Consumer processes records more slowly than they are produced", state,
+    problem BACKLOG_GROWING = "backlog_growing", "Consumer processes records more slowly than they are produced", state,
         consequence;
     cause HOT_PARTITION = "hot_partition", "One partition gets most records";
     note CONSUMER_SLOW = "consumer_slow", "Consumer is the bottleneck";
@@ -44,8 +44,8 @@ pub(super) fn on_growth(client: ClientKey, target: TopicPartition, state: &State
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     // Of the lags that still grow, only the largest one of each consumer is reported.
     out.revise(&[&BACKLOG_GROWING], |episode, _| {
-        let involved = episode.involved.with(episode.component);
-        let (Some(client), Some(target), true) = (involved.client, involved.target, episode.is_open()) else {
+        let attributes = episode.attributes.with(episode.component);
+        let (Some(client), Some(target), true) = (attributes.client, attributes.target, episode.is_open()) else {
             return true;
         };
         Backlog::find(client, target, state).is_none()
@@ -244,7 +244,7 @@ impl Backlog {
 /// the breakdown with the most such time is returned.
 fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
     let is_slow = |it: &AssessedBreakdown| {
-        let is_steady = it.fetches.pauses >= REPEATED || it.phases[Phase::Client] >= BRIEF;
+        let is_steady = it.fetches.pauses >= REPEATED || it.phases[Phase::Client] >= MAX_FAILOVER_TIME;
         it.phases.percent(&[Phase::Client]) >= 50
             && is_steady
             && !state.latency.patterns.get(&it.key.client).is_some_and(commits_each)

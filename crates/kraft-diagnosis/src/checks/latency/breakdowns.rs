@@ -3,7 +3,7 @@
 use kraft_net::StallFrames;
 use kraft_protocol::util::{Endpoint, FindingId, TimeDelta};
 use kraft_state::facts::ClientKey;
-use kraft_state::thresholds::{BRIEF, FAR, OFTEN, SHORTEST_BREAKDOWN};
+use kraft_state::thresholds::{FAR, MAX_FAILOVER_TIME, OFTEN, SHORTEST_BREAKDOWN};
 use kraft_state::{
     BreakdownKey, ConnectionRole, LatencyBreakdown, Occurrences, PacketLoss, Phase, PhaseTimes, SlowRequests, State,
 };
@@ -15,7 +15,7 @@ use crate::{
 };
 
 rules! {
-    symptom HELD_UP = "held_up", "Client spends much of its time on one bottleneck", state, consequence, pattern;
+    problem HELD_UP = "held_up", "Client spends much of its time on one bottleneck", state, consequence, pattern;
 }
 
 /// The thing that a slow client waits for most of the time.
@@ -144,7 +144,7 @@ impl AssessedBreakdown<'_> {
     /// The run of requests that take seconds, if it is sustained until the end.
     pub(crate) fn current_run(&self) -> Option<&SlowRequests> {
         let run = self.slow.as_deref();
-        run.filter(|run| run.is_sustained() && self.exchanges.last.time - run.responses.last.time < BRIEF)
+        run.filter(|run| run.is_sustained() && self.exchanges.last.time - run.responses.last.time < MAX_FAILOVER_TIME)
     }
 
     /// The percentage of the time that is spent in these phases, as a value for a sentence.

@@ -1,7 +1,7 @@
 //! A consumer gets its records late, or too few at a time.
 
 use kraft_state::facts::FetchLimits;
-use kraft_state::thresholds::{BRIEF, BUSY_POLLING_RATE, REPEATED};
+use kraft_state::thresholds::{BUSY_POLLING_RATE, MAX_FAILOVER_TIME, REPEATED};
 use kraft_state::{ConnectionRole, Phase, State, TimedResponses};
 
 use super::breakdowns::{AssessedBreakdown, ROUND_TRIPS, of_clients, rate};
@@ -24,7 +24,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         it.conclude(min_bytes(it), out);
         it.conclude(busy_polling(it), out);
         let cause = it.conclude(small(it), out);
-        if it.small_response_size().is_some() && it.phases.captured() >= BRIEF {
+        if it.small_response_size().is_some() && it.phases.captured() >= MAX_FAILOVER_TIME {
             it.hold_up(&ROUND_TRIPS, &[Phase::Network, Phase::Broker], cause, out);
         }
     }

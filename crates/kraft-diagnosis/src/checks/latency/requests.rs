@@ -1,7 +1,7 @@
 //! Requests to a server take seconds. That is one symptom of the server, whichever clients and APIs show it.
 
 use kraft_protocol::util::{Endpoint, PduRef, TimeDelta};
-use kraft_state::thresholds::{BRIEF, LATE_RESPONSE, QUIET};
+use kraft_state::thresholds::{LATE_RESPONSE, MAX_FAILOVER_TIME, QUIET};
 use kraft_state::{BreakdownKey, Phase, PhaseTimes, SlowRequests};
 
 use super::breakdowns::{AssessedBreakdown, where_to_look};
@@ -12,7 +12,7 @@ use crate::checks::words::SEE_BREAKDOWN;
 use crate::{Argument, Component, Detail, Failure, Recorder, Sentence, api_name, measured, rules, say};
 
 rules! {
-    symptom SLOW_RESPONSES = "slow_responses", "Requests to a server take seconds", consequence;
+    problem SLOW_RESPONSES = "slow_responses", "Requests to a server take seconds", consequence;
 }
 
 /// Checks whether a response is late, or is one of many that its client gets slowly.
@@ -25,11 +25,11 @@ pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
     let open = out.current(server, &SLOW_RESPONSES);
     let pause = open.map_or(TimeDelta::ZERO, |open| exchange.sent_at - open.last.at.time);
     let was_slow = open.is_some_and(|open| open.requests.contains(&(context.client, context.kind.key)));
-    let is_same_api = open.is_some_and(|open| open.involved.api == Some(context.kind.key));
+    let is_same_api = open.is_some_and(|open| open.attributes.api == Some(context.kind.key));
 
     let connection = context.state.connection(context.connection);
     let Some(wait) = Wait::of(exchange, connection, context.now, context.state) else {
-        if was_slow && pause >= BRIEF {
+        if was_slow && pause >= MAX_FAILOVER_TIME {
             out.recovery(server, Detail::Whole, |_| true);
         }
         return;
@@ -45,9 +45,9 @@ pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
         return;
     }
     // Hiccups of different requests do not add up to a long episode.
-    let max_pause = if is_same_api { QUIET } else { BRIEF };
+    let max_pause = if is_same_api { QUIET } else { MAX_FAILOVER_TIME };
     if !was_slow && pause >= max_pause {
-        out.lapse(server, None, &SLOW_RESPONSES);
+        out.end_without_recovery(server, None, &SLOW_RESPONSES);
     }
     out.failure(server, slow_response(context, wait.request, latency, run));
 }
@@ -102,7 +102,7 @@ fn slow_response(context: &Context, request: PduRef, latency: TimeDelta, run: Op
         .since(run.map_or(request, |run| run.responses.first))
         .of_client(context.client)
         .fading();
-    failure.involved.api = Some(context.kind.key);
+    failure.attributes.api = Some(context.kind.key);
     failure.peak = latency;
     failure
 }

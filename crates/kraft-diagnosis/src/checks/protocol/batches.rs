@@ -15,9 +15,9 @@ use crate::PeerReaction::{RespondsWith, Stalls};
 use crate::{Argument, Finding, Sentence, rules, say};
 
 rules! {
-    symptom PRODUCED = "invalid_batch_produced", "Producer sends an invalid record batch",
+    problem PRODUCED = "invalid_batch_produced", "Producer sends an invalid record batch",
         violation(RespondsWith(&[INVALID_RECORD, CORRUPT_MESSAGE, SERVER_ERROR, UNSUPPORTED_CODEC]));
-    symptom FETCHED = "invalid_batch_fetched", "Server sends an invalid record batch", violation(Stalls);
+    problem FETCHED = "invalid_batch_fetched", "Server sends an invalid record batch", violation(Stalls);
 }
 
 const CORRUPT_MESSAGE: i64 = code("CORRUPT_MESSAGE");

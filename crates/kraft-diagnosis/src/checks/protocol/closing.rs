@@ -14,9 +14,9 @@ use crate::checks::words::{a_client, the_client};
 use crate::{Argument, Component, Finding, Recorder, Sentence, rules, say};
 
 rules! {
-    symptom REQUEST_SIZE = "wrong_request_size", Error, Protocol,
+    problem REQUEST_SIZE = "wrong_request_size", Error, Protocol,
         "Size prefix of a request is wrong", of_connection, violation(Disconnects);
-    symptom RESPONSE_SIZE = "wrong_response_size", Error, Protocol,
+    problem RESPONSE_SIZE = "wrong_response_size", Error, Protocol,
         "Size prefix of a response is wrong", of_connection, violation(Disconnects);
     event CLOSED = "closed_after_violation", Note, Sequence,
         "Connection was closed after a protocol violation", of_connection;

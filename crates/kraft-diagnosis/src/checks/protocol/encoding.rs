@@ -12,13 +12,13 @@ use crate::checks::words::{a_client, the_client};
 use crate::{Argument, Finding, rules, say};
 
 rules! {
-    symptom MALFORMED_REQUEST = "malformed_request", "Request cannot be parsed", violation(Disconnects);
-    symptom MALFORMED_RESPONSE = "malformed_response", "Response cannot be parsed", violation(Disconnects);
-    symptom SASL_FRAMING = "wrong_sasl_framing", Error, Protocol,
+    problem MALFORMED_REQUEST = "malformed_request", "Request cannot be parsed", violation(Disconnects);
+    problem MALFORMED_RESPONSE = "malformed_response", "Response cannot be parsed", violation(Disconnects);
+    problem SASL_FRAMING = "wrong_sasl_framing", Error, Protocol,
         "SASL token is not framed as its handshake requires", violation(Disconnects);
-    symptom UNSIZED_REQUEST = "request_without_size", Error, Protocol,
+    problem UNSIZED_REQUEST = "request_without_size", Error, Protocol,
         "Request has no size prefix", violation(Disconnects);
-    symptom UNSIZED_RESPONSE = "response_without_size", Error, Protocol,
+    problem UNSIZED_RESPONSE = "response_without_size", Error, Protocol,
         "Response has no size prefix", violation(Disconnects);
 }
 

@@ -13,7 +13,7 @@ use crate::PeerReaction::Stalls;
 use crate::{Argument, Episode, Finding, Recorder, rules, say};
 
 rules! {
-    symptom INCONSISTENT = "inconsistent_metadata", Error, Protocol,
+    problem INCONSISTENT = "inconsistent_metadata", Error, Protocol,
         "Metadata response contradicts itself", violation(Stalls), can_end;
 }
 
@@ -74,7 +74,7 @@ fn unlisted_leader(response: &CheckedPdu, topic: Topic, partition: Partition) ->
 
 /// Whether the client has produced to the partition, or fetched from it, since the last such response.
 fn is_used_later(episode: &Episode, state: &State) -> bool {
-    let (Some(client), Some(target)) = (episode.involved.client, episode.involved.target) else {
+    let (Some(client), Some(target)) = (episode.attributes.client, episode.attributes.target) else {
         return false;
     };
     let produced_at = state

@@ -24,7 +24,7 @@ use crate::checks::context::Context;
 use crate::checks::delivery::reader::{FETCH_STALLED, REDELIVERED};
 use crate::checks::delivery::stuck::{COMMITS_STOPPED, CONSUMER_RESTART_LOOP, GROUP_STUCK, REFETCH_LOOP};
 use crate::checks::protocol::context::CheckedPdu;
-use crate::{Component, Detail, Engine, Episode, Finding, Involved, Occasion, PeerReaction, Recorder, Rule};
+use crate::{Attributes, Component, Detail, Engine, Episode, Finding, FindingOrigin, PeerReaction, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -48,17 +48,17 @@ pub fn report(violation: Finding, pdu: &CheckedPdu, at: PduRef, engine: &mut Eng
             server: pdu.server,
         },
     };
-    let occasion = Occasion {
+    let origin = FindingOrigin {
         location: at.into(),
         event: None,
         component,
-        involved: Involved {
+        attributes: Attributes {
             client: Some(pdu.client),
             server: Some(pdu.server),
-            ..Involved::default()
+            ..Attributes::default()
         },
     };
-    let mut out = Recorder::new(engine, pdu.state, occasion);
+    let mut out = Recorder::new(engine, pdu.state, origin);
     match pdu.direction {
         Direction::Request if violation.rule.needs_reaction => {
             out.report_for(Detail::Version(pdu.version()), violation)
@@ -81,7 +81,7 @@ pub(super) fn at_end(out: &mut Recorder) {
     let mut invalid: HashMap<TopicPartition, Rc<Episode>> = HashMap::default();
     for episode in out.episodes().filter(|episode| episode.is_open()) {
         let reaction = episode.symptom.violation;
-        if let (Some(PeerReaction::Stalls), Some(target)) = (reaction, episode.involved.target) {
+        if let (Some(PeerReaction::Stalls), Some(target)) = (reaction, episode.attributes.target) {
             let latest = invalid.entry(target).or_insert_with(|| Rc::clone(episode));
             if latest.last.pdu < episode.last.pdu {
                 *latest = Rc::clone(episode);

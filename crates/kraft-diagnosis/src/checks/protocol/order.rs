@@ -10,7 +10,7 @@ use crate::checks::words::a_client;
 use crate::{Argument, Finding, rules, say};
 
 rules! {
-    symptom UNEXPECTED = "unexpected_response", Error, Protocol,
+    problem UNEXPECTED = "unexpected_response", Error, Protocol,
         "Response does not belong to the oldest request in flight", violation(Disconnects);
 }
 

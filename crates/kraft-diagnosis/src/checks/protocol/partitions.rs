@@ -15,16 +15,16 @@ use crate::PeerReaction::{Disconnects, RespondsWith, Stalls};
 use crate::{Argument, Finding, rules, say};
 
 rules! {
-    symptom NULL_PRODUCED = "null_records_produced", Error, Protocol,
+    problem NULL_PRODUCED = "null_records_produced", Error, Protocol,
         "Produce request has null records", violation(Disconnects);
-    symptom EMPTY_PRODUCED = "empty_records_produced", Error, Protocol,
+    problem EMPTY_PRODUCED = "empty_records_produced", Error, Protocol,
         "Produce request has a partition without a batch",
         violation(RespondsWith(&[values::INVALID_RECORD])), if_peer_reacts;
     warning NULL_FETCHED = "null_records_fetched", Error, Protocol,
         "Fetch response has null records, which librdkafka cannot parse", violation(Stalls);
-    symptom MISMATCH = "partitions_mismatch", Error, Protocol,
+    problem MISMATCH = "partitions_mismatch", Error, Protocol,
         "Partitions in the response do not match the request", violation(Stalls);
-    symptom BEFORE_FETCH_OFFSET = "batches_before_fetch_offset", Error, Protocol,
+    problem BEFORE_FETCH_OFFSET = "batches_before_fetch_offset", Error, Protocol,
         "Fetched batches end before the fetch offset", violation(Stalls);
 }
 

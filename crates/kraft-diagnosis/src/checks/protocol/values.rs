@@ -11,7 +11,7 @@ use crate::PeerReaction::RespondsWith;
 use crate::{Argument, Finding, Sentence, rules, say};
 
 rules! {
-    symptom INVALID_VALUE = "invalid_value", Error, Protocol,
+    problem INVALID_VALUE = "invalid_value", Error, Protocol,
         "Request has a value that Kafka rejects",
         violation(RespondsWith(&[INVALID_REQUEST, INVALID_ACKS, SERVER_ERROR, UNKNOWN_TOPIC_ID, NO_TRANSACTIONAL_ID]));
 }

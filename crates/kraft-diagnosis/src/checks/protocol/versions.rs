@@ -9,7 +9,7 @@ use crate::PeerReaction::Disconnects;
 use crate::{Finding, rules, say};
 
 rules! {
-    symptom NOT_OFFERED = "api_not_offered", Error, Protocol,
+    problem NOT_OFFERED = "api_not_offered", Error, Protocol,
         "Server does not offer this API or version", can_end, violation(Disconnects), if_peer_reacts;
 }
 

@@ -57,7 +57,7 @@ pub(super) fn quorum_of(context: &Context) -> Component {
 
 /// The cluster of an episode, and the state of its quorum.
 pub(super) fn quorum_state_of<'a>(episode: &Episode, state: &'a State) -> Option<(Name, &'a Quorum)> {
-    let cluster = episode.involved.cluster?;
+    let cluster = episode.attributes.cluster?;
     Some((state.cluster_name(cluster), state.quorum_of(cluster)?))
 }
 

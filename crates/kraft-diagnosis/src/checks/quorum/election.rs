@@ -14,16 +14,16 @@ use crate::{
 };
 
 rules! {
-    symptom CANDIDATE_REJECTED = "candidate_rejected", "Voters keep rejecting a candidate", state, stuck_at(JoinStep::FindingLeader);
+    problem CANDIDATE_REJECTED = "candidate_rejected", "Voters keep rejecting a candidate", state, stuck_at(JoinStep::FindingLeader);
     lint VOTE_GRANTED = "vote_granted", Chat, Response, "Vote was granted";
     event VOTE_REJECTED = "vote_rejected", Note, Response, "Vote was rejected";
     event LEADER_RESIGNED = "leader_resigned", Note, Request, "Leader resigns";
     lint LATE_RESIGNATION = "late_resignation", Chat, Request, "Leader resigns from an old epoch";
     event LEADER_CHANGED = "leader_changed", Note, Sequence, "Quorum has a new leader";
-    symptom ELECTION_LOOP = "election_loop", "Quorum keeps electing leaders";
-    symptom METADATA_LOST = "metadata_lost", Error, Sequence, "Leader lacks records of the metadata log";
+    problem ELECTION_LOOP = "election_loop", "Quorum keeps electing leaders";
+    problem METADATA_LOST = "metadata_lost", Error, Sequence, "Leader lacks records of the metadata log";
     event LEADER_STEPPED_DOWN = "leader_stepped_down", Note, Response, "Leader has resigned";
-    symptom TWO_LEADERS = "two_leaders", Warn, Sequence, "Two leaders in the same epoch";
+    problem TWO_LEADERS = "two_leaders", Warn, Sequence, "Two leaders in the same epoch";
 }
 
 /// Checks votes, resignations, and the leader that a message names.

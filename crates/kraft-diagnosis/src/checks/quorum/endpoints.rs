@@ -9,7 +9,7 @@ use super::context::{QuorumContext, quorum_of};
 use crate::{Recorder, rules, say};
 
 rules! {
-    symptom LOCAL_CONTROLLER = "local_controller", Error, Response,
+    problem LOCAL_CONTROLLER = "local_controller", Error, Response,
         "Controller address that other machines cannot reach";
     note SHARED_ADDRESS = "shared_address", Note, Response, "One address routes to several controllers";
 }

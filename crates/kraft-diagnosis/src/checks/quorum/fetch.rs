@@ -7,7 +7,7 @@ use kraft_protocol::util::{FindingId, NameKind, TimeDelta};
 use kraft_state::ReaderId;
 use kraft_state::facts::{ClientKey, QuorumContent, TopicPartition};
 use kraft_state::raft::fetches_from_itself;
-use kraft_state::thresholds::{EPISODE_GAP, PATIENCE, REGISTRATION, SAME_EVENT};
+use kraft_state::thresholds::{EPISODE_GAP, MAX_NORMAL_WAIT, REGISTRATION, SAME_EVENT};
 
 use super::context::{QuorumContext, quorum_of};
 use super::election::{CANDIDATE_REJECTED, METADATA_LOST};
@@ -20,10 +20,10 @@ use crate::{
 };
 
 rules! {
-    symptom LOG_FETCH_FAILS = "log_fetch_fails", "Node gets errors instead of the metadata log", stuck_at(JoinStep::FetchingMetadata);
-    symptom FETCHER_NAMED_AS_LEADER = "fetcher_named_as_leader",
+    problem LOG_FETCH_FAILS = "log_fetch_fails", "Node gets errors instead of the metadata log", stuck_at(JoinStep::FetchingMetadata);
+    problem FETCHER_NAMED_AS_LEADER = "fetcher_named_as_leader",
         "Node fetches the metadata log and is told that it is the leader";
-    symptom NODE_NOT_REGISTERED = "node_not_registered", "Node fetches the metadata log but has not registered", state, stuck_at(JoinStep::Registering);
+    problem NODE_NOT_REGISTERED = "node_not_registered", "Node fetches the metadata log but has not registered", state, stuck_at(JoinStep::Registering);
     note CONTROLLERS_LOST_LOG = "controllers_lost_log", Error, Response,
         "Controllers lack the metadata log that a node has", can_end;
     cause NODE_HAS_LEADER_ID = "node_has_leader_id", Error, Response, "Node likely has the id of the active controller";
@@ -92,9 +92,12 @@ pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) -> bool {
         "Compare its epoch and metadata log with the controllers' (kafka-metadata-quorum.sh describe --replication)";
 
     let mut failure = Failure::new(&LOG_FETCH_FAILS, context.pdu_ref()).saying(text, remedy);
-    failure.involved.error = Some(error);
-    out.failure(reader, failure.in_cluster(context.cluster()).normal_for(PATIENCE))
-        .explained_by(cause);
+    failure.attributes.error = Some(error);
+    out.failure(
+        reader,
+        failure.in_cluster(context.cluster()).normal_for(MAX_NORMAL_WAIT),
+    )
+    .explained_by(cause);
     cause.is_some()
 }
 
@@ -121,7 +124,7 @@ fn not_registered(context: &QuorumContext, node: i32, error: i64, out: &mut Reco
     }
     let waited = context.now - reader.began;
     // A node that does not get the log has another problem.
-    if waited < PATIENCE || (error != 0 && waited >= REGISTRATION) {
+    if waited < MAX_NORMAL_WAIT || (error != 0 && waited >= REGISTRATION) {
         return;
     }
     let cause = say!("Node {node} fetches the metadata log but does not register", node);

@@ -14,18 +14,18 @@ use crate::checks::twins;
 use crate::{Argument, Circumstance, Component, Episode, Failure, JoinStep, Persistence, Recorder, rules, say};
 
 rules! {
-    symptom DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
-    symptom DUPLICATE_NODE_ID = "duplicate_node_id", Error, Sequence, "Node id is used by two processes", restates("duplicate_registration");
-    symptom REPLICA_STALLED = "replica_stalled", Warn, Sequence,
+    problem DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
+    problem DUPLICATE_NODE_ID = "duplicate_node_id", Error, Sequence, "Node id is used by two processes", restates("duplicate_registration");
+    problem REPLICA_STALLED = "replica_stalled", Warn, Sequence,
         "Node makes no progress in the metadata log", observation, can_end;
-    symptom FETCH_GAP = "fetch_gap", Warn, Sequence,
+    problem FETCH_GAP = "fetch_gap", Warn, Sequence,
         "Node paused its fetches of the metadata log", observation, can_end;
     note REMOVED_VOTER_RUNNING = "removed_voter_running", Note, Sequence, "Removed voter is still running";
-    symptom MAJORITY_NOT_FETCHING = "majority_not_fetching", Warn, Sequence,
+    problem MAJORITY_NOT_FETCHING = "majority_not_fetching", Warn, Sequence,
         "Most voters have stopped fetching", can_end;
-    symptom EXITS_ON_LEADER_DISCOVERY = "exits_on_leader_discovery", Error, Sequence,
+    problem EXITS_ON_LEADER_DISCOVERY = "exits_on_leader_discovery", Error, Sequence,
         "Node stops when it learns who the leader is", stuck_at(JoinStep::FindingLeader);
-    symptom SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Metadata snapshot never arrives", can_end, stuck_at(JoinStep::FetchingMetadata);
+    problem SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Metadata snapshot never arrives", can_end, stuck_at(JoinStep::FetchingMetadata);
     note SNAPSHOT_SLOW = "snapshot_slow", Note, Response, "Snapshot transfer is slow", can_end;
 }
 

@@ -6,7 +6,7 @@ use foldhash::HashMap;
 use kraft_protocol::util::{Endpoint, Name, PduId};
 use kraft_state::facts::QuorumContent;
 use kraft_state::raft::lost_leader;
-use kraft_state::thresholds::{BRIEF, PATIENCE, VOTER_SILENCE};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, VOTER_SILENCE};
 use kraft_state::{ClusterKey, LeaderlessPeriod, LostLeader, Quorum, State, may_be_peer_name};
 
 use super::context::{QuorumContext, quorum_of, quorum_state_of, self_addressed_node};
@@ -20,7 +20,7 @@ use crate::{
 };
 
 rules! {
-    symptom QUORUM_WITHOUT_LEADER = "quorum_without_leader", "Quorum has no leader", state, stuck_at(JoinStep::FindingLeader);
+    problem QUORUM_WITHOUT_LEADER = "quorum_without_leader", "Quorum has no leader", state, stuck_at(JoinStep::FindingLeader);
     cause NO_LEADER_ELECTED = "no_leader", Warn, Sequence, "Quorum has no leader";
 }
 
@@ -41,7 +41,7 @@ pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
     let mut failure = Failure::new(&QUORUM_WITHOUT_LEADER, at)
         .saying(text, remedy)
         .since(context.state.capture.pdus.pdu_ref(period.since).unwrap_or(at));
-    failure.involved.cluster = Some(context.cluster());
+    failure.attributes.cluster = Some(context.cluster());
     if let Some(lost) = lost {
         out.failure(quorum_of(context), failure.lasting(Persistence::Final))
             .because(why_no_leader(context, &lost));
@@ -51,7 +51,7 @@ pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
     let is_new = context.quorum.and_then(Quorum::leader).is_none();
     out.failure(
         quorum_of(context),
-        failure.normal_for(if is_new { PATIENCE } else { BRIEF }),
+        failure.normal_for(if is_new { MAX_NORMAL_WAIT } else { MAX_FAILOVER_TIME }),
     );
 }
 
@@ -89,7 +89,7 @@ fn blame_unreachable_controllers(state: &State, out: &mut Recorder) {
     out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {
         let mut causes = episode.causes.iter().filter_map(|id| engine.log.get(*id));
         let is_unexplained = episode.is_open() && causes.all(|cause| cause.certainty() == Certainty::Symptom);
-        let servers = episode.involved.cluster.and_then(|cluster| unreachable.get(&cluster));
+        let servers = episode.attributes.cluster.and_then(|cluster| unreachable.get(&cluster));
         if let (true, Some(servers)) = (is_unexplained, servers) {
             let named: Vec<_> = servers.iter().map(|server| describe_unreachable(*server)).collect();
             let text = say!("{servers} cannot be reached, and the quorum had no leader {long}", servers = listed(&named), long = Extent::HowLong);
@@ -145,7 +145,7 @@ fn path_to_controller(episode: &Episode, state: &State) -> Option<(Name, Endpoin
         *episode.symptom == CANNOT_CONNECT && is_like_node(client_host, server, is_answered, &episode.seen(), state);
     let is_unresolved =
         *episode.symptom == NAME_UNRESOLVED && may_be_peer_name(client_host, &state.names.bytes(server.host), state);
-    let is_current = episode.is_open() && state.now - episode.last.at.time <= PATIENCE;
+    let is_current = episode.is_open() && state.now - episode.last.at.time <= MAX_NORMAL_WAIT;
     ((is_unreachable || is_unresolved) && is_current && state.seeks_leader(client_host))
         .then_some((client_host, server))
 }

@@ -10,7 +10,7 @@ use crate::checks::context::Context;
 use crate::{Episode, JoinStep, Recorder, rules, say};
 
 rules! {
-    symptom RAFT_AT_BROKER = "raft_at_broker", Warn, Sequence,
+    problem RAFT_AT_BROKER = "raft_at_broker", Warn, Sequence,
         "Raft client is connected to a broker, not a controller", can_end, restates("wrong_listener"), stuck_at(JoinStep::FindingLeader);
 }
 

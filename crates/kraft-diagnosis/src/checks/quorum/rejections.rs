@@ -18,8 +18,7 @@ use kraft_state::facts::quorum::UNKNOWN_SERVER_ERROR;
 use kraft_state::facts::{Facts, PendingQuorumRequest};
 use kraft_state::{HostSet, NodeId, State};
 
-use super::context::self_addressed_node;
-use super::context::{has_had_leader, quorum_of};
+use super::context::{has_had_leader, quorum_of, self_addressed_node};
 use super::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::context::Context;
 use crate::checks::controller::WRONG_CLUSTER;
@@ -86,7 +85,7 @@ fn different_cluster_ids(state: &State, out: &mut Recorder) {
         .filter_map(|id| out.log.get(*id))
         .filter(|cause| *cause.rule == WRONG_CLUSTER)
     {
-        let (Some(node), Some(server)) = (cause.occasion.component.node(), cause.occasion.involved.server) else {
+        let (Some(node), Some(server)) = (cause.origin.component.node(), cause.origin.attributes.server) else {
             continue;
         };
         let Some(quorum) = state

@@ -9,7 +9,7 @@ use super::context::QuorumContext;
 use crate::{Argument, Recorder, rules, say};
 
 rules! {
-    symptom OLD_NODE = "old_node", Error, Sequence, "Node is too old for the metadata log";
+    problem OLD_NODE = "old_node", Error, Sequence, "Node is too old for the metadata log";
 }
 
 /// Reports a node whose Kafka release is too old for the finalized `metadata.version`, but only after it has restarted:

@@ -38,7 +38,7 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
 
 /// Whether an episode is about a node that tries to update its entry in the voter set, and has none.
 fn is_missing_voter(episode: &Episode) -> bool {
-    episode.detail == Detail::Api(UPDATED.key) && episode.involved.error == Some(VOTER_NOT_FOUND)
+    episode.detail == Detail::Api(UPDATED.key) && episode.attributes.error == Some(VOTER_NOT_FOUND)
 }
 
 /// Ends the errors of a node that was not in the voter set, if any node has since shown that it is.

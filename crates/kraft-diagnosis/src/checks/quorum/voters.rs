@@ -11,7 +11,7 @@ rules! {
     lint VOTER_ADDED = "voter_added", Note, Response, "Voter was added";
     lint VOTER_REMOVED = "voter_removed", Note, Response, "Voter was removed";
     lint VOTER_UPDATED = "voter_updated", Chat, Response, "Voter was updated";
-    symptom CONTROLLER_UNREGISTERED = "controller_unregistered", Warn, Sequence,
+    problem CONTROLLER_UNREGISTERED = "controller_unregistered", Warn, Sequence,
         "Controller cannot register", observation, can_end;
 }
 

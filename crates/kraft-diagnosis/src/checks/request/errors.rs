@@ -10,7 +10,7 @@ use kraft_protocol::util::{FindingId, TimeDelta};
 use kraft_state::facts::group::is_member_api;
 use kraft_state::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
 use kraft_state::facts::{ClientKey, Facts, MessageContent, ResponseError, SaslStep, TopicPartition};
-use kraft_state::thresholds::{BRIEF, LONG, STALE};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MIN_OUTAGE_TIME, STALE};
 use kraft_state::{State, UNKNOWN_TOPIC, is_regular_api};
 
 use super::unexplained::{self, error_failure};
@@ -23,8 +23,8 @@ use crate::{
 };
 
 rules! {
-    symptom REQUESTS_REJECTED = "requests_rejected", "Requests fail with an error that is not retriable";
-    symptom REQUESTS_RETRIED = "requests_retried", "Requests fail with a retriable error";
+    problem REQUESTS_REJECTED = "requests_rejected", "Requests fail with an error that is not retriable";
+    problem REQUESTS_RETRIED = "requests_retried", "Requests fail with a retriable error";
 }
 
 /// The number of retriable errors in a response that get an episode.
@@ -105,7 +105,7 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
         let failure = failure(context, &error, reaction);
         if failure.is_redirect() {
             // The success that would end an earlier error is now up to another broker.
-            out.lapse(context.requests(), Some(failure.detail), &REQUESTS_REJECTED);
+            out.end_without_recovery(context.requests(), Some(failure.detail), &REQUESTS_REJECTED);
         }
         let mut episode = out.failure(context.requests(), failure);
         episode.explained_by(violation.into_iter().chain(known_cause));
@@ -172,7 +172,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         failure.user = context.user;
         if !is_regular_api(context.kind.key) {
             failure = failure.outcome("rejected").separate_for(context.server);
-            failure.involved.server = Some(context.server);
+            failure.attributes.server = Some(context.server);
         }
         return failure.of(detail).lasting(Persistence::Final).setback();
     }
@@ -189,10 +189,10 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
     }
     // Brokers get retriable errors whenever a partition moves. They retry at once, and mostly succeed at another broker.
     if is_node(context.client, context.state) {
-        return failure.normal_for(BRIEF).max_gap(STALE);
+        return failure.normal_for(MAX_FAILOVER_TIME).max_gap(STALE);
     }
     if PASSING_ERRORS.contains(&error.code) {
-        return failure.normal_for(BRIEF);
+        return failure.normal_for(MAX_FAILOVER_TIME);
     }
     failure
 }
@@ -232,7 +232,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
     if !context.is_complete {
         // A truncated response may be a success, so the errors around it are not known to be consecutive.
         if is_success {
-            out.lapse(context.requests(), None, &REQUESTS_RETRIED);
+            out.end_without_recovery(context.requests(), None, &REQUESTS_RETRIED);
         }
         return;
     }
@@ -241,7 +241,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
     let is_own_login = context.is_local && matches!(context.content, MessageContent::Sasl(_));
     let is_elsewhere = |failure: &Failure| {
         failure
-            .involved
+            .attributes
             .server
             .is_some_and(|server| server.host != context.server.host)
     };
@@ -264,7 +264,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
         out.recovery(
             Component::Client(context.client, Some(classic)),
             Detail::Api(classic),
-            |failure| failure.involved.error == Some(const { code("GROUP_ID_NOT_FOUND") }),
+            |failure| failure.attributes.error == Some(const { code("GROUP_ID_NOT_FOUND") }),
         );
     }
     // A client that can use a topic has also found it.
@@ -296,11 +296,11 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recor
     );
     let missing_topics = topics::missing_at_end(out);
     out.revise(&[&REQUESTS_RETRIED], |episode, _| {
-        let (Some(client), Some(code)) = (episode.component.client(), episode.involved.error) else {
+        let (Some(client), Some(code)) = (episode.component.client(), episode.attributes.error) else {
             return true;
         };
         let missing = episode
-            .involved
+            .attributes
             .target
             .and_then(|target| missing_topics.get(&target.topic));
         if let (UNKNOWN_TOPIC, Some(cause), true) = (code, missing, episode.is_open()) {
@@ -309,14 +309,14 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recor
         if episode.grace() == TimeDelta::ZERO {
             // A consumer may go on asking for a topic that was retired, while it reads its other ones.
             let was_consumed = episode
-                .involved
+                .attributes
                 .target
                 .is_some_and(|target| state.partitions.consumed_topics.get(&target.topic).is_some());
             if code == UNKNOWN_TOPIC && was_consumed && episode.is_open() && is_consuming(client, episode.first, state)
             {
                 episode.add_circumstance(Circumstance::MakesProgress);
             }
-            if CREATION_ERRORS.contains(&code) && episode.seen().duration() < LONG {
+            if CREATION_ERRORS.contains(&code) && episode.seen().duration() < MIN_OUTAGE_TIME {
                 episode.add_circumstance(Circumstance::TopicCreation);
             }
         }
@@ -337,7 +337,7 @@ pub(in crate::checks) fn drop_resolved_damage(out: &mut Recorder) {
         let Some(damage) = engine.current(episode.component, &irreversible::IRREVERSIBLE_ERROR) else {
             return true;
         };
-        episode.is_open() || episode.involved.error != damage.involved.error || !episode.is_part_of(damage)
+        episode.is_open() || episode.attributes.error != damage.attributes.error || !episode.is_part_of(damage)
     });
 }
 

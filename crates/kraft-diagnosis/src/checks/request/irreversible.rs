@@ -13,7 +13,7 @@ use crate::checks::words::topic;
 use crate::{Argument, Circumstance, Component, Finding, LIKELY, Persistence, Recorder, rules, say};
 
 rules! {
-    symptom IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";
+    problem IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";
     note PRODUCER_FENCED = "producer_fenced", Error, Response, "Producer was replaced by another one";
     note OFFSET_OUT_OF_RANGE = "offset_out_of_range", Warn, Response, "Consumer fetches an offset that is out of range";
     note LOCK_EXPIRED = "lock_expired", Warn, Response,

@@ -72,7 +72,7 @@ pub(super) fn shared_address(context: &Context, error: &ResponseError, streak: O
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let failing = out
         .episodes()
-        .filter(|episode| episode.involved.error.is_some() && episode.attempts >= REPEATED);
+        .filter(|episode| episode.attributes.error.is_some() && episode.attempts >= REPEATED);
     let rejected: HashSet<ClientKey> = failing.filter_map(|episode| episode.component.client()).collect();
     for (client, known) in state.clients.all.iter() {
         let (Some(own), Some(other)) = (known.cluster, &known.other_cluster) else {

@@ -9,7 +9,7 @@ use crate::checks::context::Context;
 use crate::{Argument, Circumstance, Component, Detail, Extent, Failure, Recorder, any_of, api_name, rules, say};
 
 rules! {
-    symptom THROTTLED = "throttled", "Broker throttles the client";
+    problem THROTTLED = "throttled", "Broker throttles the client";
     note QUOTA_EXCEEDED = "quota_exceeded", Warn, Response, "Client is throttled by a quota";
 }
 
@@ -68,7 +68,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
         .given(Circumstance::MayBeIntended);
     // A client that is throttled for long gets few responses, so each of them counts.
     if pause >= SAME_EVENT {
-        out.episode(context.requests(), failure.setback()).because(cause);
+        out.past_failure(context.requests(), failure.setback()).because(cause);
     } else {
         out.failure(context.requests(), failure).because(cause);
     }

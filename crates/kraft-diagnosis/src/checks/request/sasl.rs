@@ -149,7 +149,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         .findings()
         .filter(|cause| *cause.rule == SASL_FAILED && cause.certainty() == Certainty::Proven)
     {
-        let (Some(client), Some(server)) = (cause.occasion.affected().client(), cause.occasion.involved.server) else {
+        let (Some(client), Some(server)) = (cause.origin.affected().client(), cause.origin.attributes.server) else {
             continue;
         };
         let has_worked_since =

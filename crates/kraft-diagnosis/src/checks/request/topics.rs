@@ -5,7 +5,7 @@ use kraft_protocol::schema::CoordinatorTopic;
 use kraft_protocol::schema::messages::METADATA_RESPONSE;
 use kraft_protocol::util::{FindingId, Name};
 use kraft_state::facts::{ResponseError, TopicPartition};
-use kraft_state::thresholds::{BRIEF, LONG};
+use kraft_state::thresholds::{MAX_FAILOVER_TIME, MIN_OUTAGE_TIME};
 use kraft_state::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, State, UNKNOWN_TOPIC};
 
 use crate::checks::context::Context;
@@ -29,14 +29,14 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
         .iter()
         .any(|end| context.state.names.bytes(topic).ends_with(end));
     let is_created_by_user = !is_of_streams && !is_internal(topic, context.state);
-    let finding = if error.code == UNKNOWN_TOPIC && context.now - began >= LONG && is_created_by_user {
+    let finding = if error.code == UNKNOWN_TOPIC && context.now - began >= MIN_OUTAGE_TIME && is_created_by_user {
         let cause = say!(
             "Topic {topic} does not exist, but {client} keeps requesting it",
             topic,
             client = context.client
         );
         TOPIC_MISSING.at(error.range, cause, "Check the name, or create the topic")
-    } else if error.code == LEADER_NOT_AVAILABLE && context.now - began >= BRIEF {
+    } else if error.code == LEADER_NOT_AVAILABLE && context.now - began >= MAX_FAILOVER_TIME {
         let cause = say!(
             "Topic {topic} has partitions without a leader: clients cannot produce to or consume from them",
             topic
@@ -67,7 +67,7 @@ pub(super) fn at_end(out: &mut Recorder) {
             state
                 .partitions
                 .failing_topics
-                .get(&(episode.involved.target?.topic, *error))
+                .get(&(episode.attributes.target?.topic, *error))
         };
         PERSISTENT_ERRORS
             .iter()
@@ -81,7 +81,7 @@ pub(super) fn at_end(out: &mut Recorder) {
 pub(super) fn missing_at_end(engine: &Engine) -> HashMap<Name, FindingId> {
     let mut missing = HashMap::default();
     for episode in engine.episodes().filter(|episode| *episode.symptom == TOPIC_MISSING) {
-        if let (Some(target), Some(&finding)) = (episode.involved.target, episode.causes.first()) {
+        if let (Some(target), Some(&finding)) = (episode.attributes.target, episode.causes.first()) {
             let first = missing.entry(target.topic).or_insert(finding);
             *first = finding.min(*first);
         }

@@ -37,15 +37,15 @@ pub(super) fn error_failure(
     target: Option<TopicPartition>,
 ) -> Failure {
     let mut failure = Failure::new(symptom, context.pdu_ref());
-    failure.involved.error = Some(code);
-    failure.involved.target = target;
+    failure.attributes.error = Some(code);
+    failure.attributes.target = target;
     failure
 }
 
 /// Gives the episodes of these symptoms the words for their latest error.
 pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
     out.revise(symptoms, |episode, _| {
-        if let (Component::Client(client, Some(api)), Some(code)) = (episode.component, episode.involved.error) {
+        if let (Component::Client(client, Some(api)), Some(code)) = (episode.component, episode.attributes.error) {
             let error = Argument::Error(code);
             let (errors, last) = if episode.has_mixed_failures {
                 (say!("different errors"), Some(say!(", most recently {error}", error)))
@@ -58,10 +58,10 @@ pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
                 errors,
                 last,
                 api = api_name(api),
-                about = episode.involved.target.map(|target| say!(" for {target}", target)),
+                about = episode.attributes.target.map(|target| say!(" for {target}", target)),
                 often = Extent::HowOften
             );
-            episode.failure.words = Some(Box::new((text, advice(api, code, episode.involved.target, state))));
+            episode.failure.words = Some(Box::new((text, advice(api, code, episode.attributes.target, state))));
         }
         true
     });

@@ -87,7 +87,7 @@ fn how_to_add_a_case(rule: &str, subject: &str) -> String {
 #[test]
 fn no_symptom_that_can_be_a_warning_guesses() {
     let symptoms =
-        expert_rules().filter(|rule| matches!(rule.role, RuleRole::Symptom(Status::Failing | Status::Degraded)));
+        expert_rules().filter(|rule| matches!(rule.role, RuleRole::Symptom(Status::Problem | Status::Warning)));
     let symptoms: BTreeSet<&str> = symptoms.map(|rule| rule.name).collect();
     let of_symptoms: Vec<&Pair> = pairs().filter(|pair| symptoms.contains(pair.rule)).collect();
     assert!(of_symptoms.len() > 20, "{}", of_symptoms.len());

@@ -96,7 +96,7 @@ fn an_unclean_election_stays_a_problem_when_everything_works_again() {
     let report = kraft_capture::report(in_repository("captures/versions/log-kafka-4.4.pcap"))
         .expect("the bundled capture should be readable");
     assert_eq!(report.problems[0].rule, "unclean_election", "{report}");
-    assert_eq!(report.components[&ComponentKind::Partition][&Status::Failing], 1);
+    assert_eq!(report.components[&ComponentKind::Partition][&Status::Problem], 1);
 }
 
 #[test]
