@@ -248,7 +248,7 @@ fn skipped_analysis_changes_neither_the_packet_list_nor_printed_fields() {
 #[ignore = "slow"]
 fn without_the_analysis_a_tree_only_lacks_its_results() {
     let findings: BTreeSet<String> = expert_rules()
-        .map(|rule| format!("kraft.expert.{}", rule.name))
+        .map(|rule| format!("kraft.expert.{}", rule.info.name))
         .collect();
     let is_result = |name: &str| {
         // The name of a topic id has evidence, too.

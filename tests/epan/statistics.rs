@@ -317,7 +317,7 @@ fn shown(capture: &Path) -> Vec<Pdu> {
     let pdus = frames.flatten().map(|items| Pdu { items });
     // Connection findings are in frames without messages. Only a response in another protocol counts as a PDU.
     let rules = connection_rules();
-    let connection_rules: Vec<&str> = rules.map(|rule| rule.name).collect();
+    let connection_rules: Vec<&str> = rules.map(|rule| rule.info.name).collect();
     // A cause that is found with and without TLS may also be shown at a response.
     let is_message = |pdu: &Pdu| pdu.value("kraft.correlation_id").is_some();
     pdus.filter(|pdu| is_message(pdu) || !pdu.rules().any(|rule| connection_rules.contains(&rule)))

@@ -22,12 +22,12 @@ fn filter() -> String {
     rules
         .map(|rule| {
             // A cause that is found with and without TLS may also be shown at a response.
-            let without_message = if rule.group == ExpertGroup::Response {
+            let without_message = if rule.info.group == ExpertGroup::Response {
                 " && !kraft.correlation_id"
             } else {
                 ""
             };
-            format!("(kraft.expert.{}{without_message})", rule.name)
+            format!("(kraft.expert.{}{without_message})", rule.info.name)
         })
         .collect::<Vec<_>>()
         .join(" || ")

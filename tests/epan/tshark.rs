@@ -411,7 +411,7 @@ fn filter_of(field: &FieldSpec) -> &'static str {
 /// Returns the items of a finding: the expert item, the evidence for its cause, and its occurrences.
 fn finding_items(finding: &ExpertItem, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
-    let mut items = vec![item(&format!("kraft.expert.{}", rule.name), 0, 0, String::new())];
+    let mut items = vec![item(&format!("kraft.expert.{}", rule.info.name), 0, 0, String::new())];
     if rule.evidence == Evidence::Cause {
         if let Some(cause) = finding
             .evidence()

@@ -53,7 +53,7 @@ pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
 pub fn connection_rules() -> impl Iterator<Item = &'static Rule> {
     const ALSO_OVER_TLS: [&str; 2] = ["sasl_failed", "advertised_name"];
     kraft_diagnosis::checks::expert_rules()
-        .filter(|rule| rule.is_about_connection || ALSO_OVER_TLS.contains(&rule.name))
+        .filter(|rule| rule.is_about_connection || ALSO_OVER_TLS.contains(&rule.info.name))
 }
 
 fn expert_item(analysis: &Analysis, finding: &LoggedItem) -> ExpertItem {

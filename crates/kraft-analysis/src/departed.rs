@@ -46,7 +46,7 @@ impl Analysis {
         let mut needed = ClientsAndGroups::default();
         for episode in serious.chain(undecided) {
             needed.clients.extend(episode.component.client());
-            needed.clients.extend(episode.attributes.client);
+            needed.clients.extend(episode.failure.attributes.client);
             needed.groups.extend(episode.component.group());
         }
         needed

@@ -30,30 +30,33 @@ impl Analysis {
             findings.extend(problem.symptom.as_deref());
         }
         for (_, id) in self.engine.log.occurrences() {
-            let Some(finding) = self.engine.log.get(id) else {
+            let Some(logged) = self.engine.log.get(id) else {
                 continue;
             };
-            if finding.rule.has_expert_item {
-                findings.push(finding);
+            if logged.finding.rule.has_expert_item {
+                findings.push(logged);
             }
         }
 
         let mut fired = BTreeMap::new();
-        for finding in findings {
-            fired.entry(finding.rule.name).or_insert_with(|| self.words_of(finding));
+        for logged in findings {
+            fired
+                .entry(logged.finding.rule.info.name)
+                .or_insert_with(|| self.words_of(logged));
         }
         fired
     }
 
-    fn words_of(&self, finding: &LoggedFinding) -> RuleWords {
+    fn words_of(&self, logged: &LoggedFinding) -> RuleWords {
         let mut words = RuleWords::default();
-        finding.text.write(&self.state.names, &mut words.text);
-        if finding.certainty() == Certainty::Likely {
-            finding
+        logged.finding.text.write(&self.state.names, &mut words.text);
+        if logged.finding.certainty() == Certainty::Likely {
+            logged
+                .finding
                 .text
                 .write_unhedged(&self.state.names, words.likely_cause.insert(String::new()));
         }
-        finding.remedy.write(&self.state.names, &mut words.remedy);
+        logged.finding.remedy.write(&self.state.names, &mut words.remedy);
         words
     }
 }

@@ -46,9 +46,9 @@ fn write_reason(dissection: &Dissection, analysis: &Analysis, out: &mut String) 
     match analysis.engine.log.get(finding.finding) {
         // The text of a violation would repeat the sender and the API.
         Some(explanation) if finding.rule.violation.is_none() => {
-            explanation.text.write(&analysis.state.names, out);
+            explanation.finding.text.write(&analysis.state.names, out);
         }
-        _ => out.push_str(finding.rule.summary),
+        _ => out.push_str(finding.rule.info.summary),
     }
     lowercase_first_word(&mut out[start..]);
 }
@@ -64,7 +64,7 @@ fn main_finding<'a>(dissection: &Dissection, analysis: &'a Analysis) -> Option<&
     }
     findings
         .iter()
-        .find(|finding| finding.rule.severity == Severity::Error && !finding.rule.repeats_error)
+        .find(|finding| finding.rule.info.severity == Severity::Error && !finding.rule.repeats_error)
 }
 
 /// For a Produce response: the appends of its request, if that was captured.

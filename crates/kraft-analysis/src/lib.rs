@@ -274,8 +274,8 @@ impl Analysis {
     /// Writes the text of a finding.
     pub fn write_finding(&self, finding: &ExpertItem, out: &mut impl TextSink) {
         match self.engine.log.get(finding.finding) {
-            Some(explanation) => explanation.write(&self.state.names, out),
-            None => out.text().push_str(finding.rule.summary),
+            Some(explanation) => explanation.finding.write(&self.state.names, out),
+            None => out.text().push_str(finding.rule.info.summary),
         }
     }
 

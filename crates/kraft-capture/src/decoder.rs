@@ -312,7 +312,12 @@ impl PastedConversation {
         for finding in findings.iter().filter(|finding| finding.rule.violation.is_some()) {
             let mut text = String::new();
             self.analysis.write_finding(finding, &mut text);
-            message.add(Diagnostic::new(Severity::Error, finding.rule.name, finding.range, text));
+            message.add(Diagnostic::new(
+                Severity::Error,
+                finding.rule.info.name,
+                finding.range,
+                text,
+            ));
         }
     }
 

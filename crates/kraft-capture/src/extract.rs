@@ -302,7 +302,7 @@ impl StreamSelection<'_> {
     /// Adds the connections between the nodes if the problem's headline mentions a node, and the DNS messages if it
     /// mentions an address.
     fn add_mentioned(&mut self, problem: &JudgedEpisode) {
-        for (_, argument) in problem.headline.text.values() {
+        for (_, argument) in problem.headline.finding.text.values() {
             match argument {
                 Argument::Node(_) | Argument::Nodes(_) => self.map.add_nodes(&mut self.streams),
                 Argument::Machine(_) => self.streams.add_dns(),

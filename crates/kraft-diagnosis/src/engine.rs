@@ -41,8 +41,6 @@ pub struct Engine {
     pub log: ExpertLog,
     /// How much of the analysis runs.
     pub depth: AnalysisDepth,
-    /// Whether this is the copy for the end of the capture, which has no limits and no expert items.
-    pub(crate) is_at_end: bool,
     pub(crate) open: EpisodeStore,
     pub(crate) past: EpisodeStore,
     /// The components that were seen working.
@@ -70,7 +68,6 @@ impl Engine {
     pub(crate) fn copy_for_end(&self) -> Engine {
         Engine {
             log: self.log.copy_findings(),
-            is_at_end: true,
             open: self.open.clone(),
             past: self.past.clone(),
             working: Rc::clone(&self.working),
@@ -106,8 +103,8 @@ impl Engine {
     pub(crate) fn last_past_failure(&self, component: Component, detail: Detail, symptom: &Rule) -> Option<PduId> {
         let episodes = self.past.of_detail(component, detail).iter();
         episodes
-            .filter(|episode| episode.symptom == symptom)
-            .filter_map(|episode| episode.last.pdu)
+            .filter(|episode| episode.failure.symptom == symptom)
+            .filter_map(|episode| episode.failure.last.pdu)
             .max()
     }
 
@@ -145,20 +142,20 @@ impl Engine {
     pub(crate) fn has_open_target(&self, component: Component) -> bool {
         let episodes = self.open.of(component).iter().rev();
         episodes
-            .take_while(|episode| matches!(episode.detail, Detail::Target(_)))
-            .any(|episode| episode.persistence() != Persistence::Damage)
+            .take_while(|episode| matches!(episode.failure.detail, Detail::Target(_)))
+            .any(|episode| episode.failure.persistence() != Persistence::Damage)
     }
 
     /// An open episode of a component as a whole with this symptom.
     pub(crate) fn current(&self, component: Component, symptom: &Rule) -> Option<&Rc<Episode>> {
         let episodes = self.open.of_detail(component, Detail::Whole);
-        episodes.iter().find(|episode| episode.symptom == symptom)
+        episodes.iter().find(|episode| episode.failure.symptom == symptom)
     }
 
-    /// The [stall](super::recorder::Recorder::stall) of one detail of a component that was last recorded, unless it has ended.
+    /// The [stall](super::open_episode::FailureSink::stall) of one detail of a component that was last recorded, unless it has ended.
     pub(crate) fn open_stall(&self, component: Component, detail: Detail) -> Option<&Rc<Episode>> {
         let episodes = self.open.of_detail(component, detail);
-        episodes.iter().find(|episode| episode.is_snapshot())
+        episodes.iter().find(|episode| episode.failure.is_snapshot())
     }
 
     /// The components that were seen working.
@@ -218,7 +215,9 @@ impl Engine {
         if let Some(mut episode) = self.open.take(component, &failure) {
             // `max_gap` only applies while an episode is still counting attempts toward its finding. Once it has that
             // finding, no gap ends it.
-            if episode.is_one_finding() || failure.first.at.time - episode.last.at.time <= episode.max_gap {
+            if episode.is_one_finding()
+                || failure.first.at.time - episode.failure.last.at.time <= episode.failure.max_gap
+            {
                 Rc::make_mut(&mut episode).add(failure);
                 return episode;
             }
@@ -238,13 +237,15 @@ impl Engine {
         self.open.remove(&episode);
         if let Some(length) = episode.final_length(recovery, clock) {
             self.close_past(&episode, length);
-            let earlier = self.past.take(episode.component, &episode);
+            let earlier = self.past.take(episode.component, &episode.failure);
             let next = earlier.as_ref().map(|_| &*episode);
             let mut total = earlier.unwrap_or_else(|| Rc::clone(&episode));
             let sum = Rc::make_mut(&mut total);
             sum.end(next, length, recovery);
             // After a restart, a client is redirected for one partition after another.
-            if let (Detail::Target(_), Some(past), false) = (episode.detail, &mut sum.past, episode.is_redirect()) {
+            if let (Detail::Target(_), Some(past), false) =
+                (episode.failure.detail, &mut sum.past, episode.failure.is_redirect())
+            {
                 past.recurring_for = past.recurring_for.max(self.recurs_across_targets(&episode, length));
             }
             self.past.insert(total);
@@ -256,14 +257,14 @@ impl Engine {
     /// much later and either side was long. `length` is the length of `later`. Merging would give an outage the text,
     /// cause and time of a brief failure that is hours away.
     pub(crate) fn close_past(&mut self, later: &Episode, length: TimeDelta) {
-        let Some(earlier) = self.past.get(later.component, later) else {
+        let Some(earlier) = self.past.get(later.component, &later.failure) else {
             return;
         };
         let has_lasted = length >= MIN_OUTAGE_TIME || earlier.past.as_ref().is_some_and(|past| past.has_lasted());
-        let is_far = later.first.at.time - earlier.last.at.time > WINDOW;
+        let is_far = later.failure.first.at.time - earlier.failure.last.at.time > WINDOW;
         // At the limit of periods, only short episodes may be merged and reported as flapping.
         let is_long = length.max(earlier.longest_span()) >= MIN_OUTAGE_TIME;
-        let would_blur = is_long && earlier.has_max_parts() && earlier.is_quiet_until(later);
+        let would_blur = is_long && earlier.has_max_parts() && earlier.is_quiet_until(&later.failure);
         if (has_lasted && is_far) || would_blur {
             let mut closed = Episode::clone(earlier);
             self.past.remove(&closed);
@@ -275,11 +276,14 @@ impl Engine {
     /// Counts an episode that has ended, and returns for how long its component has kept failing for one partition after
     /// another, if it does.
     fn recurs_across_targets(&mut self, episode: &Episode, length: TimeDelta) -> Option<TimeDelta> {
-        let (window, last_frame) = self.across_targets.entry((episode.component, episode.symptom.name));
+        let failure = &episode.failure;
+        let (window, last_frame) = self
+            .across_targets
+            .entry((episode.component, failure.symptom.info.name));
         // Episodes that overlap are one outage.
-        let is_later = episode.first.at.frame > *last_frame;
-        *last_frame = episode.last.at.frame.max(*last_frame);
-        if is_later { window.add(episode, length) } else { None }
+        let is_later = failure.first.at.frame > *last_frame;
+        *last_frame = failure.last.at.frame.max(*last_frame);
+        if is_later { window.add(failure, length) } else { None }
     }
 
     /// Puts a changed episode back after it was [discarded](Engine::discard).
@@ -288,6 +292,13 @@ impl Engine {
             self.open.insert(episode);
         } else {
             self.past.insert(episode);
+        }
+    }
+
+    /// Discards the [current](Engine::current) episode of a component with this symptom, if there is one.
+    pub(crate) fn discard_current(&mut self, component: Component, symptom: &Rule) {
+        if let Some(episode) = self.current(component, symptom).cloned() {
+            self.discard(&episode);
         }
     }
 

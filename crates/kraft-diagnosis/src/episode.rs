@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::hash::Hash;
-use std::ops::Deref;
 
 use kraft_net::CaptureClock;
 use kraft_protocol::util::{Endpoint, FindingId, Name, NameTable, PduRef, TimeDelta, Timestamp};
@@ -17,7 +16,7 @@ use smallvec::SmallVec;
 
 use super::circumstance::{Circumstance, Circumstances, Effect};
 use super::component::{Attributes, Component, ComponentKind};
-use super::finding::{Citation, FindingKey, Location, add_client, hash_of};
+use super::finding::{Citation, Finding, FindingKey, FindingOrigin, Location, LoggedFinding, add_client, hash_of};
 use super::frames::FrameSet;
 use super::joining::JoinStep;
 use super::period::Period;
@@ -42,7 +41,7 @@ pub(crate) enum Persistence {
     /// A state that lasts until the component works again, for as long as the capture would show that. With
     /// [`Detail::Server`], it is the state of one connection, which must have no gap since.
     Held,
-    /// A [stall](super::recorder::Recorder::stall) as it was at its last evidence. If it goes on, its check finds it again
+    /// A [stall](super::open_episode::FailureSink::stall) as it was at its last evidence. If it goes on, its check finds it again
     /// at the end of the capture.
     Snapshot,
     /// A failure that no retry cures. It lasts until the component works again.
@@ -72,6 +71,13 @@ pub(crate) enum Detail {
     TopicId([u8; 16]),
     /// The requests for a topic or a partition. This must sort last.
     Target(TopicPartition),
+}
+
+impl Detail {
+    /// The topic or partition that a finding is about, or else the whole component.
+    pub(crate) fn of(finding: &Finding) -> Detail {
+        finding.target.map_or(Detail::Whole, Detail::Target)
+    }
 }
 
 /// Evidence that a component does not work: one failed attempt, or several in a row.
@@ -165,6 +171,26 @@ impl Failure {
             attempts: seen.count,
             ..Failure::new(symptom, seen.last).since(seen.first)
         }
+    }
+
+    /// The failure that a finding proves by itself.
+    pub(crate) fn of_finding(finding: &Finding, origin: &FindingOrigin, detail: Detail) -> Failure {
+        Failure {
+            detail,
+            variant: finding.key(origin.event).and(origin.attributes.cluster),
+            attributes: origin.attributes,
+            ..Failure::new(finding.rule, origin.location).proven()
+        }
+    }
+
+    /// Makes the failure count at once, and until the end of the capture unless its rule [can end](Rule::can_end()).
+    pub(crate) const fn proven(self) -> Failure {
+        let persistence = if self.symptom.can_end {
+            Persistence::Final
+        } else {
+            Persistence::Damage
+        };
+        self.lasting(persistence)
     }
 
     /// Sets the start of the failure.
@@ -380,6 +406,21 @@ impl Failure {
         length < self.grace() || self.is_routine()
     }
 
+    /// Whether the failure is excused, or is still a normal step at the current time.
+    pub(crate) fn is_harmless(&self, state: &State) -> bool {
+        self.is_excused() || self.is_normal_step(self.length(state.now, &state.capture.clock))
+    }
+
+    /// The last evidence as the origin of findings, for a failure that was found in the state and not in a message.
+    pub(crate) fn origin(&self, component: Component) -> FindingOrigin {
+        FindingOrigin {
+            location: self.last,
+            event: None,
+            component,
+            attributes: self.attributes.with(component),
+        }
+    }
+
     /// Whether the episode is at most a warning: a circumstance mitigates it, or it is a loop with progress.
     pub(crate) fn is_tolerable(&self) -> bool {
         let has_progress = |repeat: &Repeat| repeat.has_progress(self.seen());
@@ -511,7 +552,7 @@ pub struct Episode {
     /// The component that has failed.
     pub component: Component,
     /// All failures as one: from the start of the first to the evidence of the last, with all attempts.
-    pub(crate) failure: Failure,
+    pub failure: Failure,
     /// The number of the episode, in the order in which they have opened.
     pub(crate) number: u32,
     /// The frames in which the attempts have failed.
@@ -560,18 +601,10 @@ impl PastEpisodes {
     }
 }
 
-impl Deref for Episode {
-    type Target = Failure;
-
-    fn deref(&self) -> &Failure {
-        &self.failure
-    }
-}
-
 impl Episode {
     /// The time from the first failure to the last, or the length of the longest episode if this is the sum of several.
     pub(crate) fn longest_span(&self) -> TimeDelta {
-        let span = self.seen().duration();
+        let span = self.failure.seen().duration();
         self.past.as_ref().map_or(span, |past| past.longest.min(span))
     }
 
@@ -620,12 +653,12 @@ impl Episode {
 
     /// The server of the latest failure, if it is about one.
     pub fn server(&self) -> Option<Endpoint> {
-        self.attributes.with(self.component).server
+        self.failure.attributes.with(self.component).server
     }
 
     /// The cluster of the latest failure, if it involves a node or a host.
     pub(crate) fn cluster(&self, state: &State) -> Option<ClusterKey> {
-        self.attributes.cluster_of(self.component, state)
+        self.failure.attributes.cluster_of(self.component, state)
     }
 
     /// The place where the component worked again. `None` if the episode is open, or if no further attempt was made.
@@ -665,31 +698,31 @@ impl Episode {
 
     /// Whether the symptom is shown on packets and not only in the report, and the episode already has its finding.
     pub(crate) fn is_one_finding(&self) -> bool {
-        !self.symptom.is_only_in_report() && !self.causes.is_empty()
+        !self.failure.symptom.is_only_in_report() && !self.causes.is_empty()
     }
 
     /// Whether the episode only counts attempts, which have not added up to a finding.
     pub(crate) fn is_tally(&self) -> bool {
-        self.words.is_none() && self.causes.is_empty()
+        self.failure.words.is_none() && self.causes.is_empty()
     }
 
     /// Whether a failure at `now` would be too late to continue the episode.
     pub(crate) fn has_expired(&self, now: Timestamp) -> bool {
-        now - self.last.at.time > self.max_gap
+        now - self.failure.last.at.time > self.failure.max_gap
     }
 
     /// Whether the state at the end of the capture may change what a report says about the episode.
     pub fn may_be_revised(&self) -> bool {
-        let is_final_note = self.symptom.is_note() && self.persistence() == Persistence::Damage;
-        !self.is_tally() && !self.is_routine() && !is_final_note && !self.symptom.needs_reaction
+        let is_final_note = self.failure.symptom.is_note() && self.failure.persistence() == Persistence::Damage;
+        !self.is_tally() && !self.failure.is_routine() && !is_final_note && !self.failure.symptom.needs_reaction
     }
 
     /// Adds a failure. Several failures in one message are one attempt.
     pub(crate) fn add(&mut self, failure: Failure) {
         // An episode of error responses only gets its text at the end of the capture, so until then it looks like a
         // tally.
-        let has_entry = !self.is_tally() || self.attributes.error.is_some();
-        if has_entry && !self.is_continuous() && self.is_quiet_until(&failure) {
+        let has_entry = !self.is_tally() || self.failure.attributes.error.is_some();
+        if has_entry && !self.failure.is_continuous() && self.is_quiet_until(&failure) {
             self.begin_part(Episode::new(self.component, failure.clone(), self.number));
         } else if let Some(part) = self.parts.last_mut() {
             part.add(failure.clone());
@@ -701,23 +734,29 @@ impl Episode {
             self.frames.extend(&failure.frames());
         }
         self.failed_connections += u32::from(failure.outcome.is_some());
-        self.has_mixed_failures |= failure.differs_from(self);
-        let is_alike = failure.outcome.is_none_or(|outcome| Some(outcome) == self.outcome)
-            && failure.attributes.error == self.attributes.error;
-        if !is_alike || failure.last.at.time - self.last.at.time > failure.max_pause {
+        self.has_mixed_failures |= failure.differs_from(&self.failure);
+        let is_alike = failure
+            .outcome
+            .is_none_or(|outcome| Some(outcome) == self.failure.outcome)
+            && failure.attributes.error == self.failure.attributes.error;
+        if !is_alike || failure.last.at.time - self.failure.last.at.time > failure.max_pause {
             self.streak = failure.seen();
             self.earlier_clients.clear();
-        } else if failure.last != self.last {
+        } else if failure.last != self.failure.last {
             self.streak.record(failure.last.at);
             if self.component.kind() == ComponentKind::Endpoint && self.streak.count <= MANY_BLIPS {
                 add_client(&mut self.earlier_clients, self.failure.attributes.client);
             }
         }
 
-        let attempts = if failure.last == self.last { 0 } else { failure.attempts };
+        let attempts = if failure.last == self.failure.last {
+            0
+        } else {
+            failure.attempts
+        };
         self.failure = Failure {
-            attempts: self.attempts.saturating_add(attempts),
-            is_setback: self.is_setback || failure.is_setback,
+            attempts: self.failure.attempts.saturating_add(attempts),
+            is_setback: self.failure.is_setback || failure.is_setback,
             ..failure.after(&self.failure)
         };
     }
@@ -725,8 +764,10 @@ impl Episode {
     /// The time from the start to the last evidence. A held state has lasted until its recovery.
     pub(crate) fn extent(&self) -> Period {
         match self.recovered_at() {
-            Some(recovery) if self.persistence == Persistence::Held => Period::between(self.first.at, recovery.at),
-            _ => self.period(),
+            Some(recovery) if self.failure.persistence == Persistence::Held => {
+                Period::between(self.failure.first.at, recovery.at)
+            }
+            _ => self.failure.period(),
         }
     }
 
@@ -786,9 +827,9 @@ impl Episode {
     /// Adds an episode with `earlier` last evidence, which has turned out to have the same key.
     pub(crate) fn merge(&mut self, earlier: &Episode) {
         self.parts.clear();
-        self.failure.first = std::cmp::min_by_key(self.first, earlier.first, |first| first.at.frame);
-        self.failure.attempts = self.attempts.saturating_add(earlier.attempts);
-        self.has_mixed_failures |= earlier.has_mixed_failures || earlier.differs_from(self);
+        self.failure.first = std::cmp::min_by_key(self.failure.first, earlier.failure.first, |first| first.at.frame);
+        self.failure.attempts = self.failure.attempts.saturating_add(earlier.failure.attempts);
+        self.has_mixed_failures |= earlier.has_mixed_failures || earlier.failure.differs_from(&self.failure);
         self.frames.extend(&earlier.frames);
         for cause in &earlier.causes {
             self.add_cause(*cause);
@@ -798,6 +839,13 @@ impl Episode {
             past.longest = past.longest.max(other.longest);
             past.recurring_for = past.recurring_for.max(other.recurring_for);
         }
+    }
+
+    /// Counts all attempts as occurrences of a cause that was found in the state, and so has no message of its own.
+    pub(crate) fn copy_attempts_to(&self, cause: &mut LoggedFinding) {
+        cause.finding.evidence = self.failure.first.pdu;
+        cause.occurrences = self.failure.seen();
+        cause.frames = self.frames.clone();
     }
 
     /// Adds a finding that explains the episode.
@@ -813,8 +861,10 @@ impl Episode {
     /// The length of the episode if it ends with this `recovery`, or without one. Returns `None` if nothing remains of it,
     /// because it was a normal step or a note.
     pub(crate) fn final_length(&self, recovery: Option<Location>, clock: &CaptureClock) -> Option<TimeDelta> {
-        let length = self.length(recovery.unwrap_or(self.last).at.time, clock);
-        if self.is_normal_step(length) || self.symptom.is_note() {
+        let length = self
+            .failure
+            .length(recovery.unwrap_or(self.failure.last).at.time, clock);
+        if self.failure.is_normal_step(length) || self.failure.symptom.is_note() {
             None
         } else {
             Some(length)
@@ -852,7 +902,7 @@ impl Episode {
 
     /// Adds the failures of one period to the last part, or after a quiet gap, as a new one.
     fn add_part(&mut self, next: &Episode, length: TimeDelta, recovery: Option<Location>) {
-        if self.is_quiet_until(next) {
+        if self.is_quiet_until(&next.failure) {
             let mut part = next.clone();
             part.add_ended(None, length, recovery);
             self.begin_part(part);
@@ -873,7 +923,7 @@ impl Episode {
         let Some(next) = next else { return };
         self.has_mixed_failures |= next.has_mixed_failures || next.failure.differs_from(&self.failure);
         self.failure = Failure {
-            attempts: self.attempts.saturating_add(next.attempts),
+            attempts: self.failure.attempts.saturating_add(next.failure.attempts),
             ..next.failure.clone().after(&self.failure)
         };
         self.failed_connections += next.failed_connections;

@@ -60,11 +60,11 @@ impl EvictionCounts {
 impl Engine {
     /// Stores an open episode.
     pub(crate) fn keep(&mut self, episode: Rc<Episode>, state: &State) {
-        if !self.is_at_end && episode.is_tally() {
+        if episode.is_tally() {
             self.drop_expired_tallies(&episode);
         }
-        if !self.is_at_end && self.open.len() >= MAX_PER_DETAIL {
-            let of_detail = self.open.of_detail(episode.component, episode.detail);
+        if self.open.len() >= MAX_PER_DETAIL {
+            let of_detail = self.open.of_detail(episode.component, episode.failure.detail);
             if of_detail.len() >= MAX_PER_DETAIL {
                 self.evict_episodes(self.ranked(of_detail.iter(), state));
             }
@@ -74,8 +74,8 @@ impl Engine {
 
     /// Drops the tallies with the same component and detail as `new` that are too old for any failure to continue them.
     fn drop_expired_tallies(&mut self, new: &Episode) {
-        let is_expired = |old: &&Rc<Episode>| old.is_tally() && old.has_expired(new.last.at.time);
-        let others = self.open.of_detail(new.component, new.detail).iter();
+        let is_expired = |old: &&Rc<Episode>| old.is_tally() && old.has_expired(new.failure.last.at.time);
+        let others = self.open.of_detail(new.component, new.failure.detail).iter();
         let expired: Vec<_> = others.filter(is_expired).cloned().collect();
         for tally in expired {
             self.discard(&tally);
@@ -83,10 +83,10 @@ impl Engine {
     }
 
     /// Evicts an eighth of the findings or the episodes if they are at their limit.
-    pub(crate) fn make_room(&mut self, state: &State) {
+    pub(crate) fn evict_at_limit(&mut self, state: &State) {
         let has_max_findings = self.log.finding_count() >= MAX_FINDINGS;
         let has_max_episodes = self.episode_count() >= MAX_EPISODES;
-        if self.is_at_end || !(has_max_findings || has_max_episodes) {
+        if !has_max_findings && !has_max_episodes {
             return;
         }
         let ranked = self.ranked(self.episodes(), state);
@@ -121,17 +121,18 @@ impl Engine {
     /// The loss if an episode were evicted now. A protocol violation that only counts if the peer reacts is `Invisible`
     /// here.
     pub fn eviction_cost(&self, episode: &Episode, state: &State) -> EvictionCost {
-        if episode.is_tally() || episode.is_routine() || episode.symptom.needs_reaction {
+        let failure = &episode.failure;
+        if episode.is_tally() || failure.is_routine() || failure.symptom.needs_reaction {
             return EvictionCost::Invisible;
         }
-        if episode.symptom.is_note() {
+        if failure.symptom.is_note() {
             return EvictionCost::Note;
         }
-        let open = self.open.get(episode.component, episode);
-        let past = self.past.get(episode.component, episode);
+        let open = self.open.get(episode.component, failure);
+        let past = self.past.get(episode.component, failure);
         let has_worked = self.has_worked(episode.component);
         // A client that has never worked may have given up, unless it was sent to another broker.
-        let has_passed = episode.has_expired(state.now) && (has_worked || episode.is_redirect());
+        let has_passed = episode.has_expired(state.now) && (has_worked || failure.is_redirect());
         match judge(open, past, has_worked, state.now, &state.capture.clock) {
             Some(judgment) if judgment.status <= Status::Warning => EvictionCost::Serious,
             _ if episode.is_open() && !has_passed => EvictionCost::Undecided,
@@ -144,7 +145,8 @@ impl Engine {
     /// The violations of the protocol that only count because this episode has followed from them.
     fn reacts_to(&self, episode: &Episode) -> impl Iterator<Item = FindingId> {
         let causes = episode.causes.iter().filter_map(|id| self.log.get(*id));
-        let violations = causes.filter(|cause| cause.rule.needs_reaction && cause.rule != episode.symptom);
+        let violations =
+            causes.filter(|cause| cause.finding.rule.needs_reaction && cause.finding.rule != episode.failure.symptom);
         violations.map(|violation| violation.id)
     }
 
@@ -180,7 +182,9 @@ impl Engine {
     /// evidence.
     fn evict_episodes(&mut self, mut ranked: Vec<(EvictionRank, Rc<Episode>)>) {
         let count = ranked.len() / 8;
-        ranked.select_nth_unstable_by_key(count, |(rank, episode)| (*rank, episode.last.at.frame, episode.number));
+        ranked.select_nth_unstable_by_key(count, |(rank, episode)| {
+            (*rank, episode.failure.last.at.frame, episode.number)
+        });
         for (rank, episode) in &ranked[..count] {
             self.discard(episode);
             self.evicted_episodes.add(rank.cost);
@@ -197,12 +201,12 @@ impl Engine {
             }
         }
         let mut ranked = Vec::with_capacity(MAX_FINDINGS);
-        for finding in self.log.findings() {
-            let mut rank = ranks.get(&finding.id).copied().unwrap_or_default();
+        for logged in self.log.findings() {
+            let mut rank = ranks.get(&logged.id).copied().unwrap_or_default();
             // Even without an entry, a finding has the words of an expert item.
             rank.cost = rank.cost.max(EvictionCost::Note);
-            let is_error = finding.rule.severity > Severity::Note;
-            ranked.push((rank, is_error, finding.occurrences.last.frame, finding.id));
+            let is_error = logged.finding.rule.info.severity > Severity::Note;
+            ranked.push((rank, is_error, logged.occurrences.last.frame, logged.id));
         }
 
         let (lowest, ..) = ranked.select_nth_unstable(MAX_FINDINGS / 8);

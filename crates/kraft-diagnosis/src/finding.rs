@@ -1,7 +1,6 @@
 //! A finding: what a rule says about one place in the capture.
 
 use std::hash::{BuildHasher, Hash};
-use std::ops::Deref;
 
 use foldhash::quality::FixedState;
 use kraft_protocol::bytes::ByteRange;
@@ -169,6 +168,20 @@ impl Finding {
         self
     }
 
+    /// Tells the finding from the others of its episode or sender. At an `event` of a connection, its text does not matter.
+    pub(crate) fn key(&self, event: Option<EventLabel>) -> FindingKey {
+        let key = match self.once_per {
+            Some(key) => key,
+            None if event.is_some() => 0,
+            None if self.rule.violation.is_some() => hash_of(&self.text),
+            None => hash_of((&self.text, &self.remedy)),
+        };
+        FindingKey {
+            hash: hash_of((self.rule.info.name, key)),
+            target: self.target,
+        }
+    }
+
     /// How sure the finding is.
     pub fn certainty(&self) -> Certainty {
         self.rule.certainty.max(self.text.certainty())
@@ -232,6 +245,16 @@ impl FindingOrigin {
         }
     }
 
+    /// The origin of a finding here, which may name another component, topic or partition.
+    pub(crate) fn of(mut self, finding: &Finding) -> FindingOrigin {
+        if let Some(component) = finding.component {
+            self.component = component;
+            self.attributes.client = None;
+        }
+        self.attributes.target = finding.target.or(self.attributes.target);
+        self
+    }
+
     /// The kind of program that is affected.
     pub(crate) fn audience(&self, state: &State) -> Audience {
         match self.affected().client() {
@@ -254,7 +277,7 @@ pub struct LoggedFinding {
     /// The number of the finding.
     pub id: FindingId,
     /// The finding at its first occurrence.
-    pub(crate) finding: Finding,
+    pub finding: Finding,
     /// A hash of the text, its topic or partition, and the remedy. It stays the same when a topic id gets its name.
     pub text_hash: u64,
     /// The origin of its first expert item.
@@ -267,17 +290,9 @@ pub struct LoggedFinding {
     pub frames: FrameSet,
 }
 
-impl Deref for LoggedFinding {
-    type Target = Finding;
-
-    fn deref(&self) -> &Finding {
-        &self.finding
-    }
-}
-
 impl AsRef<Rule> for LoggedFinding {
     fn as_ref(&self) -> &Rule {
-        self.rule
+        self.finding.rule
     }
 }
 

@@ -48,7 +48,9 @@ impl<'a> Diagnosis<'a> {
         }
         // If the capture has no Kafka request, the number of attempts is the only hint at which notes matter.
         if !state.capture.coverage.has_requests {
-            diagnosis.notes.order_by(|group| Reverse(group.main().episode.attempts));
+            diagnosis
+                .notes
+                .order_by(|group| Reverse(group.main().episode.failure.attempts));
         }
         for section in diagnosis.sections_mut() {
             section.order_by(|group| group.main().is_over);

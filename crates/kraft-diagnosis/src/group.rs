@@ -33,7 +33,7 @@ impl<'a> EntryGroup<'a> {
         // the one with the highest latency, and among problems that are over, the longest in whole minutes.
         members.order_by(|member| {
             let minutes = member.is_over.then(|| member.period.length().as_secs_f64() as u64 / 60);
-            let weight = Reverse((member.episode.peak, minutes));
+            let weight = Reverse((member.episode.failure.peak, minutes));
             let began = (member.headline.occurrences.first.frame, member.headline.id);
             let has_stopped = member.state != EntryState::Ongoing;
             (
@@ -90,7 +90,7 @@ impl<'a> EntryGroup<'a> {
             (Some(_), Some(symptom)) => symptom,
             _ => &member.headline,
         };
-        if observed.rule == self.main().described().rule {
+        if observed.finding.rule == self.main().described().finding.rule {
             Some(observed)
         } else {
             None
@@ -135,8 +135,8 @@ pub(crate) fn group_by_cause<'a>(problems: impl IntoIterator<Item = &'a JudgedEp
     let mut indexes = HashMap::default();
     let mut first_users = HashMap::default();
     for problem in problems {
-        let wording = problem.headline.text.wording();
-        let user = problem.headline.text.user();
+        let wording = problem.headline.finding.text.wording();
+        let user = problem.headline.finding.text.user();
         let other_user = user.filter(|user| first_users.entry(wording).or_insert(*user) != user);
         let index = *indexes.entry((wording, other_user)).or_insert(groups.len());
         if index == groups.len() {
@@ -150,20 +150,21 @@ pub(crate) fn group_by_cause<'a>(problems: impl IntoIterator<Item = &'a JudgedEp
 /// The position of a problem in the report: the culprit before its victims, and a cause before a symptom.
 pub(crate) fn order(problem: &JudgedEpisode) -> impl Ord + use<> {
     let headline = &problem.headline;
-    let kind = if headline.rule.blames_endpoint {
+    let kind = if headline.finding.rule.blames_endpoint {
         ComponentKind::Endpoint
     } else if problem.is_outage() {
         problem.component.kind().min(ComponentKind::Endpoint)
     } else {
         problem.component.kind()
     };
-    let is_cause = headline.certainty() != Certainty::Symptom;
+    let is_cause = headline.finding.certainty() != Certainty::Symptom;
     // The nodes of a cluster depend on each other, so among them a cause counts for more than the kind.
     let is_cause_in_cluster = is_cause && kind <= ComponentKind::Broker;
     // A violation of the protocol follows from nothing else.
     let is_root = is_cause_in_cluster || problem.is_violation();
     // A client whose requests are rejected for a proven reason also holds up its group.
-    let is_rejected = headline.certainty() == Certainty::Proven && headline.rule.group == ExpertGroup::Response;
+    let is_rejected =
+        headline.finding.certainty() == Certainty::Proven && headline.finding.rule.info.group == ExpertGroup::Response;
     let kind = if is_rejected {
         kind.min(ComponentKind::Group)
     } else {
@@ -172,12 +173,12 @@ pub(crate) fn order(problem: &JudgedEpisode) -> impl Ord + use<> {
     (
         problem.is_consequence(),
         if is_root { None } else { Some(kind) },
-        Reverse(headline.rule.severity),
-        headline.certainty(),
-        problem.headline.rule.is_only_in_report(),
+        Reverse(headline.finding.rule.info.severity),
+        headline.finding.certainty(),
+        problem.headline.finding.rule.is_only_in_report(),
         // Error responses come first, because users know these errors from their logs.
-        headline.rule.group != ExpertGroup::Response,
+        headline.finding.rule.info.group != ExpertGroup::Response,
         // A stall shows that something has waited, but not for what.
-        problem.episode.is_snapshot(),
+        problem.episode.failure.is_snapshot(),
     )
 }

@@ -186,26 +186,29 @@ impl<'a> Incident<'a> {
         }
 
         // Retransmissions and queues may delay responses for a while after a repair, but no longer.
-        if own.episode.is_slowness() && self.reach.last.time > other.reach.last.time + MAX_NORMAL_WAIT {
+        if own.episode.failure.is_slowness() && self.reach.last.time > other.reach.last.time + MAX_NORMAL_WAIT {
             return false;
         }
 
         // An ongoing problem must not be hidden under one that ended long ago.
-        let still_fails = culprit.status == Status::Problem && culprit.episode.persistence() != Persistence::Damage;
+        let still_fails =
+            culprit.status == Status::Problem && culprit.episode.failure.persistence() != Persistence::Damage;
         let outlasts =
             !own.is_over && culprit.is_over && !still_fails && own.period.last.time > other.reach.last.time + STALE;
         // No outage or slowness explains a wrong password.
-        let is_delay = culprit.is_outage() || culprit.episode.symptom.is_consequence;
-        let is_proven_rejection = own.is_rejection() && own.headline.certainty() == Certainty::Proven;
+        let is_delay = culprit.is_outage() || culprit.episode.failure.symptom.is_consequence;
+        let is_proven_rejection = own.is_rejection() && own.headline.finding.certainty() == Certainty::Proven;
         // A rejected client cannot cause an outage. It only explains slow responses to itself or, if it is a follower,
         // at its leader.
-        let is_beyond_client =
-            own.is_outage() || (own.episode.is_slowness() && !matches!(entity, Entity::Host(_) | Entity::Client(_)));
+        let is_beyond_client = own.is_outage()
+            || (own.episode.failure.is_slowness() && !matches!(entity, Entity::Host(_) | Entity::Client(_)));
         let is_independent = (is_delay && is_proven_rejection) || (is_beyond_client && culprit.is_rejection());
         let are_brokers = [own, culprit]
             .iter()
             .all(|problem| problem.component.kind() == ComponentKind::Broker);
-        let are_peers = are_brokers && own.component != culprit.component && own.headline.rule == culprit.headline.rule;
+        let are_peers = are_brokers
+            && own.component != culprit.component
+            && own.headline.finding.rule == culprit.headline.finding.rule;
         !outlasts && !is_independent && !are_peers
     }
 
@@ -223,7 +226,7 @@ impl<'a> Incident<'a> {
             earlier.recovery().map_or(STALE, |_| TimeDelta::ZERO)
         } else if main.component.as_counted().as_node() == own.component.as_counted().as_node() {
             QUIET
-        } else if main.symptom.is_none() && !main.headline.rule.can_end {
+        } else if main.symptom.is_none() && !main.headline.finding.rule.can_end {
             // A wrong setting that was seen once is not the reason for what happens to others later.
             TimeDelta::ZERO
         } else {
@@ -255,7 +258,7 @@ impl<'a> Incident<'a> {
     /// Folds a piece under this incident. A victim that is itself an outage extends the `reach` of the incident.
     fn add_victim(&mut self, victim: Incident<'a>) {
         let main = victim.group.main();
-        if main.is_outage() && !main.episode.is_excused() {
+        if main.is_outage() && !main.episode.failure.is_excused() {
             self.reach = self.reach.join(victim.reach);
         }
         self.victims.push(victim);
@@ -265,14 +268,15 @@ impl<'a> Incident<'a> {
     /// and is an outage or has a known cause.
     fn lead_with_earliest(&mut self) {
         let main = self.group.main();
-        if !main.episode.symptom.is_state {
+        if !main.episode.failure.symptom.is_state {
             return;
         }
         let began = self.group.span().first.time;
         let is_earlier = |victim: &&mut Incident| {
             let rival = victim.group.main();
             let lead = began - victim.group.span().first.time;
-            let is_cause = rival.headline.certainty() != Certainty::Symptom && !rival.headline.rule.is_only_in_report();
+            let is_cause = rival.headline.finding.certainty() != Certainty::Symptom
+                && !rival.headline.finding.rule.is_only_in_report();
             // A leader only drops a follower long after their link has broken.
             let is_clear = if rival.is_outage() {
                 lead > MAX_ISR_SHRINK_DELAY
@@ -295,7 +299,9 @@ impl<'a> Incident<'a> {
         let mut periods = Vec::new();
         for victim in self.victims.drain(..) {
             let span = victim.group.span();
-            if earliest <= span.first.time && span.last.time <= latest && !victim.group.main().episode.symptom.is_note()
+            if earliest <= span.first.time
+                && span.last.time <= latest
+                && !victim.group.main().episode.failure.symptom.is_note()
             {
                 match self.group.periods[..] {
                     [only] => periods.push(only.join(span)),

@@ -98,13 +98,14 @@ impl EntryGroup<'_> {
 
 fn is_current(problem: &JudgedEpisode) -> bool {
     // A node that cannot resolve its controllers sends nothing that shows Kafka, so that is never more than a note.
-    let keeps_resolving = problem.episode.step == Some(JoinStep::Resolving) && problem.episode.attempts >= REPEATED;
+    let keeps_resolving =
+        problem.episode.failure.step == Some(JoinStep::Resolving) && problem.episode.failure.attempts >= REPEATED;
     !problem.is_over && (problem.status <= Status::Warning || keeps_resolving)
 }
 
 /// The name of the node that a problem keeps from joining, and the step.
 fn stuck_node(problem: &JudgedEpisode, state: &State) -> Option<(Sentence, JoinStep)> {
-    let step = problem.headline.rule.step.or(problem.episode.step)?;
+    let step = problem.headline.finding.rule.step.or(problem.episode.failure.step)?;
     if !is_current(problem) {
         return None;
     }
@@ -123,7 +124,12 @@ fn stuck_node(problem: &JudgedEpisode, state: &State) -> Option<(Sentence, JoinS
 /// The id and the name of the node whose connections to a controller fail. Without an id, it is named by its host. Returns
 /// `None` for a client, and if something else on that host works.
 fn connecting_node(problem: &JudgedEpisode, state: &State) -> Option<(Option<i32>, Sentence)> {
-    let client = problem.episode.attributes.client.or(problem.component.client())?;
+    let client = problem
+        .episode
+        .failure
+        .attributes
+        .client
+        .or(problem.component.client())?;
     let host = client.host;
     let server = problem.server()?;
     let is_node = match Audience::of(client, Some(server), state) {

@@ -2,9 +2,11 @@
 //! other modules are the [`Engine`], which turns what the checks record into the entries of a report, and names no rule.
 //!
 //! ```text
-//!                     ┌─► episodes, each with its causes ─► status ─► problems ─► incidents ─► entries
-//! checks ─► recorder ─┤
-//!                     └─► log ─► expert items, events
+//! checks of a message or event ─► Recorder ─► log ─► expert items, events
+//!                                     ▼
+//!                                 episodes, each with its causes
+//!                                     ▼ a copy for each report
+//! checks at the end ────────────► Finalizer ─► status ─► incidents ─► entries: problems, warnings, notes
 //! ```
 //!
 //! # Invariants
@@ -14,7 +16,7 @@
 //! - **A cause never changes a status.** A check attaches it to the episode; the report does not search for one. A symptom
 //!   states what was seen, and never guesses.
 //! - **A claim from absence needs complete evidence.** A check that infers from a message that was not seen says so
-//!   (`Recorder::absence`, `Failure::after_last_gap`), or asks `State::would_show`. The claim is dropped if the capture has a
+//!   (`Finalizer::absence`, `Failure::after_last_gap`), or asks `State::would_show`. The claim is dropped if the capture has a
 //!   gap in the connections concerned.
 //! - **A report changes nothing.** [`checks::at_end`] works on a copy, so a live capture can be judged again and again.
 
@@ -27,6 +29,7 @@ mod depth;
 mod engine;
 mod episode;
 mod eviction;
+mod finalizer;
 mod finding;
 mod fold;
 mod frames;
@@ -35,6 +38,7 @@ mod incident;
 mod joining;
 mod links;
 mod log;
+mod open_episode;
 mod period;
 mod problems;
 mod recorder;
@@ -66,8 +70,9 @@ pub use sentence::{Argument, Certainty, Sentence, Template, seconds};
 
 pub(crate) use component::Attributes;
 pub(crate) use episode::{Detail, Failure, Persistence};
+pub(crate) use finalizer::Finalizer;
 pub(crate) use finding::EventLabel;
-pub(crate) use recorder::{OpenEpisode, any_of};
+pub(crate) use open_episode::{FailureSink, OpenEpisode, any_of};
 pub(crate) use repeat::Repeat;
 pub(crate) use rule::rules;
 pub(crate) use sentence::{Extent, LIKELY, api_name, measured};

@@ -20,7 +20,12 @@ fn place_of(problem: &JudgedEpisode, state: &State) -> [Option<Entity>; 2] {
 
 /// The id of the node that cannot reach another one in an outage. The other node is its leader or its controller.
 fn cut_off_node(problem: &JudgedEpisode, state: &State) -> Option<i32> {
-    let client = problem.episode.attributes.client.or(problem.component.client())?;
+    let client = problem
+        .episode
+        .failure
+        .attributes
+        .client
+        .or(problem.component.client())?;
     let is_application = client.id.is_some() && state.role_of(client) == ClientRole::Application;
     if !problem.is_outage() || is_application {
         return None;
@@ -106,7 +111,7 @@ impl Links {
     /// during an outage are folded.
     pub(crate) fn of(group: &EntryGroup, state: &State) -> Links {
         let main = group.main();
-        let is_foldable = main.status <= Status::Warning || main.is_consequence() || main.episode.is_pause();
+        let is_foldable = main.status <= Status::Warning || main.is_consequence() || main.episode.failure.is_pause();
         let mut links = Links::default();
         // A violation of the protocol already has its consequences, and follows from nothing else.
         for member in group.members.iter().filter(|member| !member.is_violation()) {
@@ -135,7 +140,7 @@ impl Links {
             self.depends_on.extend(node);
             self.depends_on.extend(server);
         }
-        let is_delayed_request = problem.episode.is_slowness() || problem.is_waiting_client();
+        let is_delayed_request = problem.episode.failure.is_slowness() || problem.is_waiting_client();
         if is_delayed_request {
             self.depends_on.insert(Entity::Brokers);
         }
@@ -167,7 +172,7 @@ impl Links {
             } = explained.origin;
             self.named.extend(component.node_id().map(Entity::Node));
             self.named.extend(attributes.target.map(Entity::Partition));
-            for (_, argument) in explained.text.values() {
+            for (_, argument) in explained.finding.text.values() {
                 match *argument {
                     Argument::Node(id) => _ = self.named.insert(Entity::Node(id)),
                     Argument::Target(target) => _ = self.named.insert(Entity::Partition(target)),
@@ -191,7 +196,7 @@ impl Links {
     /// Adds what the roles imply: a client waits because of its other faults, a broker's clients wait for its followers,
     /// an ISR needs them, too, all nodes need the quorum, and the quorum needs its voters.
     fn add_dependencies(&mut self, problem: &JudgedEpisode, state: &State) {
-        let client = problem.episode.attributes.client.or(problem.component.client());
+        let client = problem.episode.failure.attributes.client.or(problem.component.client());
         // A key without a client id may only stand for a host whose requests were not read.
         let is_client = |client: &ClientKey| client.id.is_some() || state.connections_of(*client).next().is_some();
         // A server that is slow for several clients does not depend on one of them.
@@ -220,13 +225,13 @@ impl Links {
         if matches!(problem.component, Component::Quorum(_)) {
             self.disturbs.insert(Entity::Quorum);
             self.depends_on.insert(Entity::Voters);
-        } else if problem.component.node_id().is_some() && problem.headline.certainty() == Certainty::Symptom {
+        } else if problem.component.node_id().is_some() && problem.headline.finding.certainty() == Certainty::Symptom {
             self.depends_on.insert(Entity::Quorum);
         } else if matches!(problem.component, Component::Node(_)) && problem.status == Status::Problem {
             self.disturbs.insert(Entity::Voters);
             let hosts = problem.server().map(|server| state.host_set(server.host));
             self.named
-                .extend(hosts.map(|hosts| Entity::VoterFault(problem.headline.rule.name, hosts)));
+                .extend(hosts.map(|hosts| Entity::VoterFault(problem.headline.finding.rule.info.name, hosts)));
         }
     }
 }

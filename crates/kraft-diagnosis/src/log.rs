@@ -80,8 +80,8 @@ impl ExpertItem {
     /// Whether the finding explains the error of a response. A text that only repeats the error does not, and neither does a
     /// note without evidence.
     pub fn is_reason(&self) -> bool {
-        let counts = self.rule.severity > Severity::Note || self.has_evidence;
-        self.rule.group == ExpertGroup::Response && counts && !self.rule.repeats_error
+        let counts = self.rule.info.severity > Severity::Note || self.has_evidence;
+        self.rule.info.group == ExpertGroup::Response && counts && !self.rule.repeats_error
     }
 }
 

@@ -65,7 +65,7 @@ impl JudgedEpisode {
 
     /// The time in which the problem can explain others. An error or damage does not last beyond its evidence.
     pub(crate) fn reach(&self, state: &State) -> Period {
-        let lasts = self.episode.is_continuous() || self.is_outage();
+        let lasts = self.episode.failure.is_continuous() || self.is_outage();
         if lasts && !self.is_over && self.status <= Status::Warning {
             self.period
                 .join(Period::between(self.period.first, state.latest_frame()))
@@ -76,7 +76,9 @@ impl JudgedEpisode {
 
     /// Whether the problem only shows that a client has had to wait or to retry.
     pub fn is_waiting_client(&self) -> bool {
-        matches!(self.component, Component::Client(..)) && self.is_unexplained_wait() && !self.episode.symptom.is_state
+        matches!(self.component, Component::Client(..))
+            && self.is_unexplained_wait()
+            && !self.episode.failure.symptom.is_state
     }
 
     /// Whether the problem only repeats an error that healthy clients get, too. The table of errors has those.
@@ -89,7 +91,7 @@ impl JudgedEpisode {
         else {
             return false;
         };
-        if !self.headline.rule.repeats_error || self.status <= Status::Warning {
+        if !self.headline.finding.rule.repeats_error || self.status <= Status::Warning {
             return false;
         }
         if self.status == Status::Resolved && error == UNKNOWN_TOPIC {
@@ -110,31 +112,40 @@ impl JudgedEpisode {
 
     /// Whether the problem is a violation of the protocol.
     pub(crate) fn is_violation(&self) -> bool {
-        self.headline.rule.violation.is_some()
+        self.headline.finding.rule.violation.is_some()
     }
 
     /// Whether the problem has no cause of its own, and a symptom that [follows from other faults](super::rule::Rule::consequence).
     pub(crate) fn is_consequence(&self) -> bool {
-        self.episode.symptom.is_consequence && self.headline.certainty() == Certainty::Symptom && !self.is_outage()
+        self.episode.failure.symptom.is_consequence
+            && self.headline.finding.certainty() == Certainty::Symptom
+            && !self.is_outage()
     }
 
     /// Whether the problem shows that a node is down or cannot be reached.
     pub fn is_outage(&self) -> bool {
-        self.episode.symptom.is_outage || self.headline.rule.is_outage
+        self.episode.failure.symptom.is_outage || self.headline.finding.rule.is_outage
     }
 
     /// Whether a server is late, silent or unavailable, and the capture shows no cause of that.
     pub(crate) fn is_unexplained_wait(&self) -> bool {
-        let is_wait = match self.episode.attributes.error {
+        let is_wait = match self.episode.failure.attributes.error {
             Some(code) => is_unavailable(code),
-            None => matches!(self.episode.detail, Detail::Server(_)) || self.is_consequence() || self.is_outage(),
+            None => {
+                matches!(self.episode.failure.detail, Detail::Server(_)) || self.is_consequence() || self.is_outage()
+            }
         };
-        is_wait && self.headline.certainty() == Certainty::Symptom
+        is_wait && self.headline.finding.certainty() == Certainty::Symptom
     }
 
     /// Whether a server has rejected a client for another reason than being unavailable.
     pub(crate) fn is_rejection(&self) -> bool {
-        let is_rejected = self.episode.attributes.error.is_some_and(|code| !is_unavailable(code));
+        let is_rejected = self
+            .episode
+            .failure
+            .attributes
+            .error
+            .is_some_and(|code| !is_unavailable(code));
         is_rejected && self.component.client().is_some()
     }
 
@@ -167,34 +178,48 @@ impl JudgedEpisode {
     /// symptom with the same cause. Each violation of the protocol is a problem of its own.
     pub fn keys(&self) -> [u64; 3] {
         let variant = if self.is_violation() {
-            self.episode.variant.hash
+            self.episode.failure.variant.hash
         } else {
             0
         };
         // A stuck group is described by whichever evidence is the best so far.
-        let symptom = match (self.component, self.episode.detail) {
-            (Component::GroupPartition(..), Detail::Whole) if self.episode.symptom.is_state => "stall",
+        let symptom = match (self.component, self.episode.failure.detail) {
+            (Component::GroupPartition(..), Detail::Whole) if self.episode.failure.symptom.is_state => "stall",
             // Likewise, the symptom of a broker that is down may change.
             (Component::Broker(_), _) if self.is_outage() => "outage",
-            _ => self.episode.symptom.name,
+            _ => self.episode.failure.symptom.info.name,
         };
         [
             hash_of((self.component, symptom, variant)),
-            hash_of((self.component.as_counted(), self.headline.rule.name, variant)),
+            hash_of((
+                self.component.as_counted(),
+                self.headline.finding.rule.info.name,
+                variant,
+            )),
             // The component may only be identified later.
-            self.headline.text.wording(),
+            self.headline.finding.text.wording(),
         ]
     }
 
     /// The packets that the checks have chosen for the symptom and its cause.
     pub fn citations(&self) -> impl Iterator<Item = &Citation> {
-        self.episode.citations.iter().chain(self.headline.citation.as_deref())
+        self.episode
+            .failure
+            .citations
+            .iter()
+            .chain(self.headline.finding.citation.as_deref())
     }
 
     /// Whether the problem only says in other words what another one says about the same component.
     pub fn restates(&self, other: &JudgedEpisode) -> bool {
-        let names = [other.episode.symptom.name, other.headline.rule.name];
-        let restated = [self.episode.symptom.restated, self.headline.rule.restated];
+        let names = [
+            other.episode.failure.symptom.info.name,
+            other.headline.finding.rule.info.name,
+        ];
+        let restated = [
+            self.episode.failure.symptom.restated,
+            self.headline.finding.rule.restated,
+        ];
         self.component.as_node() == other.component.as_node()
             && restated.iter().flatten().any(|name| names.contains(name))
     }
@@ -215,7 +240,7 @@ impl JudgedEpisode {
         // The same goes for a cause that counts the attempts of all nodes of a quorum, whatever its certainty.
         let is_of_all_nodes =
             matches!(cause.origin.component, Component::Quorum(_)) && !matches!(self.component, Component::Quorum(_));
-        match cause.certainty() {
+        match cause.finding.certainty() {
             Certainty::Symptom => None,
             Certainty::Proven if has_other_attempts => None,
             Certainty::Likely if has_other_attempts && is_of_all_nodes => None,
@@ -258,8 +283,8 @@ impl<'a> JudgedCapture<'a> {
     /// Judges the episodes of `engine`, which is the copy that `checks::at_end` returns.
     pub fn new(engine: Engine, state: &'a State) -> JudgedCapture<'a> {
         let mut episodes: Vec<Rc<Episode>> = engine.episodes().cloned().collect();
-        episodes.order_by(|episode| (episode.first.at.frame, episode.component, episode.number));
-        let standing_alone = engine.open.iter().filter(|episode| episode.words.is_none());
+        episodes.order_by(|episode| (episode.failure.first.at.frame, episode.component, episode.number));
+        let standing_alone = engine.open.iter().filter(|episode| episode.failure.words.is_none());
         let holding = standing_alone.flat_map(|episode| &episode.causes).copied().collect();
 
         let mut judged = JudgedCapture {
@@ -272,7 +297,7 @@ impl<'a> JudgedCapture<'a> {
         };
         for episode in &episodes {
             judged.add_failed_connections(episode);
-            let open = judged.engine.open.get(episode.component, episode).cloned();
+            let open = judged.engine.open.get(episode.component, &episode.failure).cloned();
             if episode.is_open() || open.is_none() {
                 judged.add(episode, open.as_ref());
             }
@@ -284,9 +309,9 @@ impl<'a> JudgedCapture<'a> {
             .iter()
             .filter_map(|problem| problem.follows_from)
             .collect();
-        judged
-            .problems
-            .retain(|problem| !problem.headline.rule.needs_reaction || with_reaction.contains(&problem.headline.id));
+        judged.problems.retain(|problem| {
+            !problem.headline.finding.rule.needs_reaction || with_reaction.contains(&problem.headline.id)
+        });
         judged.drop_told_notes();
         judged.problems.retain(|problem| !problem.is_routine(state));
         judged
@@ -302,8 +327,8 @@ impl<'a> JudgedCapture<'a> {
 
     /// Judges all episodes with the key of `episode`. Returns `None` if they were normal steps.
     fn judge(&self, episode: &Episode) -> Option<Judgment> {
-        let open = self.engine.open.get(episode.component, episode);
-        let past = self.engine.past.get(episode.component, episode);
+        let open = self.engine.open.get(episode.component, &episode.failure);
+        let past = self.engine.past.get(episode.component, &episode.failure);
         let has_worked = self.engine.has_worked(episode.component);
         judge(open, past, has_worked, self.state.now, &self.state.capture.clock)
     }
@@ -318,17 +343,20 @@ impl<'a> JudgedCapture<'a> {
 
         // The causes of a failure that no success has followed are worth a note, even if it cannot be judged. After a
         // redirect, that success is at another broker.
-        let Some(open) = open.filter(|open| open.words.is_some() && !open.is_redirect() && !open.is_snapshot()) else {
+        let Some(open) = open
+            .filter(|open| open.failure.words.is_some() && !open.failure.is_redirect() && !open.failure.is_snapshot())
+        else {
             return;
         };
-        let is_stale = open.is_stale(self.state.now);
+        let is_stale = open.failure.is_stale(self.state.now);
         let causes = self.all_causes(open);
         let best = causes.iter().find(|cause| fits(cause, open));
         for cause in &causes {
             let says_more = |best: &Rc<LoggedFinding>| {
-                rank(cause) == rank(best) || (cause.rule != best.rule && cause.certainty() != Certainty::Symptom)
+                rank(&cause.finding) == rank(&best.finding)
+                    || (cause.finding.rule != best.finding.rule && cause.finding.certainty() != Certainty::Symptom)
             };
-            if cause.rule.role == RuleRole::Cause && (!fits(cause, open) || best.is_some_and(says_more)) {
+            if cause.finding.rule.role == RuleRole::Cause && (!fits(cause, open) || best.is_some_and(says_more)) {
                 self.problems.push(JudgedEpisode {
                     component: self.latest_component(open),
                     episode: Rc::clone(open),
@@ -353,7 +381,7 @@ impl<'a> JudgedCapture<'a> {
     fn add_periods(&mut self, whole: &Judgment) {
         let sum = &whole.episode;
         // An open episode does not include the past episodes with its key, so add those separately.
-        if let (true, Some(past)) = (sum.is_open(), self.engine.past.get(sum.component, sum)) {
+        if let (true, Some(past)) = (sum.is_open(), self.engine.past.get(sum.component, &sum.failure)) {
             if let Some(earlier) = self.judge_past(past).filter(Judgment::is_notable) {
                 self.add_periods(&earlier);
             }
@@ -363,13 +391,13 @@ impl<'a> JudgedCapture<'a> {
         let mut parts: Vec<_> = sum.parts.iter().map(|part| self.judge_part(part, whole)).collect();
         // A server that keeps going away is one fault, even if only some of its outages are long. A failure that still
         // recurs at the end of the capture is one fault, too.
-        let flaps = (sum.symptom.is_outage || whole.is_ongoing)
+        let flaps = (sum.failure.symptom.is_outage || whole.is_ongoing)
             && sum.past.as_ref().is_some_and(|past| past.recurring_for.is_some());
         let is_as_serious = |part: &Judgment| part.status.section() <= whole.status.section() && part.is_notable();
         if !sum.is_open() && !flaps && parts.iter().any(is_as_serious) {
             parts.retain(Judgment::is_notable);
         } else if self.may_span_incidents(sum, &problems) {
-            for part in parts.iter_mut().filter(|part| !part.episode.is_excused()) {
+            for part in parts.iter_mut().filter(|part| !part.episode.failure.is_excused()) {
                 part.status = whole.status;
             }
         } else {
@@ -388,8 +416,8 @@ impl<'a> JudgedCapture<'a> {
     /// Whether the periods of an episode may have different culprits: they are waits of a component that otherwise works, or
     /// errors that have done damage. Anything else that recurs is one fault.
     fn may_span_incidents(&self, sum: &Episode, problems: &[JudgedEpisode]) -> bool {
-        if sum.persistence() == Persistence::Damage {
-            return sum.words.is_some() && matches!(sum.component, Component::Client(..));
+        if sum.failure.persistence() == Persistence::Damage {
+            return sum.failure.words.is_some() && matches!(sum.component, Component::Client(..));
         }
         self.engine.has_worked(sum.component) && problems.iter().all(JudgedEpisode::is_unexplained_wait)
     }
@@ -412,8 +440,8 @@ impl<'a> JudgedCapture<'a> {
         let alone = self.judge_past(&part);
         Judgment {
             status: alone.as_ref().map_or(whole.status, |alone| alone.status),
-            length: alone.map_or(part.period().length(), |alone| alone.length),
-            is_ongoing: whole.is_ongoing && part.last == whole.episode.last,
+            length: alone.map_or(part.failure.period().length(), |alone| alone.length),
+            is_ongoing: whole.is_ongoing && part.failure.last == whole.episode.failure.last,
             episode: part,
         }
     }
@@ -421,11 +449,11 @@ impl<'a> JudgedCapture<'a> {
     /// What is known about the end of a symptom. Unless it is continuous, it only goes on while it is repeated.
     fn state_of(&self, judgment: &Judgment, headline: &Finding) -> EntryState {
         let episode = &judgment.episode;
-        let is_one_event = episode.persistence() == Persistence::Damage && episode.attempts == 1;
-        let silence = self.state.now - episode.last.at.time;
-        let is_repeated = !is_one_event && silence <= STALE.max(episode.seen().mean_interval() * 2);
+        let is_one_event = episode.failure.persistence() == Persistence::Damage && episode.failure.attempts == 1;
+        let silence = self.state.now - episode.failure.last.at.time;
+        let is_repeated = !is_one_event && silence <= STALE.max(episode.failure.seen().mean_interval() * 2);
         let goes_on = if episode.is_open() {
-            episode.is_continuous() || headline.rule.is_outage || is_repeated
+            episode.failure.is_continuous() || headline.rule.is_outage || is_repeated
         } else {
             judgment.status != Status::Resolved
         };
@@ -447,29 +475,29 @@ impl<'a> JudgedCapture<'a> {
         let follows_from = symptom.as_ref().and(violation.copied());
 
         let mut headlines = self.ranked_causes(episode);
-        let best = headlines.first().map(|cause| rank(cause));
+        let best = headlines.first().map(|cause| rank(&cause.finding));
         // Other findings would only guess at what a violation proves.
-        headlines.retain(|cause| follows_from.is_none() && Some(rank(cause)) == best);
+        headlines.retain(|cause| follows_from.is_none() && Some(rank(&cause.finding)) == best);
         if headlines.is_empty() {
             headlines.extend(symptom.clone());
         }
         let lacks_causes = episode.causes.len() == MAX_CAUSES
             || (self.engine.log.evictions > 0 && episode.causes.iter().any(|id| self.engine.log.get(*id).is_none()));
         let mut period = episode.extent();
-        let is_held =
-            episode.persistence() == Persistence::Held || (episode.symptom.is_state && episode.symptom.is_outage);
+        let is_held = episode.failure.persistence() == Persistence::Held
+            || (episode.failure.symptom.is_state && episode.failure.symptom.is_outage);
         if is_held && judgment.is_ongoing && episode.recovered_at().is_none() {
             period = Period::between(period.first, self.state.latest_frame());
         }
         // A finding that holds without being repeated, such as a wrong setting, has no `symptom`, and does not expire.
-        let is_long_ago = symptom.is_some() && self.state.now - episode.last.at.time > MAX_NORMAL_WAIT;
+        let is_long_ago = symptom.is_some() && self.state.now - episode.failure.last.at.time > MAX_NORMAL_WAIT;
         let mut problems = Vec::new();
         for mut headline in headlines {
             // The causes that remain would give a count that is too low.
             if lacks_causes {
                 Rc::make_mut(&mut headline).frames = FrameSet::unknown();
             }
-            let state = self.state_of(judgment, &headline);
+            let state = self.state_of(judgment, &headline.finding);
             problems.push(JudgedEpisode {
                 component: self.latest_component(episode),
                 episode: Rc::clone(episode),
@@ -487,24 +515,24 @@ impl<'a> JudgedCapture<'a> {
 
     /// Whether a finding is a violation of the protocol that is a problem.
     fn is_violation(&self, id: FindingId) -> bool {
-        let rule = self.engine.log.get(id).map(|finding| finding.rule);
+        let rule = self.engine.log.get(id).map(|logged| logged.finding.rule);
         self.holding.contains(&id)
             && rule.is_some_and(|rule| rule.violation.is_some() && rule.role == RuleRole::Symptom(Status::Problem))
     }
 
     fn add_failed_connections(&mut self, episode: &Rc<Episode>) {
-        let (Some(_), Some(server)) = (episode.outcome, episode.server()) else {
+        let (Some(_), Some(server)) = (episode.failure.outcome, episode.server()) else {
             return;
         };
         let unjudged = Judgment {
             status: Status::Note,
             episode: Rc::clone(episode),
-            length: episode.seen().duration(),
+            length: episode.failure.seen().duration(),
             is_ongoing: episode.is_open(),
         };
         let cause = self.ranked_causes(episode).into_iter().next();
         if let Some(headline) = cause.or_else(|| self.describe(&unjudged)) {
-            let state = self.state_of(self.judge(episode).as_ref().unwrap_or(&unjudged), &headline);
+            let state = self.state_of(self.judge(episode).as_ref().unwrap_or(&unjudged), &headline.finding);
             self.failed_connections.push(FailedConnections {
                 server,
                 episode: unjudged.episode,
@@ -525,8 +553,8 @@ impl<'a> JudgedCapture<'a> {
             }
             for cause in self.ranked_causes(&problem.episode) {
                 if problem.follows_from.is_some()
-                    || cause.certainty() == Certainty::Symptom
-                    || cause.rule == problem.headline.rule
+                    || cause.finding.certainty() == Certainty::Symptom
+                    || cause.finding.rule == problem.headline.finding.rule
                 {
                     told.insert(cause.id);
                 }
@@ -552,34 +580,42 @@ impl<'a> JudgedCapture<'a> {
             .filter_map(|id| self.engine.log.get(*id))
             .cloned()
             .collect();
-        causes.retain(|cause| cause.rule.violation.is_none() || cause.rule == episode.symptom);
+        causes.retain(|cause| cause.finding.rule.violation.is_none() || cause.finding.rule == episode.failure.symptom);
         // A note that has ended does not explain an episode that goes on.
-        causes.retain(|cause| !(episode.is_open() && cause.rule.is_note()) || self.holding.contains(&cause.id));
-        causes.order_by(|cause| rank(cause));
+        causes.retain(|cause| !(episode.is_open() && cause.finding.rule.is_note()) || self.holding.contains(&cause.id));
+        causes.order_by(|cause| rank(&cause.finding));
         causes
     }
 
     /// The words of a symptom with their numbers. Returns `None` if only findings describe it.
     fn describe(&mut self, judgment: &Judgment) -> Option<Rc<LoggedFinding>> {
         let episode = &judgment.episode;
-        let (text, remedy) = *episode.words.clone()?;
+        let (text, remedy) = *episode.failure.words.clone()?;
         let text = text.with_extents(|extent| judgment.extent(extent)).symptom();
-        let finding = episode.symptom.says(text, remedy).citing(episode.first.pdu);
+        let finding = episode
+            .failure
+            .symptom
+            .says(text, remedy)
+            .citing(episode.failure.first.pdu);
 
         let component = self.latest_component(episode);
         let label = EventLabel {
-            text: episode.symptom.summary,
+            text: episode.failure.symptom.info.summary,
             is_from_client: None,
             connection: None,
         };
         let origin = FindingOrigin {
-            location: episode.last,
-            event: if episode.last.pdu.is_none() { Some(label) } else { None },
+            location: episode.failure.last,
+            event: if episode.failure.last.pdu.is_none() {
+                Some(label)
+            } else {
+                None
+            },
             component,
-            attributes: episode.attributes.with(component),
+            attributes: episode.failure.attributes.with(component),
         };
         let mut described = LoggedFinding::new(self.engine.log.new_id(), finding, origin, self.state);
-        described.occurrences = episode.seen();
+        described.occurrences = episode.failure.seen();
         described.frames.clone_from(&episode.frames);
         described.clients.extend(episode.clients());
         Some(Rc::new(described))
@@ -588,7 +624,7 @@ impl<'a> JudgedCapture<'a> {
     /// The component as it is known now: a node can turn out to be a broker.
     fn latest_component(&self, episode: &Episode) -> Component {
         match episode.component {
-            Component::Node(node) if episode.attributes.cluster.is_some() && self.state.may_be_broker(node) => {
+            Component::Node(node) if episode.failure.attributes.cluster.is_some() && self.state.may_be_broker(node) => {
                 Component::Broker(node)
             }
             component => component,
@@ -633,23 +669,25 @@ impl<'a> JudgedCapture<'a> {
 
 /// Keeps those occurrences of a finding that lie in one `part` of its episode. Without any there, it stays as it is.
 fn limit_to_part(finding: &mut Rc<LoggedFinding>, part: &Episode) {
-    let range = part.first.at.frame..=part.last.at.frame;
+    let range = part.failure.first.at.frame..=part.failure.last.at.frame;
     let Occurrences { first, last, .. } = finding.occurrences;
     let mut frames = finding.frames.clone();
     frames.retain(&range);
-    let count = frames.numbers().map_or(part.attempts, |numbers| numbers.len() as u32);
+    let count = frames
+        .numbers()
+        .map_or(part.failure.attempts, |numbers| numbers.len() as u32);
     if count == 0 || (range.contains(&first.frame) && range.contains(&last.frame)) {
         return;
     }
     let first = if range.contains(&first.frame) {
         first
     } else {
-        part.first.at
+        part.failure.first.at
     };
     let last = if range.contains(&last.frame) {
         last
     } else {
-        part.last.at
+        part.failure.last.at
     };
     let finding = Rc::make_mut(finding);
     finding.occurrences = Occurrences::new(first, last, count);
@@ -658,11 +696,15 @@ fn limit_to_part(finding: &mut Rc<LoggedFinding>, part: &Episode) {
 
 /// Orders the causes of one episode, best first. Findings of the same rule and certainty are equally good.
 fn rank(cause: &Finding) -> (Certainty, Reverse<Severity>, &'static str) {
-    (cause.certainty(), Reverse(cause.rule.severity), cause.rule.name)
+    (
+        cause.certainty(),
+        Reverse(cause.rule.info.severity),
+        cause.rule.info.name,
+    )
 }
 
 /// Whether a cause can explain the latest failure of an episode. A cause that was found for another error code cannot.
 fn fits(cause: &LoggedFinding, episode: &Episode) -> bool {
-    let codes = cause.origin.attributes.error.zip(episode.attributes.error);
+    let codes = cause.origin.attributes.error.zip(episode.failure.attributes.error);
     codes.is_none_or(|(explained, latest)| explained == latest)
 }

@@ -1,7 +1,5 @@
 //! The declaration of a rule: its name, its expert item, and its role in the report.
 
-use std::ops::Deref;
-
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
 
 use super::component::Status;
@@ -100,17 +98,9 @@ pub struct Rule {
     pub(super) is_outage: bool,
 }
 
-impl Deref for Rule {
-    type Target = ExpertInfo;
-
-    fn deref(&self) -> &ExpertInfo {
-        &self.info
-    }
-}
-
 impl PartialEq for Rule {
     fn eq(&self, other: &Rule) -> bool {
-        self.name == other.name
+        self.info.name == other.info.name
     }
 }
 

@@ -29,33 +29,33 @@ pub(crate) struct Judgment {
 impl Judgment {
     /// Whether the symptom is worth an entry. A brief transient failure is not.
     pub(crate) fn is_notable(&self) -> bool {
-        let min_length = if self.episode.is_setback {
+        let min_length = if self.episode.failure.is_setback {
             LATE_RESPONSE
         } else {
             MAX_FAILOVER_TIME
         };
         self.status <= Status::Warning
             || self.length >= min_length
-            || self.episode.persistence() != Persistence::Transient
+            || self.episode.failure.persistence() != Persistence::Transient
     }
 
     /// The words or the number for a placeholder.
     pub(crate) fn extent(&self, extent: Extent) -> Argument {
-        let attempts = self.episode.attempts;
-        let span = seconds(self.episode.seen().duration());
+        let attempts = self.episode.failure.attempts;
+        let span = seconds(self.episode.failure.seen().duration());
         let length = seconds(self.length);
         let episodes = self.episode.past.as_ref().map_or(1, |past| past.count);
-        let [first, last] = [self.episode.first, self.episode.last].map(|end| end.at.time);
+        let [first, last] = [self.episode.failure.first, self.episode.failure.last].map(|end| end.at.time);
         match extent {
             Extent::HowOften if attempts == 1 => say!("once").into(),
             Extent::HowOften if matches!(span, Argument::Measure(0)) => {
                 say!("{times} times within a second", times = measured(attempts)).into()
             }
-            Extent::HowOften if self.episode.repeat.is_some() => say!(
+            Extent::HowOften if self.episode.failure.repeat.is_some() => say!(
                 "{times} times in {seconds} s (every {interval})",
                 times = measured(attempts),
                 seconds = span,
-                interval = Argument::Time(self.episode.seen().mean_interval())
+                interval = Argument::Time(self.episode.failure.seen().mean_interval())
             )
             .into(),
             Extent::HowOften => say!(
@@ -80,7 +80,13 @@ impl Judgment {
                 end = Argument::Clock(last)
             )
             .into(),
-            Extent::InCommon => self.episode.repeat.as_deref().and_then(Repeat::describe_common).into(),
+            Extent::InCommon => self
+                .episode
+                .failure
+                .repeat
+                .as_deref()
+                .and_then(Repeat::describe_common)
+                .into(),
             Extent::Seconds => length,
             Extent::Span => span,
             Extent::LastFor if attempts == 1 => say!("for").into(),
@@ -98,14 +104,15 @@ pub(crate) fn judge(
     clock: &CaptureClock,
 ) -> Option<Judgment> {
     // A repeat is no failed attempt, and a loop has its own evidence of progress.
-    let has_worked = has_worked || open.or(past).is_some_and(|episode| episode.repeat.is_some());
+    let has_worked = has_worked || open.or(past).is_some_and(|episode| episode.failure.repeat.is_some());
     // A client that has stopped coming back may work at the broker to which it was sent.
-    let has_worked = has_worked || open.is_some_and(|episode| episode.is_redirect() && episode.is_stale(now));
-    let has_worked = has_worked || open.is_some_and(|episode| episode.has(Effect::LastSeen));
+    let has_worked =
+        has_worked || open.is_some_and(|episode| episode.failure.is_redirect() && episode.failure.is_stale(now));
+    let has_worked = has_worked || open.is_some_and(|episode| episode.failure.has(Effect::LastSeen));
     let at_end = open.and_then(|episode| {
-        let length = episode.length(now, clock);
+        let length = episode.failure.length(now, clock);
         Some(Judgment {
-            status: status_at_end(episode, length, has_worked, now)?,
+            status: status_at_end(&episode.failure, length, has_worked, now)?,
             episode: Rc::clone(episode),
             length,
             is_ongoing: true,
@@ -113,7 +120,7 @@ pub(crate) fn judge(
     });
 
     let with_open = open
-        .filter(|episode| episode.persistence() != Persistence::Damage)
+        .filter(|episode| episode.failure.persistence() != Persistence::Damage)
         .and_then(|episode| {
             let length = episode.final_length(None, clock)?;
             let mut total = Episode::clone(past.unwrap_or(episode));
@@ -123,10 +130,11 @@ pub(crate) fn judge(
     let over_time = with_open.as_ref().or(past).and_then(|total| {
         let past = total.past.as_ref()?;
         Some(Judgment {
-            status: status_over_time(total, past, has_worked, now),
+            status: status_over_time(&total.failure, past, has_worked, now),
             episode: Rc::clone(total),
             length: past.longest,
-            is_ongoing: at_end.is_some() || (keeps_recurring(total, past, now) && !has_faded(total, has_worked, now)),
+            is_ongoing: at_end.is_some()
+                || (keeps_recurring(&total.failure, past, now) && !has_faded(&total.failure, has_worked, now)),
         })
     });
 
@@ -134,7 +142,7 @@ pub(crate) fn judge(
         .into_iter()
         .chain(over_time)
         .min_by_key(|judgment| judgment.status)?;
-    if let RuleRole::Symptom(ceiling) = worst.episode.symptom.role {
+    if let RuleRole::Symptom(ceiling) = worst.episode.failure.symptom.role {
         worst.status = worst.status.max(ceiling);
     }
     Some(worst)
@@ -201,7 +209,8 @@ mod tests {
     use crate::engine::Engine;
     use crate::episode::Detail;
     use crate::finding::{FindingOrigin, Location};
-    use crate::recorder::{Recorder, any_of};
+    use crate::open_episode::{FailureSink, any_of};
+    use crate::recorder::Recorder;
     use crate::rule::Rule;
 
     static SYMPTOM: Rule = Rule::new("symptom", "").problem();

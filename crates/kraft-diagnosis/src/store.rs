@@ -20,11 +20,12 @@ fn search(episodes: &[Rc<Episode>], failure: &Failure) -> Result<usize, usize> {
     // The names are only compared if all else is equal.
     episodes.binary_search_by(|episode| {
         episode
+            .failure
             .detail
             .cmp(&failure.detail)
-            .then_with(|| (episode.variant, episode.user).cmp(&(failure.variant, failure.user)))
-            .then_with(|| episode.closed_as.cmp(&failure.closed_as))
-            .then_with(|| episode.symptom.name.cmp(failure.symptom.name))
+            .then_with(|| (episode.failure.variant, episode.failure.user).cmp(&(failure.variant, failure.user)))
+            .then_with(|| episode.failure.closed_as.cmp(&failure.closed_as))
+            .then_with(|| episode.failure.symptom.info.name.cmp(failure.symptom.info.name))
     })
 }
 
@@ -54,8 +55,8 @@ impl EpisodeStore {
     #[inline]
     pub(crate) fn of_detail(&self, component: Component, detail: Detail) -> &[Rc<Episode>] {
         let episodes = self.of(component);
-        let rest = &episodes[episodes.partition_point(|episode| episode.detail < detail)..];
-        &rest[..rest.partition_point(|episode| episode.detail == detail)]
+        let rest = &episodes[episodes.partition_point(|episode| episode.failure.detail < detail)..];
+        &rest[..rest.partition_point(|episode| episode.failure.detail == detail)]
     }
 
     /// The episode that a failure belongs to.
@@ -75,7 +76,7 @@ impl EpisodeStore {
 
     /// Removes an episode for good.
     pub(crate) fn remove(&mut self, episode: &Episode) {
-        self.take(episode.component, episode);
+        self.take(episode.component, &episode.failure);
         if self.of(episode.component).is_empty() {
             self.by_component.remove(&episode.component);
         }
@@ -84,11 +85,11 @@ impl EpisodeStore {
     /// Replaces topic ids with the topic names that are known by now, and merges episodes that then have the same key.
     pub(crate) fn name_topics(&mut self, names: &NameTable) {
         let mut episodes: Vec<_> = std::mem::take(self).by_component.into_values().flatten().collect();
-        episodes.order_by(|episode| (episode.last.at.frame, episode.number));
+        episodes.order_by(|episode| (episode.failure.last.at.frame, episode.number));
         for mut episode in episodes {
             let named = Rc::make_mut(&mut episode);
             named.name_topics(names);
-            if let Some(earlier) = self.get(named.component, named) {
+            if let Some(earlier) = self.get(named.component, &named.failure) {
                 named.merge(earlier);
             }
             self.insert(episode);
@@ -99,7 +100,7 @@ impl EpisodeStore {
     pub(crate) fn insert(&mut self, episode: Rc<Episode>) {
         let episodes = self.by_component.entry(episode.component).or_default();
         self.len += episode.weight();
-        match search(episodes, &episode) {
+        match search(episodes, &episode.failure) {
             Ok(index) => self.len -= std::mem::replace(&mut episodes[index], episode).weight(),
             Err(index) => episodes.insert(index, episode),
         }

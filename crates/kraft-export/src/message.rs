@@ -98,7 +98,7 @@ impl Message {
         for finding in annotated.findings() {
             let mut text = String::new();
             annotated.write_finding(finding, &mut text);
-            collector.add_expert(finding.rule, text);
+            collector.add_expert(&finding.rule.info, text);
             annotated.list_finding_fields(finding, &mut collector);
         }
         let listed_count = collector.fields.len();
@@ -403,12 +403,12 @@ fn assert_is_filter_name(name: &str) {
     );
     let is_known = FILTER_NAMES.contains(&name)
         || FAULT_EXPERT_INFOS.iter().any(is_expert)
-        || expert_rules().any(|rule| is_expert(rule) && !rule.is_about_connection);
+        || expert_rules().any(|rule| is_expert(&rule.info) && !rule.is_about_connection);
     if is_known {
         return;
     }
     assert!(
-        !expert_rules().any(|rule| is_expert(rule)),
+        !expert_rules().any(|rule| is_expert(&rule.info)),
         "No message has {name}, because it is about a connection. Look for it in the report"
     );
     panic!("{name:?} is no filter name of a message. docs/fields.md and docs/rules.md list all names");

@@ -188,7 +188,7 @@ impl Tally {
     /// has a different count. That happens if the entry merges several findings, or if several attempts failed in one
     /// frame.
     fn words_of(&self, explained: &LoggedFinding) -> Sentence {
-        let words = explained.text.clone();
+        let words = explained.finding.text.clone();
         let attempts = u64::from(explained.occurrences.count);
         if self.count().is_none_or(|count| count == attempts) {
             return words;
@@ -281,15 +281,15 @@ impl<'a> EntryBuilder<'a> {
     /// remedy.
     fn related_entries(&self, groups: &[EntryGroup], culprit: &JudgedEpisode) -> Vec<Entry> {
         let mut told_servers = HashSet::from_iter([culprit.server()]);
-        let mut told_errors = HashSet::from_iter([None, culprit.episode.attributes.error]);
+        let mut told_errors = HashSet::from_iter([None, culprit.episode.failure.attributes.error]);
         let mut entries = Vec::new();
         for group in groups {
             let main = group.main();
-            let is_restatement = main.headline.text.wording() == culprit.headline.text.wording()
+            let is_restatement = main.headline.finding.text.wording() == culprit.headline.finding.text.wording()
                 || group.members.iter().all(|member| member.restates(culprit));
             // The count of waiting clients must hide neither a further server that hangs, nor an error that persists.
             let is_news = (main.is_outage() && told_servers.insert(main.server()))
-                || (main.status == Status::Problem && told_errors.insert(main.episode.attributes.error));
+                || (main.status == Status::Problem && told_errors.insert(main.episode.failure.attributes.error));
             entries.push(Entry {
                 remedy: RedactableText::default(),
                 redundant: is_restatement || (main.is_waiting_client() && !is_news),
@@ -311,29 +311,29 @@ impl<'a> EntryBuilder<'a> {
         let state = group.state();
         Entry {
             number: group.number,
-            rule: RuleName::of_entry(explanation.rule.name),
-            symptom: RuleName::of_entry(main.episode.symptom.name),
+            rule: RuleName::of_entry(explanation.finding.rule.info.name),
+            symptom: RuleName::of_entry(main.episode.failure.symptom.info.name),
             component: ComponentName {
                 kind: main.component.kind(),
                 name: build_text(|out| main.component.name().write(names, out)),
             },
             severity: match main.status {
-                Status::Problem => explanation.rule.severity.max(Severity::Warn),
+                Status::Problem => explanation.finding.rule.info.severity.max(Severity::Warn),
                 Status::Warning => Severity::Warn,
                 Status::Note => Severity::Note,
-                Status::Resolved | Status::Ok => explanation.rule.severity,
+                Status::Resolved | Status::Ok => explanation.finding.rule.info.severity,
             },
-            certainty: explanation.certainty(),
+            certainty: explanation.finding.certainty(),
             text,
             cause,
             state,
             ongoing: state == EntryState::Ongoing,
             periods: group.periods.iter().map(|it| [it.first.time, it.last.time]).collect(),
             flapping: group.members.iter().any(|member| member.episode.is_flapping),
-            circumstances: main.episode.circumstances().collect(),
+            circumstances: main.episode.failure.circumstances().collect(),
             affected: self.affected(group, &parties),
             waiting_clients: 0,
-            pause: main.episode.is_pause(),
+            pause: main.episode.failure.is_pause(),
             remedy: self.remedy(&main.headline),
             who: parties
                 .iter()
@@ -387,7 +387,7 @@ impl<'a> EntryBuilder<'a> {
         let cause = Cause {
             text: headline.compact(),
             statement: statement.compact(),
-            certainty: main.headline.certainty(),
+            certainty: main.headline.finding.certainty(),
         };
         let mut text = label_of(symptom);
         let mut seen = tally.words_of(symptom);
@@ -399,8 +399,8 @@ impl<'a> EntryBuilder<'a> {
     /// The remedy of a problem. If that names a topic by its id or by an inferred name, the remedy says so.
     fn remedy(&self, problem: &LoggedFinding) -> RedactableText {
         let names = &self.state.names;
-        let mut remedy = build_text(|out| problem.remedy.write(names, out));
-        let topic = problem.text.target().map(|target| target.topic);
+        let mut remedy = build_text(|out| problem.finding.remedy.write(names, out));
+        let topic = problem.finding.text.target().map(|target| target.topic);
         let note = match topic.map(|topic| (topic, self.inferred_ids.get(&topic))) {
             Some((topic, Some(&id))) => say!(
                 "The name {topic} of topic id {id} is inferred from the committed offsets",
@@ -429,7 +429,8 @@ impl<'a> EntryBuilder<'a> {
             [] | [Component::Partition(_), ..] => false,
             [party] => {
                 let id = party.client().and_then(|client| client.id);
-                group.main().described().text.names_party() && id.is_some_and(|id| self.shared_ids.contains(&id))
+                group.main().described().finding.text.names_party()
+                    && id.is_some_and(|id| self.shared_ids.contains(&id))
             }
             _ => true,
         };
@@ -476,7 +477,7 @@ fn named_values(problem: &JudgedEpisode, tally: &Tally, names: &NameTable) -> Ce
     let headline = tally.words_of(&problem.headline);
     let mut arguments = BTreeMap::new();
     arguments.extend(symptom.iter().flat_map(Sentence::values));
-    arguments.extend(problem.headline.remedy.values());
+    arguments.extend(problem.headline.finding.remedy.values());
     arguments.extend(headline.values());
     arguments
         .into_iter()
@@ -517,7 +518,7 @@ pub(crate) fn label(finding: &LoggedFinding, [broker, node]: [&str; 2]) -> Optio
     } else {
         node
     };
-    (!finding.rule.is_about_log && !finding.text.names_node(id)).then(|| format!("{kind} {id}: "))
+    (!finding.finding.rule.is_about_log && !finding.finding.text.names_node(id)).then(|| format!("{kind} {id}: "))
 }
 
 /// Writes the name of a party: `broker 1`, or `shop (10.0.0.7)`.
@@ -535,7 +536,11 @@ pub(crate) fn write_who(who: Component, names: &NameTable, out: &mut RedactableT
 fn write_targets(group: &EntryGroup, names: &NameTable, out: &mut RedactableText) {
     let mut known = HashSet::default();
     let mut targets = Vec::new();
-    for target in group.members.iter().filter_map(|member| member.headline.text.target()) {
+    for target in group
+        .members
+        .iter()
+        .filter_map(|member| member.headline.finding.text.target())
+    {
         if known.insert((names.namespaces().original(target.topic), target.partition)) {
             targets.push(target);
         }

@@ -173,11 +173,11 @@ enum EventKey {
 }
 
 impl EventKey {
-    fn for_finding(finding: &LoggedFinding) -> EventKey {
-        let who = finding.origin.affected();
-        let is_unnamed_client = who.client().is_some() && !finding.text.names_party();
+    fn for_finding(logged: &LoggedFinding) -> EventKey {
+        let who = logged.origin.affected();
+        let is_unnamed_client = who.client().is_some() && !logged.finding.text.names_party();
         EventKey::Finding {
-            text_hash: finding.text_hash,
+            text_hash: logged.text_hash,
             party: if is_unnamed_client { None } else { Some(who.as_node()) },
         }
     }
@@ -254,15 +254,15 @@ impl PendingEvent {
             return None;
         }
         let names = &analysis.state().names;
-        let (mut text, finding) = summarize(self.source, self.occurrences.first.time, analysis)?;
+        let (mut text, logged) = summarize(self.source, self.occurrences.first.time, analysis)?;
         let summary_length = text.len();
         let mut is_told = false;
-        if let Some(finding) = finding {
+        if let Some(logged) = logged {
             match self.source {
-                EventSource::Change { .. } => finding.text.write_next(names, &mut text),
-                _ => is_told = entries.findings.contains(&hash_of(EventKey::for_finding(finding))),
+                EventSource::Change { .. } => logged.finding.text.write_next(names, &mut text),
+                _ => is_told = entries.findings.contains(&hash_of(EventKey::for_finding(logged))),
             }
-            finding.remedy.write_next(names, &mut text);
+            logged.finding.remedy.write_next(names, &mut text);
         }
         Some(Event {
             importance: self.importance(analysis),
@@ -276,12 +276,13 @@ impl PendingEvent {
     }
 }
 
-fn importance_of_finding(finding: &LoggedFinding) -> Importance {
-    let origin = &finding.origin;
+fn importance_of_finding(logged: &LoggedFinding) -> Importance {
+    let origin = &logged.origin;
     let is_redirect = origin.attributes.error.is_some_and(|code| REDIRECTS.contains(&code));
-    if [&BROKER_FENCED, &BROKER_UNREGISTERED].contains(&finding.rule) {
+    if [&BROKER_FENCED, &BROKER_UNREGISTERED].contains(&logged.finding.rule) {
         Importance::Fencing
-    } else if finding.rule.repeats_error && (is_redirect || finding.rule.severity <= Severity::Note) {
+    } else if logged.finding.rule.repeats_error && (is_redirect || logged.finding.rule.info.severity <= Severity::Note)
+    {
         Importance::Routine
     } else if origin.component.kind() <= ComponentKind::Partition {
         Importance::Cluster
@@ -456,7 +457,7 @@ impl EventLog {
 
     fn add_finding(&mut self, finding: FindingId, frame: FrameRef, log: &ExpertLog) {
         let Some(logged) = log.get(finding) else { return };
-        let rule = logged.rule;
+        let rule = logged.finding.rule;
         // A retry is counted with its registration.
         if !rule.is_event || rule.evidence == Evidence::RetryOf {
             return;
@@ -477,7 +478,7 @@ impl EventLog {
         if event.lacks_finding(log) {
             event.source = EventSource::Finding(finding);
         }
-        if rule.severity <= Severity::Note {
+        if rule.info.severity <= Severity::Note {
             self.harmless.insert(key);
         }
     }
@@ -492,11 +493,13 @@ impl EventLog {
 
     /// The event key of a finding. The SASL user only becomes part of the key if an existing event with the same text
     /// names a different user.
-    fn key_for_user(&mut self, finding: &LoggedFinding, log: &ExpertLog) -> EventKey {
-        let key = EventKey::for_finding(finding);
-        let Some(user) = finding.text.user() else { return key };
+    fn key_for_user(&mut self, logged: &LoggedFinding, log: &ExpertLog) -> EventKey {
+        let key = EventKey::for_finding(logged);
+        let Some(user) = logged.finding.text.user() else {
+            return key;
+        };
         let shown = match self.events.get_mut(&key).map(|event| &event.source) {
-            Some(EventSource::Finding(first)) => log.get(*first).and_then(|first| first.text.user()),
+            Some(EventSource::Finding(first)) => log.get(*first).and_then(|first| first.finding.text.user()),
             _ => None,
         };
         if shown.is_none_or(|shown| shown == user) {
@@ -531,7 +534,7 @@ impl EventLog {
         let shown_at = logged.origin.location.at;
         let occurrences = Occurrences::new(shown_at, logged.occurrences.last, logged.occurrences.count);
 
-        let text_key = (logged.rule.name, EventKey::for_finding(logged));
+        let text_key = (logged.finding.rule.info.name, EventKey::for_finding(logged));
         if let Some(previous) = latest.get(&text_key).and_then(|key| self.events.get_mut(key)) {
             let merged = &mut previous.occurrences;
             if merged.last.frame >= logged.occurrences.first.frame {
@@ -575,8 +578,8 @@ impl EventLog {
 
         // The event keeps its first reason, unless that was evicted or the new one is more certain.
         match log.get(*shown_reason) {
-            Some(shown) if shown.certainty() <= logged.certainty() => {
-                if shown.text.wording() != logged.text.wording() {
+            Some(shown) if shown.finding.certainty() <= logged.finding.certainty() => {
+                if shown.finding.text.wording() != logged.finding.text.wording() {
                     return;
                 }
             }
@@ -596,7 +599,7 @@ impl EventLog {
             let Some(event) = self.events.get_mut(&EventKey::for_finding(logged)) else {
                 continue;
             };
-            if logged.text.wording() == reason.text.wording() {
+            if logged.finding.text.wording() == reason.finding.text.wording() {
                 event.source = EventSource::Hidden;
             }
         }
@@ -634,7 +637,7 @@ fn summarize(
     analysis: &Analysis,
 ) -> Option<(RedactableText, Option<&LoggedFinding>)> {
     let state = analysis.state();
-    let find = |id| analysis.engine().log.get(id).map(|finding| &**finding);
+    let find = |id| analysis.engine().log.get(id).map(|logged| &**logged);
     let mut text = RedactableText::default();
     match source {
         EventSource::Change { change, reason } => {
@@ -642,10 +645,10 @@ fn summarize(
             Some((text, reason.and_then(find)))
         }
         EventSource::Finding(id) => {
-            let finding = find(id)?;
-            text.text = prefix(finding);
-            finding.text.write(&state.names, &mut text);
-            Some((text, Some(finding)))
+            let logged = find(id)?;
+            text.text = prefix(logged);
+            logged.finding.text.write(&state.names, &mut text);
+            Some((text, Some(logged)))
         }
         EventSource::Recovered(id) => {
             describe_recovery(find(id)?, time)?.write(&state.names, &mut text);
@@ -656,13 +659,13 @@ fn summarize(
 }
 
 /// The severity and the node of a finding, as far as it needs them: `Warning, broker 3: `.
-fn prefix(finding: &LoggedFinding) -> String {
-    let severity = match finding.rule.severity {
-        Severity::Chat | Severity::Note => return label(finding, ["Broker", "Node"]).unwrap_or_default(),
+fn prefix(logged: &LoggedFinding) -> String {
+    let severity = match logged.finding.rule.info.severity {
+        Severity::Chat | Severity::Note => return label(logged, ["Broker", "Node"]).unwrap_or_default(),
         Severity::Warn => "Warning",
         Severity::Error => "Error",
     };
-    match label(finding, ["broker", "node"]) {
+    match label(logged, ["broker", "node"]) {
         Some(label) => format!("{severity}, {label}"),
         None => format!("{severity}: "),
     }

@@ -148,14 +148,14 @@ impl EvidenceLog {
         let headline = &problem.headline;
         let mut citations = chosen_citations(problem);
         let is_shown_by_tcp = citations.iter().any(|citation| citation.places[0].pdu.is_none());
-        if problem.episode.symptom.is_pattern && !is_shown_by_tcp {
+        if problem.episode.failure.symptom.is_pattern && !is_shown_by_tcp {
             citations.extend(self.last_exchanges(problem));
         }
         if citations.is_empty() {
             citations.push(self.first_and_last(problem));
         }
-        if headline.rule.has_expert_item {
-            citations.push(Citation::new(headline.origin.location, summary_of(headline)));
+        if headline.finding.rule.has_expert_item {
+            citations.push(Citation::new(headline.origin.location, summary_of(&headline.finding)));
         }
         citations.extend(advertisement(origin_of(problem), state));
         citations.extend(self.context_of(problem, state));
@@ -173,8 +173,8 @@ impl EvidenceLog {
             citations.extend(other.map(|message| Citation::new(message.location(), reason)));
         };
 
-        let needs_evidence = headline.rule.has_expert_item || problem.citations().next().is_none();
-        let evidence = match headline.evidence {
+        let needs_evidence = headline.finding.rule.has_expert_item || problem.citations().next().is_none();
+        let evidence = match headline.finding.evidence {
             Some(pdu) if needs_evidence => self.get(pdu),
             _ => None,
         };
@@ -199,7 +199,7 @@ impl EvidenceLog {
 
     /// The last message of a problem, and the few messages before it that have the same client and direction.
     fn last_exchanges(&self, problem: &JudgedEpisode) -> Option<Citation> {
-        let last = self.message_at(problem.episode.last)?;
+        let last = self.message_at(problem.episode.failure.last)?;
         let is_alike = |digest: &&MessageDigest| {
             digest.class.client == last.class.client && digest.class.is_request == last.class.is_request
         };
@@ -324,8 +324,8 @@ impl EvidenceLog {
 
 /// The packets that the checks have chosen. One that shows the symptom and its cause has both reasons.
 fn chosen_citations(problem: &JudgedEpisode) -> Vec<Citation> {
-    let mut citations = problem.episode.citations.clone();
-    let Some(cause) = problem.headline.citation.as_deref() else {
+    let mut citations = problem.episode.failure.citations.clone();
+    let Some(cause) = problem.headline.finding.citation.as_deref() else {
         return citations;
     };
     match citations.iter_mut().find(|known| known.places == cause.places) {
@@ -359,7 +359,7 @@ fn advertisement(origin: &FindingOrigin, state: &State) -> Option<Citation> {
 
 /// The summary of the rule of a finding, marked as "likely" if the finding is only likely.
 fn summary_of(finding: &Finding) -> Sentence {
-    let summary = Sentence::from(finding.rule.summary);
+    let summary = Sentence::from(finding.rule.info.summary);
     if finding.certainty() == Certainty::Likely {
         summary.likely()
     } else {
@@ -382,11 +382,15 @@ pub(crate) fn reason_of_occurrence(problem: &JudgedEpisode) -> Sentence {
     let episode = &problem.episode;
     let described = problem.described();
     // The symptom of a client that is slow all along says little about one of its messages.
-    let has_better_cause = problem.headline.rule.is_note() && described.frames.numbers().is_none();
-    let summary = summary_of(if has_better_cause { &problem.headline } else { described });
-    match episode.attributes.error {
+    let has_better_cause = problem.headline.finding.rule.is_note() && described.frames.numbers().is_none();
+    let summary = summary_of(if has_better_cause {
+        &problem.headline.finding
+    } else {
+        &described.finding
+    });
+    match episode.failure.attributes.error {
         Some(code) if !episode.has_mixed_failures => say!("{error}: {summary}", error = Argument::Error(code), summary),
-        _ => match episode.attributes.with(problem.component).target {
+        _ => match episode.failure.attributes.with(problem.component).target {
             Some(target) => say!("{target}: {summary}", target, summary),
             None => summary,
         },
@@ -398,17 +402,20 @@ pub(crate) fn reason_of_occurrence(problem: &JudgedEpisode) -> Sentence {
 fn exchanges_to_keep(old: &[MessageDigest], engine: &Engine) -> HashSet<PduId> {
     let mut referenced_frames: HashSet<u32> = engine.recovery_frames().collect();
     let mut referenced_pdus = HashSet::default();
-    for finding in engine.log.findings() {
+    for logged in engine.log.findings() {
         referenced_frames.extend([
-            finding.occurrences.first.frame,
-            finding.origin.location.at.frame,
-            finding.occurrences.last.frame,
+            logged.occurrences.first.frame,
+            logged.origin.location.at.frame,
+            logged.occurrences.last.frame,
         ]);
-        referenced_pdus.extend(finding.evidence);
+        referenced_pdus.extend(logged.finding.evidence);
     }
 
-    let of_findings = engine.log.findings().filter_map(|finding| finding.citation.as_deref());
-    let of_episodes = engine.episodes().flat_map(|episode| &episode.citations);
+    let of_findings = engine
+        .log
+        .findings()
+        .filter_map(|logged| logged.finding.citation.as_deref());
+    let of_episodes = engine.episodes().flat_map(|episode| &episode.failure.citations);
     for citation in of_findings.chain(of_episodes) {
         referenced_pdus.extend(citation.places.iter().filter_map(|place| place.pdu));
     }

@@ -83,7 +83,7 @@ fn failure_without_messages(report: &Report) -> Option<&Entry> {
     let is_failure = |note: &&Entry| {
         // Beside encrypted traffic, a brief failure is likely a part of a normal start.
         let is_blip = report.verdict == Verdict::Incomplete && note.last_time - note.first_time < MAX_FAILOVER_TIME;
-        let is_about_port = [UNKNOWN_TLS.name, PORT_ASSUMED.name].contains(&note.symptom.as_str());
+        let is_about_port = [UNKNOWN_TLS.info.name, PORT_ASSUMED.info.name].contains(&note.symptom.as_str());
         note.component.kind == ComponentKind::Endpoint && !is_about_port && !is_blip
     };
     report.warnings.first().or_else(|| report.notes.iter().find(is_failure))

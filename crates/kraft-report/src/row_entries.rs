@@ -96,7 +96,7 @@ fn owners(problem: &JudgedEpisode, state: &State) -> SmallVec<[RowOwner; 8]> {
         .component
         .target()
         .or(problem.headline.origin.attributes.target)
-        .or(problem.headline.text.target());
+        .or(problem.headline.finding.text.target());
     let topic = target.map(|target| target.topic);
 
     let mut owners = SmallVec::new();
@@ -156,6 +156,7 @@ fn role_of(client: ClientKey, component: Component, topic: Option<Name>) -> Opti
 fn error_codes(problem: &JudgedEpisode) -> impl Iterator<Item = i64> {
     problem
         .episode
+        .failure
         .attributes
         .error
         .into_iter()

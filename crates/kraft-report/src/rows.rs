@@ -109,7 +109,7 @@ pub(crate) const fn problem<R: Row>() -> Column<R> {
         let mut text = RedactableText::default();
         if let Some(entry) = context.entry_of(row) {
             let explanation = &entry.problem.headline;
-            explanation.write(&context.state.names, &mut text);
+            explanation.finding.write(&context.state.names, &mut text);
             let _ = write!(text.text, " (frame {})", explanation.origin.location.at.frame);
         }
         text.compact().into()

@@ -64,11 +64,11 @@ impl RuleName {
 }
 
 fn is_entry_name(name: &str) -> bool {
-    all_rules().any(|rule| rule.name == name)
+    all_rules().any(|rule| rule.info.name == name)
 }
 
 fn is_diagnostic_name(name: &str) -> bool {
-    all_rules().any(|rule| rule.violation.is_some() && !rule.is_about_connection && rule.name == name)
+    all_rules().any(|rule| rule.violation.is_some() && !rule.is_about_connection && rule.info.name == name)
         || FAULT_EXPERT_INFOS.iter().any(|fault| fault.name == name)
         || DECODER_CHECKS.contains(&name)
 }
@@ -78,7 +78,7 @@ impl FromStr for RuleName {
 
     /// Looks up the name of a rule or a symptom of an [`Entry`](crate::Entry). The error suggests similar ones.
     fn from_str(name: &str) -> io::Result<RuleName> {
-        let known: Vec<&str> = all_rules().map(|rule| rule.name).collect();
+        let known: Vec<&str> = all_rules().map(|rule| rule.info.name).collect();
         if let Some(name) = known.iter().find(|known| **known == name) {
             return Ok(RuleName::of_entry(name));
         }

@@ -120,11 +120,11 @@ impl Labels {
         if is_of_cluster(component) {
             return smallvec![own];
         }
-        let target = finding.origin.attributes.target.or(finding.text.target());
+        let target = finding.origin.attributes.target.or(finding.finding.text.target());
         if let (None, Some(target)) = (own.topic, target) {
             own = own.with_topic(target.topic, state);
         }
-        for (_, argument) in finding.text.values() {
+        for (_, argument) in finding.finding.text.values() {
             match *argument {
                 Argument::Name(name) if name.kind() == NameKind::Group => own.group = own.group.or(Some(name)),
                 _ => {}

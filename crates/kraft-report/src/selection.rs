@@ -345,7 +345,8 @@ impl Selection {
             );
         }
         move |episode| {
-            let has_evidence = self.contains_place(episode.first.into()) || self.contains_place(episode.last.into());
+            let has_evidence =
+                self.contains_place(episode.failure.first.into()) || self.contains_place(episode.failure.last.into());
             has_evidence || episode.causes.iter().any(|cause| findings.contains(cause))
         }
     }

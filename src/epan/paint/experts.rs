@@ -39,7 +39,7 @@ impl<'p> Painter<'p> {
 
     /// Adds what is needed of a finding: its expert item, and its generated fields.
     fn add_finding(&mut self, finding: &ExpertItem, item: Item<'p>) {
-        if let Some(expert) = self.needed_expert(finding.rule) {
+        if let Some(expert) = self.needed_expert(&finding.rule.info) {
             item.add_expert(expert, |out| self.pdu.write_finding(finding, out));
         }
         if self.packet.needs_fields != 0 {

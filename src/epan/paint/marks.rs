@@ -26,10 +26,10 @@ const MAX_MARKS_IN_INFO: usize = 2;
 /// in the Info column.
 pub(in crate::epan) fn paint_connection(packet: &Packet, analysis: &Analysis, frames: &FrameNumbers) {
     for finding in analysis.engine().log.items_in(packet.frame) {
-        let Some(expert) = packet.registry.expert(finding.rule) else {
+        let Some(expert) = packet.registry.expert(&finding.rule.info) else {
             continue;
         };
-        let summary = finding.rule.summary;
+        let summary = finding.rule.info.summary;
         let item = packet.add_protocol(0, Some(&[PROTOCOL_LABEL, summary].concat()));
         item.add_expert(expert, |out| analysis.write_finding(finding, out));
         let mut generated = GeneratedItems::below(item, packet, frames);
@@ -110,8 +110,10 @@ fn severity_of_rule(rule: &str, frame: u32, analysis: &Analysis, registry: &Regi
         .pdus
         .in_frame(frame)
         .flat_map(|pdu| log.items_of(pdu));
-    let item = in_pdus.chain(log.items_in(frame)).find(|item| item.rule.name == rule)?;
-    Some(registry.expert(item.rule)?.severity())
+    let item = in_pdus
+        .chain(log.items_in(frame))
+        .find(|item| item.rule.info.name == rule)?;
+    Some(registry.expert(&item.rule.info)?.severity())
 }
 
 /// As much of a text as fits into a label. epan itself would cut it in the middle of a character.

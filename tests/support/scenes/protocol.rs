@@ -254,7 +254,7 @@ pub fn rules(entries: &[Entry]) -> Vec<&str> {
 
 /// Whether the rule of an entry is a violation of the protocol.
 pub fn is_violation(entry: &Entry) -> bool {
-    all_rules().any(|rule| rule.violation.is_some() && entry.rule == rule.name)
+    all_rules().any(|rule| rule.violation.is_some() && entry.rule == rule.info.name)
 }
 
 /// Fails if any entry is a violation of the protocol. `case` is for the message.

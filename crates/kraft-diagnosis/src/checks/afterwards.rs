@@ -10,7 +10,7 @@ use crate::checks::endpoint::closed::DISCONNECTED;
 use crate::checks::endpoint::step::{CANNOT_CONNECT, CLOSED_EARLY, NO_FIRST_RESPONSE};
 use crate::checks::endpoint::unanswered::{BROKER_HANGS, REQUEST_TIMEOUT};
 use crate::checks::request::errors::{REQUESTS_REJECTED, REQUESTS_RETRIED};
-use crate::{Circumstance, Episode, Recorder, Rule};
+use crate::{Circumstance, Episode, Finalizer, Rule};
 
 /// The symptoms that only the success of another attempt ends.
 static OF_ATTEMPTS: [&Rule; 7] = [
@@ -24,12 +24,12 @@ static OF_ATTEMPTS: [&Rule; 7] = [
 ];
 
 /// Judges the failures that were not repeated.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     let last_served = last_served(state);
     let has_served_since = |episode: &Episode| {
         // An episode without a server is about error responses from the cluster as a whole. `has_moved_on` checks that
         // the cluster still serves the client.
-        let since = episode.last.at.time;
+        let since = episode.failure.last.at.time;
         episode
             .server()
             .is_none_or(|server| last_served.get(&server) > Some(&since))
@@ -68,14 +68,14 @@ fn last_served(state: &State) -> HashMap<Endpoint, Timestamp> {
 
 /// Whether the client of an episode was still at work when its next attempt was long overdue.
 fn has_moved_on(episode: &Episode, state: &State) -> bool {
-    let client = episode.attributes.client.or(episode.component.client());
+    let client = episode.failure.attributes.client.or(episode.component.client());
     let Some(client) = client.and_then(|client| state.clients.get(client)) else {
         return false;
     };
-    let patience = MAX_NORMAL_WAIT.max(episode.seen().mean_interval() * 2);
-    state
-        .activity_of(client)
-        .any(|(connection, work)| connection.has_worked() && work.last_request_at - episode.last.at.time > patience)
+    let patience = MAX_NORMAL_WAIT.max(episode.failure.seen().mean_interval() * 2);
+    state.activity_of(client).any(|(connection, work)| {
+        connection.has_worked() && work.last_request_at - episode.failure.last.at.time > patience
+    })
 }
 
 /// Whether a broker seems to be still down, although its clients have stopped trying to connect. Attempts that last
@@ -83,7 +83,7 @@ fn has_moved_on(episode: &Episode, state: &State) -> bool {
 fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     let Some(address) = episode.server() else { return false };
     let server = state.endpoints.servers.get(address);
-    let failures = episode.seen();
+    let failures = episode.failure.seen();
     let down_for = state.capture.clock.observed_time(failures.first.time, state.now);
     if !server.is_broker
         || server.accepted_frame > failures.last.frame

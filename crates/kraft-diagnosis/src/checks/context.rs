@@ -1,7 +1,5 @@
 //! The input of a check: a message or an event of a connection, and the state before it.
 
-use std::ops::Deref;
-
 use kraft_net::ports::{is_common_broker_port, is_variant_of, may_be_typo_of};
 use kraft_net::tls::TlsEvent;
 use kraft_net::{Exchange, ForeignProtocol, Side, TcpEvent, TcpFrame};
@@ -57,12 +55,12 @@ impl<'a> Context<'a> {
     pub(crate) fn origin(&self) -> FindingOrigin {
         let node = self.requesting_node();
         FindingOrigin {
-            location: self.pdu_ref().into(),
+            location: self.facts.pdu_ref().into(),
             event: None,
             component: node.unwrap_or(self.requests()),
             attributes: Attributes {
                 cluster: node.and_then(Component::node).map(|node| node.cluster),
-                server: Some(self.server),
+                server: Some(self.facts.server),
                 ..Attributes::default()
             },
         }
@@ -73,13 +71,13 @@ impl<'a> Context<'a> {
         if let Some((cluster, id)) = self.subject {
             return Some(Component::Broker(self.state.node_in(cluster, id)));
         }
-        if let Some((message, cluster)) = self.quorum_message {
+        if let Some((message, cluster)) = self.facts.quorum_message {
             let sender = message.content.sender(message.leader).filter(|id| *id >= 0);
-            if let Some(node) = sender.or_else(|| self.request_info.quorum_request()?.node) {
+            if let Some(node) = sender.or_else(|| self.facts.request_info.quorum_request()?.node) {
                 return Some(Component::Node(self.state.node_in(cluster, node)));
             }
         }
-        let node = raft_node_id(&self.state.names.bytes(self.client.id?))?;
+        let node = raft_node_id(&self.state.names.bytes(self.facts.client.id?))?;
         Some(Component::Node(self.cluster().node(node)))
     }
 
@@ -87,25 +85,25 @@ impl<'a> Context<'a> {
     pub(crate) fn cluster(&self) -> ClusterKey {
         match self.state.cluster_of_node(self.facts) {
             Some(cluster) => self.state.cluster_key(cluster),
-            None => self.state.cluster_at(self.server),
+            None => self.state.cluster_at(self.facts.server),
         }
     }
 
     /// The requests of the client with the API of the message.
     pub(crate) fn requests(&self) -> Component {
-        Component::Client(self.client, Some(self.kind.key))
+        Component::Client(self.facts.client, Some(self.facts.kind.key))
     }
 
     /// The detail for episodes that end when a request with the API of this message succeeds as a whole.
     pub(crate) fn api(&self) -> Detail {
-        Detail::Api(self.kind.key)
+        Detail::Api(self.facts.kind.key)
     }
 
     /// The path from the client's host to the server.
     pub(crate) fn endpoint(&self) -> Component {
         Component::Endpoint {
-            client_host: self.client.host,
-            server: self.server,
+            client_host: self.facts.client.host,
+            server: self.facts.server,
         }
     }
 
@@ -116,30 +114,27 @@ impl<'a> Context<'a> {
 
     /// The group or the transactional id that the request of a response is for.
     pub(crate) fn group_or_transaction(&self) -> Option<Name> {
-        match self.request_info {
+        match self.facts.request_info {
             RequestInfo::Lookup(of) => Some(*of),
             asked if asked.group_request().is_some() => Some(asked.group_request()?.group),
-            _ if self.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.transactional_id(),
+            _ if self.facts.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.transactional_id(),
             _ => None,
         }
     }
 
     /// The transactional id in the request of a response. Producers with different ids may share a client id.
     pub(crate) fn transactional_id(&self) -> Option<Name> {
-        self.state.connections.request_ids.transactional_id(self.request)
+        self.state.connections.request_ids.transactional_id(self.facts.request)
+    }
+
+    /// The state of the connection.
+    pub(crate) fn connection(&self) -> &'a Connection {
+        self.state.connection(self.facts.connection)
     }
 
     /// The state of the client.
     pub(crate) fn known_client(&self) -> Option<&'a Client> {
-        self.state.clients.get(self.client)
-    }
-}
-
-impl<'a> Deref for Context<'a> {
-    type Target = Facts<'a>;
-
-    fn deref(&self) -> &Facts<'a> {
-        self.facts
+        self.state.clients.get(self.facts.client)
     }
 }
 
@@ -234,7 +229,7 @@ impl<'a> EventContext<'a> {
         let Some(connection) = self.connection.filter(|connection| connection.client.is_none()) else {
             return failure;
         };
-        let summary = failure.symptom.summary;
+        let summary = failure.symptom.info.summary;
         let mut failure = failure.shown_by(self.at, summary);
         for (side, sender) in [(self.side, "client"), (self.side.other(), "server")] {
             if let Some(at) = connection.latency.wire.last_data_of(side) {

@@ -20,8 +20,8 @@ use super::context::Context;
 use super::request::access::ACCESS_DENIED;
 use super::words::{principal, the_client};
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, FindingOrigin, JoinStep, LIKELY, Persistence,
-    Recorder, api_name, rules, say,
+    Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finding, FindingOrigin, JoinStep, LIKELY,
+    Persistence, Recorder, api_name, rules, say,
 };
 
 rules! {
@@ -69,24 +69,25 @@ pub(super) fn is_passing(error: i64) -> bool {
 }
 
 /// Whether a message is a controller's response to a node, or to a change of the voters.
-pub(super) fn is_response(context: &Context) -> bool {
-    let is_of_quorum = context.quorum_message.is_some() && context.kind.id != DESCRIBE_QUORUM_RESPONSE.id;
-    context.direction == Direction::Response && (is_of_quorum || BROKERS_AND_VOTERS.contains(&context.kind.id))
+pub(super) fn is_response(facts: &Facts) -> bool {
+    let is_of_quorum = facts.quorum_message.is_some() && facts.kind.id != DESCRIBE_QUORUM_RESPONSE.id;
+    facts.direction == Direction::Response && (is_of_quorum || BROKERS_AND_VOTERS.contains(&facts.kind.id))
 }
 
 /// Records the success or the error in such a response. `own_cause` finds the causes that only its API has.
 pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<Finding>, out: &mut Recorder) {
-    let Some((code, range)) = context.main_error() else {
+    let facts = context.facts;
+    let Some((code, range)) = facts.main_error() else {
         return;
     };
     let FindingOrigin {
         component, attributes, ..
-    } = *out.origin();
-    let voter = context
+    } = out.origin;
+    let voter = facts
         .request_info
         .quorum_request()
         .and_then(|request| request.voter)
-        .map(|(id, _)| Detail::Voter(context.kind.key, id));
+        .map(|(id, _)| Detail::Voter(facts.kind.key, id));
     if code == 0 {
         for detail in voter.into_iter().chain([context.api()]) {
             out.recovery(component.as_node(), detail, |_| true);
@@ -97,7 +98,7 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
     let mut failure = failure(context, component, code);
     failure.attributes.cluster = attributes.cluster;
     failure.attributes.error = Some(code);
-    failure.step = JoinStep::of_api(context.kind.key);
+    failure.step = JoinStep::of_api(facts.kind.key);
     // What other voters respond says nothing about a request that has reached the wrong one.
     failure.detail = match voter {
         Some(voter) if code == INVALID_VOTER_KEY => voter,
@@ -108,31 +109,32 @@ pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<F
 }
 
 fn failure(context: &Context, sender: Component, code: i64) -> Failure {
+    let facts = context.facts;
     let grace = grace_of(code, context);
     // Any controller may return a passing error while the leader changes.
-    let server = if grace.is_none() { Some(context.server) } else { None };
+    let server = if grace.is_none() { Some(facts.server) } else { None };
     let who = match sender {
         Component::Broker(NodeId { id, .. }) => say!("Broker {id}", id),
         Component::Node(NodeId { id, .. }) => say!("Node {id}", id),
-        _ => the_client(context.client),
+        _ => the_client(facts.client),
     };
     let text = say!(
         "{who} got {error} in the {api} response{source} ({often})",
         who,
         error = Argument::Error(code),
         source = server.map(|server| say!(" from {server}", server)),
-        api = api_name(context.kind.key),
+        api = api_name(facts.kind.key),
         often = Extent::HowOften
     );
     let remedy = "See the controller logs";
 
-    let failure = Failure::new(&CONTROLLER_ERROR, context.pdu_ref())
+    let failure = Failure::new(&CONTROLLER_ERROR, facts.pdu_ref())
         .saying(text, remedy)
         .separate_for((code, server));
     match grace {
         None => failure.lasting(Persistence::Final),
         // For these two APIs, `log_fetch_fails` and `cannot_register` judge temporary errors.
-        Some(_) if [FETCH_RESPONSE.id, BROKER_REGISTRATION_RESPONSE.id].contains(&context.kind.id) => {
+        Some(_) if [FETCH_RESPONSE.id, BROKER_REGISTRATION_RESPONSE.id].contains(&facts.kind.id) => {
             failure.given(Circumstance::JudgedElsewhere)
         }
         Some(grace) => failure.normal_for(grace),
@@ -142,7 +144,7 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
 /// The time for which an error is normal, or `None` if it never is.
 fn grace_of(error: i64, response: &Context) -> Option<TimeDelta> {
     // A broker is fenced after a few heartbeats that fail.
-    if response.kind.id == BROKER_HEARTBEAT_RESPONSE.id && error == REQUEST_TIMED_OUT {
+    if response.facts.kind.id == BROKER_HEARTBEAT_RESPONSE.id && error == REQUEST_TIMED_OUT {
         return Some(MAX_FAILOVER_TIME);
     }
     // After a controlled shutdown, the next process has to wait until the old session has timed out.
@@ -150,7 +152,7 @@ fn grace_of(error: i64, response: &Context) -> Option<TimeDelta> {
         .subject
         .is_some_and(|(cluster, id)| response.state.completed_shutdown(cluster, id).is_some());
     let is_waiting = has_shut_down && error == const { code("DUPLICATE_BROKER_REGISTRATION") };
-    if is_passing(error) || is_late_vote(response) || is_waiting {
+    if is_passing(error) || is_late_vote(response.facts) || is_waiting {
         Some(MAX_NORMAL_WAIT)
     } else {
         None
@@ -160,26 +162,22 @@ fn grace_of(error: i64, response: &Context) -> Option<TimeDelta> {
 /// Each rejected registration shows its reason. Other requests are retried many times per second, so their finding is
 /// shown once and then counted.
 fn common_cause(context: &Context, code: i64, range: ByteRange) -> Option<Finding> {
+    let facts = context.facts;
     let cause = match code {
         CLUSTER_AUTHORIZATION_FAILED => access_denied(context, range),
         INCONSISTENT_CLUSTER_ID => wrong_cluster(context, range),
         NOT_CONTROLLER => not_controller(context, range),
         NOT_LEADER => not_leader(context, range),
-        REQUEST_TIMED_OUT if BROKERS_AND_VOTERS.contains(&context.kind.id) => timed_out(context, range),
+        REQUEST_TIMED_OUT if BROKERS_AND_VOTERS.contains(&facts.kind.id) => timed_out(context, range),
         // The requests of the Raft protocol and the registrations of controllers time out in any election.
         REQUEST_TIMED_OUT => return None,
-        _ if is_late_vote(context) => return None,
+        _ if is_late_vote(facts) => return None,
         _ => rejected(context, code, range),
     };
-    if context.kind.id == BROKER_REGISTRATION_RESPONSE.id {
+    if facts.kind.id == BROKER_REGISTRATION_RESPONSE.id {
         return Some(cause);
     }
-    let key = (
-        context.server,
-        context.kind.key,
-        cause.text.wording(),
-        cause.text.user(),
-    );
+    let key = (facts.server, facts.kind.key, cause.text.wording(), cause.text.user());
     Some(cause.once_per(key))
 }
 
@@ -194,11 +192,11 @@ fn is_late_vote(response: &Facts) -> bool {
 }
 
 fn access_denied(context: &Context, range: ByteRange) -> Finding {
-    let is_voter_change = [ADD_RAFT_VOTER_RESPONSE.id, REMOVE_RAFT_VOTER_RESPONSE.id].contains(&context.kind.id);
+    let is_voter_change = [ADD_RAFT_VOTER_RESPONSE.id, REMOVE_RAFT_VOTER_RESPONSE.id].contains(&context.facts.kind.id);
     let right = if is_voter_change { "Alter" } else { "ClusterAction" };
     let cause = say!(
         "The sender{user} is not authorized for {right} on the cluster",
-        user = Argument::User(context.user),
+        user = Argument::User(context.facts.user),
         right
     );
     let remedy = say!(
@@ -211,8 +209,8 @@ fn access_denied(context: &Context, range: ByteRange) -> Finding {
 fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
     const REFORMAT: &str =
         "Check its address, or empty a new node and format it with the cluster.id in the controller's meta.properties";
-    let server = context.server;
-    let requested = match context.request_info {
+    let server = context.facts.server;
+    let requested = match context.facts.request_info {
         RequestInfo::Registration(registration) => Some(registration.cluster),
         other => other.quorum_request().and_then(|request| request.cluster),
     };
@@ -252,7 +250,7 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
 }
 
 fn not_controller(context: &Context, range: ByteRange) -> Finding {
-    let server = context.server;
+    let server = context.facts.server;
     let cluster = context.subject.map(|(cluster, _)| cluster);
     let rejecting = cluster.and_then(|cluster| {
         context
@@ -283,20 +281,24 @@ fn not_controller(context: &Context, range: ByteRange) -> Finding {
 
 /// This error is normal during an election, when all nodes look for the leader.
 fn not_leader(context: &Context, range: ByteRange) -> Finding {
-    let claim = context.quorum_message.and_then(|(message, _)| message.leader);
+    let claim = context.facts.quorum_message.and_then(|(message, _)| message.leader);
     let detail = claim.map(|claim| match claim.node {
         Some(leader) => say!(": node {leader} is", leader),
         None => say!(", and knows of no leader"),
     });
-    let cause = say!("{server} is not the leader{detail}", server = context.server, detail);
+    let cause = say!(
+        "{server} is not the leader{detail}",
+        server = context.facts.server,
+        detail
+    );
     QUORUM_NOT_LEADER.at(range, cause, "")
 }
 
 fn timed_out(context: &Context, range: ByteRange) -> Finding {
     let cause = say!(
         "Controller {server} did not process the {api} request in time",
-        server = context.server,
-        api = api_name(context.kind.key)
+        server = context.facts.server,
+        api = api_name(context.facts.kind.key)
     );
     let remedy =
         "It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication";
@@ -304,7 +306,7 @@ fn timed_out(context: &Context, range: ByteRange) -> Finding {
 }
 
 fn rejected(context: &Context, code: i64, range: ByteRange) -> Finding {
-    let message = AnyMessage::from(context.message).error_message();
+    let message = AnyMessage::from(context.facts.message).error_message();
     let remedy = match message.filter(|message| !message.is_empty()) {
         Some(message) => say!(
             "It says: {words}",
@@ -314,8 +316,8 @@ fn rejected(context: &Context, code: i64, range: ByteRange) -> Finding {
     };
     let cause = say!(
         "Controller {server} rejected the {api} request with {error}",
-        server = context.server,
-        api = api_name(context.kind.key),
+        server = context.facts.server,
+        api = api_name(context.facts.kind.key),
         error = Argument::Error(code)
     );
     CONTROLLER_REJECTED.at(range, cause, remedy)

@@ -82,12 +82,13 @@ impl<'a> ClientSuccesses<'a> {
 
     /// Whether the client or the host of an open episode has stopped trying.
     pub(super) fn has_given_up(&self, episode: &Episode) -> bool {
-        let counts = !episode.is_excused() && episode.seen().duration() >= episode.grace();
+        let failure = &episode.failure;
+        let counts = !failure.is_excused() && failure.seen().duration() >= failure.grace();
         match episode.component {
-            Component::Endpoint { client_host, .. } => counts && self.has_left_unserved(client_host, episode),
+            Component::Endpoint { client_host, .. } => counts && self.has_left_unserved(client_host, failure),
             Component::Client(client, _) => {
                 let counts = counts && !is_normal_step(episode, self.state);
-                self.has_stopped_retrying(client, episode) || (counts && self.has_exited_without_result(client))
+                self.has_stopped_retrying(client, failure) || (counts && self.has_exited_without_result(client))
             }
             _ => false,
         }
@@ -163,7 +164,7 @@ impl<'a> ClientSuccesses<'a> {
 /// Whether an error is a redirect, or has told a tool that it has to create a topic which now exists.
 fn is_normal_step(episode: &Episode, state: &State) -> bool {
     let is_metadata = matches!(episode.component, Component::Client(_, Some(api)) if api == METADATA_REQUEST.key);
-    match (episode.attributes.error, episode.attributes.target) {
+    match (episode.failure.attributes.error, episode.failure.attributes.target) {
         (Some(UNKNOWN_TOPIC), Some(target)) if is_metadata => state
             .partitions
             .failing_topics

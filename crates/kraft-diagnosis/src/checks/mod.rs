@@ -33,7 +33,9 @@ use kraft_protocol::util::{ConnectionId, PduId};
 use kraft_state::{State, Transition};
 
 use crate::checks::giving_up::ClientSuccesses;
-use crate::{Attributes, Component, Engine, EventLabel, FindingOrigin, Location, Recorder, Rule};
+use crate::{
+    Attributes, Component, Engine, EventLabel, FailureSink, Finalizer, FindingOrigin, Location, Recorder, Rule,
+};
 
 /// The rules of one module of the checks.
 #[derive(Debug)]
@@ -83,10 +85,10 @@ pub fn on_message(context: &Context, engine: &mut Engine) {
         return;
     }
     let out = &mut Recorder::new(engine, context.state, context.origin());
-    out.ignores_successes = context.is_too_late;
+    out.ignores_successes = context.facts.is_too_late;
     // Responses end the episodes of connections, whose expert items are never skipped.
     endpoint::on_message(context, out);
-    if !out.depth.checks_messages() {
+    if !out.engine().depth.checks_messages() {
         return;
     }
     latency::requests::on_message(context, out);
@@ -148,11 +150,13 @@ pub fn at_end(engine: &Engine, state: &State) -> Engine {
     if !engine.depth.diagnoses() {
         return Engine::default();
     }
-    Recorder::at_end(engine, state, check_end)
+    let mut out = Finalizer::new(engine, state);
+    check_end(state, &mut out);
+    out.finish()
 }
 
-fn check_end(state: &State, out: &mut Recorder) {
-    let successes = ClientSuccesses::new(state, out);
+fn check_end(state: &State, out: &mut Finalizer) {
+    let successes = ClientSuccesses::new(state, out.engine());
     endpoint::at_end(state, &successes, out);
     request::at_end(state, &successes, out);
     quorum::at_end(state, out);

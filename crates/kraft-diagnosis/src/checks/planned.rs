@@ -14,18 +14,18 @@ use crate::checks::latency::requests::SLOW_RESPONSES;
 use crate::checks::quorum::fetch::{LOG_FETCH_FAILS, NODE_NOT_REGISTERED};
 use crate::checks::quorum::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::request::errors::REQUESTS_RETRIED;
-use crate::{Circumstance, Episode, Recorder, Rule};
+use crate::{Circumstance, Episode, Finalizer, Rule};
 
 /// The symptoms of a server that is not running yet.
 static NOT_RUNNING: [&Rule; 4] = [&UNKNOWN_HOST, &CANNOT_CONNECT, &CLOSED_EARLY, &NO_FIRST_RESPONSE];
 
 /// Keeps the episodes that a planned restart or a first start explains from being a warning, however long they were.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     excuse_restarts(state, out);
     excuse_first_start(state, out);
 }
 
-fn excuse_restarts(state: &State, out: &mut Recorder) {
+fn excuse_restarts(state: &State, out: &mut Finalizer) {
     let mut restarts = Vec::new();
     for (broker, record) in state.cluster.brokers.observed() {
         restarts.extend(record.restarts.iter().map(|restart| (broker, *restart)));
@@ -56,13 +56,13 @@ fn excuse_restarts(state: &State, out: &mut Recorder) {
 }
 
 /// The nodes and the clients of a new cluster may be started in any order.
-fn excuse_first_start(state: &State, out: &mut Recorder) {
+fn excuse_first_start(state: &State, out: &mut Finalizer) {
     let mut starts = Vec::new();
     for (broker, record) in state.cluster.brokers.observed() {
         starts.extend(record.first_start.map(|time| (broker.cluster, time)));
     }
     let has_waited = |episode: &Episode| {
-        let error = episode.attributes.error;
+        let error = episode.failure.attributes.error;
         let is_wait = error.is_none_or(|code| is_unavailable(code) || code == NOT_CONTROLLER);
         // The other brokers start a little after the first one, so allow some extra time. An open episode gets none,
         // because it may be the beginning of a real fault.
@@ -71,10 +71,10 @@ fn excuse_first_start(state: &State, out: &mut Recorder) {
         } else {
             MIN_OUTAGE_TIME
         };
-        let has_stopped = !episode.is_open() || episode.is_stale(state.now);
-        let mut later = starts
-            .iter()
-            .filter(|(_, start)| episode.first.at.time < *start && episode.last.at.time <= *start + delay);
+        let has_stopped = !episode.is_open() || episode.failure.is_stale(state.now);
+        let mut later = starts.iter().filter(|(_, start)| {
+            episode.failure.first.at.time < *start && episode.failure.last.at.time <= *start + delay
+        });
         is_wait && has_stopped && later.any(|(cluster, _)| episode.cluster(state) == Some(*cluster))
     };
     let of_nodes = [
@@ -104,8 +104,8 @@ fn lies_within(
             (is_during && is_concerned(*broker)).then(|| restart.ended - began)
         })
     };
-    let first = length_of_restart_at(episode.first.at.time, MAX_FAILOVER_TIME);
-    let last = length_of_restart_at(episode.last.at.time, delay);
+    let first = length_of_restart_at(episode.failure.first.at.time, MAX_FAILOVER_TIME);
+    let last = length_of_restart_at(episode.failure.last.at.time, delay);
     let (Some(first), Some(last)) = (first, last) else {
         return false;
     };
@@ -117,7 +117,7 @@ fn may_concern(episode: &Episode, broker: NodeId, state: &State) -> bool {
     if episode.cluster(state) != Some(broker.cluster) {
         return false;
     }
-    if let Some(code) = episode.attributes.error {
+    if let Some(code) = episode.failure.attributes.error {
         return is_unavailable(code);
     }
     let Some(server) = episode.server() else { return false };

@@ -14,14 +14,14 @@ use crate::{Argument, Sentence, measured, say};
 pub(crate) fn sender_with_user(context: &Context) -> Sentence {
     say!(
         "{sender}{user}",
-        sender = sender(context.client, context.state),
-        user = Argument::User(context.user)
+        sender = sender(context.facts.client, context.state),
+        user = Argument::User(context.facts.user)
     )
 }
 
 /// The principal of a request, as super.users and ACLs name it.
 pub(super) fn principal(context: &Context) -> Sentence {
-    match context.user {
+    match context.facts.user {
         Some(user) => say!("User:{user}", user),
         None => say!("the principal (without SASL or mutual TLS: User:ANONYMOUS)"),
     }

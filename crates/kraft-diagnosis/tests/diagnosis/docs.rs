@@ -81,7 +81,7 @@ fn title(subject: &Subject) -> String {
 
 fn write_subject(subject: &Subject, out: &mut String) {
     let mut rules: Vec<&Rule> = subject.rules().collect();
-    rules.sort_by_key(|rule| rule.name);
+    rules.sort_by_key(|rule| rule.info.name);
 
     let _ = writeln!(out, "\n## {}", title(subject));
     for rule in rules {
@@ -90,14 +90,14 @@ fn write_subject(subject: &Subject, out: &mut String) {
 }
 
 fn write_rule(rule: &Rule, out: &mut String) {
-    let _ = writeln!(out, "\n### `{}`\n", rule.name);
-    let _ = writeln!(out, "{}", sentence(rule.summary));
+    let _ = writeln!(out, "\n### `{}`\n", rule.info.name);
+    let _ = writeln!(out, "{}", sentence(rule.info.summary));
 
-    let example = examples().find(|example| example.rule == rule.name);
+    let example = examples().find(|example| example.rule == rule.info.name);
     let Some(words) = words_of(rule, example) else {
         panic!(
             "{} fires in no test case. The tests in checks::rules say what to add",
-            rule.name
+            rule.info.name
         );
     };
     let _ = writeln!(out, "\n> {}", sentence(&words.text));
@@ -110,7 +110,7 @@ fn write_rule(rule: &Rule, out: &mut String) {
         details.push("This is never a problem or a warning.".to_owned());
     }
     if rule.has_expert_item {
-        details.push(format!("Filter: `{}`.", filter(rule)));
+        details.push(format!("Filter: `{}`.", filter(&rule.info)));
     }
     if let Some(ExampleSource::Capture(path)) = example.map(|example| &example.source) {
         details.push(format!("Capture: [{}](../{path}).", name(Path::new(path))));
@@ -132,10 +132,10 @@ fn reported_under(rule: &Rule, capture: &str) -> Option<&'static RuleName> {
         let report = report_of(&read_capture(capture));
         [report.problems, report.warnings, report.resolved, report.notes].concat()
     });
-    if entries.iter().any(|entry| entry.rule == rule.name) {
+    if entries.iter().any(|entry| entry.rule == rule.info.name) {
         return None;
     }
-    let has_rule = |entry: &Entry| entry.rule == rule.name || entry.symptom == rule.name;
+    let has_rule = |entry: &Entry| entry.rule == rule.info.name || entry.symptom == rule.info.name;
     let entry = entries.iter().find(|entry| entry.with_related().any(has_rule))?;
     Some(&entry.rule)
 }
@@ -143,10 +143,10 @@ fn reported_under(rule: &Rule, capture: &str) -> Option<&'static RuleName> {
 /// The words of a rule in its example, or else in its first pair.
 fn words_of(rule: &Rule, example: Option<&Example>) -> Option<RuleWords> {
     if let Some(example) = example {
-        return example.fired_rules().remove(rule.name);
+        return example.fired_rules().remove(rule.info.name);
     }
-    let pair = pairs().find(|pair| pair.rule == rule.name)?;
-    pair.triggering_scenario().analysis.fired_rules().remove(rule.name)
+    let pair = pairs().find(|pair| pair.rule == rule.info.name)?;
+    pair.triggering_scenario().analysis.fired_rules().remove(rule.info.name)
 }
 
 fn write_other_expert_items(out: &mut String) {

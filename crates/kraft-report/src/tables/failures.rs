@@ -46,7 +46,7 @@ impl Row for FailureRow {
             write_server_filter(row.server, state, out);
         }),
         text("Finding", |row, state, out| {
-            row.headline.write(&state.names, out);
+            row.headline.finding.write(&state.names, out);
             let frame = row.headline.origin.location.at.frame;
             let _ = write!(out.text, " ({}, frame {frame})", row.state);
         }),
@@ -74,20 +74,20 @@ pub(crate) fn section(context: &TableContext) -> TableSection {
     {
         let failure = FailureRow {
             server: *server,
-            outcome: episode.outcome,
+            outcome: episode.failure.outcome,
             headline: Rc::clone(headline),
             state: *state,
             attempts: episode.failed_connections,
             period: Period {
-                first: episode.first.at.time,
-                last: episode.last.at.time,
+                first: episode.failure.first.at.time,
+                last: episode.failure.last.at.time,
             },
         };
         // Failures that only TCP shows share one row for each server.
-        let cause = if headline.rule.group == ExpertGroup::Sequence {
+        let cause = if headline.finding.rule.info.group == ExpertGroup::Sequence {
             None
         } else {
-            Some(headline.text.wording())
+            Some(headline.finding.text.wording())
         };
         let new_row = || FailureRow {
             attempts: 0,
@@ -99,7 +99,12 @@ pub(crate) fn section(context: &TableContext) -> TableSection {
         row.attempts = row.attempts.saturating_add(failure.attempts);
         row.state = row.state.min(failure.state);
         row.period = row.period.including(Some(failure.period));
-        let rank = |finding: &LoggedFinding| (!finding.rule.is_only_in_report(), finding.rule.severity);
+        let rank = |logged: &LoggedFinding| {
+            (
+                !logged.finding.rule.is_only_in_report(),
+                logged.finding.rule.info.severity,
+            )
+        };
         if rank(&row.headline) <= rank(headline) {
             row.outcome = failure.outcome;
             row.headline = failure.headline;

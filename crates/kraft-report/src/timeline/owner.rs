@@ -149,7 +149,7 @@ impl AffectedParties {
             let explained = &member.headline;
             parties.node_ids.extend(explained.origin.component.node_id());
             parties.clusters.extend(member.cluster(state));
-            for (_, argument) in explained.text.values() {
+            for (_, argument) in explained.finding.text.values() {
                 match argument {
                     Argument::Node(id) => _ = parties.node_ids.insert(*id),
                     Argument::Nodes(ids) => parties.node_ids.extend(ids.iter()),

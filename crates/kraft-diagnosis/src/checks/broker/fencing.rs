@@ -14,8 +14,8 @@ use super::response::timeout;
 use crate::checks::context::{Context, broker_of};
 use crate::checks::quorum::fetch::CONTROLLERS_LOST_LOG;
 use crate::{
-    Argument, Component, Detail, Episode, Extent, Failure, JoinStep, LIKELY, OpenEpisode, Persistence, Recorder,
-    Sentence, any_of, rules, say,
+    Argument, Component, Detail, Episode, Extent, Failure, FailureSink, Finalizer, JoinStep, LIKELY, OpenEpisode,
+    Persistence, Recorder, Sentence, any_of, rules, say,
 };
 
 rules! {
@@ -33,11 +33,7 @@ const SILENCE_REMEDY: &str = "Check whether its process was down or paused, or c
 
 /// Records that a broker is unfenced. If it was running before, that ends an outage.
 pub(super) fn on_unfenced(node: NodeId, unfencing: Unfencing, out: &mut Recorder) {
-    if let Some(since) = unfencing.crashed_at {
-        out.past_failure(Component::Broker(node), crashed(node.id, since, unfencing.at));
-    } else if let Some(since) = unfencing.down_since {
-        add_causes(&mut out.past_failure(Component::Broker(node), fenced(node.id, unfencing.at).since(since)));
-    }
+    record_outage(node, unfencing, out);
     out.recovery(
         Component::Node(node),
         Detail::Whole,
@@ -45,13 +41,22 @@ pub(super) fn on_unfenced(node: NodeId, unfencing: Unfencing, out: &mut Recorder
     );
 }
 
+/// Records the outage that an unfencing ends, if there was one.
+fn record_outage(node: NodeId, unfencing: Unfencing, out: &mut impl FailureSink) {
+    if let Some(since) = unfencing.crashed_at {
+        out.past_failure(Component::Broker(node), crashed(node.id, since, unfencing.at));
+    } else if let Some(since) = unfencing.down_since {
+        add_causes(&mut out.past_failure(Component::Broker(node), fenced(node.id, unfencing.at).since(since)));
+    }
+}
+
 /// Adds the brokers that are silent or fenced at the end.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (node, record) in state.cluster.brokers.observed() {
         // A start is normally recorded once the broker shows that it keeps running. If its heartbeats are not captured,
         // that never happens.
         if let Some(start) = record.fresh_start {
-            on_unfenced(node, start, out);
+            record_outage(node, start, out);
         }
     }
     out.resolve(&[&HEARTBEAT_GAP, &STILL_FENCED], has_run_since);
@@ -64,7 +69,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (node, record) in state.cluster.brokers.observed() {
         let id = node.id;
         let broker = Component::Broker(node);
-        if !record.status.is_fenced() || out.current(broker, &HEARTBEATS_STOPPED).is_some() {
+        if !record.status.is_fenced() || out.engine().current(broker, &HEARTBEATS_STOPPED).is_some() {
             continue;
         }
         if let (true, Some(seen)) = (record.is_down, record.seen) {
@@ -89,7 +94,7 @@ pub(super) fn follow_start(context: &Context, out: &mut Recorder) {
     }
 }
 
-fn not_unfenced(node: NodeId, record: &Broker, out: &mut Recorder) {
+fn not_unfenced(node: NodeId, record: &Broker, out: &mut impl FailureSink) {
     let Some(seen) = record.seen else { return };
     let text = say!(
         "Broker {id} has registered, but has not been unfenced {long}",
@@ -136,19 +141,20 @@ fn crashed(id: i32, since: PduRef, until: PduRef) -> Failure {
 }
 
 /// Adds what the heartbeats and the Fetch requests of a fenced broker have shown.
-fn add_causes(episode: &mut OpenEpisode) {
-    let node = episode.component.as_node();
-    let was_running = *episode.symptom == BROKER_WAS_FENCED;
-    episode.inherit(node, Detail::Whole, |cause| {
-        *cause.rule == STILL_FENCED || (was_running && *cause.rule == HEARTBEAT_GAP)
+fn add_causes(open: &mut OpenEpisode) {
+    let node = open.episode.component.as_node();
+    let was_running = *open.episode.failure.symptom == BROKER_WAS_FENCED;
+    open.inherit(node, Detail::Whole, |cause| {
+        *cause.finding.rule == STILL_FENCED || (was_running && *cause.finding.rule == HEARTBEAT_GAP)
     });
-    episode.inherit(node, Detail::Api(FETCH_REQUEST.key), any_of(&[&CONTROLLERS_LOST_LOG]));
+    open.inherit(node, Detail::Api(FETCH_REQUEST.key), any_of(&[&CONTROLLERS_LOST_LOG]));
 }
 
 /// Whether the broker has been unfenced since an episode, or is shutting down or gone.
 fn has_run_since(episode: &Episode, state: &State) -> bool {
     broker_of(episode, state).is_some_and(|broker| {
-        broker.running_at >= Some(episode.last.at.time)
+        broker.fresh_start.is_some()
+            || broker.running_at >= Some(episode.failure.last.at.time)
             || matches!(
                 broker.announced_status(),
                 BrokerStatus::Running | BrokerStatus::ShuttingDown | BrokerStatus::Gone
@@ -207,7 +213,9 @@ fn kept_waiting(id: i32, awaited: Awaited, controller: Endpoint) -> (Sentence, &
 
 /// Detects a heartbeat that comes after the session has ended. Returns the previous heartbeat, and how the session ended.
 fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
-    let (Some(previous), MessageContent::Heartbeat(heartbeat)) = (context.broker?.heartbeat, context.content) else {
+    let facts = context.facts;
+    let state = context.state;
+    let (Some(previous), MessageContent::Heartbeat(heartbeat)) = (context.broker?.heartbeat, facts.content) else {
         return None;
     };
     let LastHeartbeat { request, history } = previous;
@@ -215,20 +223,19 @@ fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
     if heartbeat.epoch != history.last.epoch {
         return None;
     }
-    let previous_frame = context.state.capture.pdus.frame_ref(request);
-    if previous_frame.is_some_and(|since| !context.state.would_show(context.client.into(), since)) {
+    let previous_frame = state.capture.pdus.frame_ref(request);
+    if previous_frame.is_some_and(|since| !state.would_show(facts.client.into(), since)) {
         return None;
     }
-    if context.state.awaited_by(context.client, history.last.time).is_some() {
+    if state.awaited_by(facts.client, history.last.time).is_some() {
         return None;
     }
     // A controller that restarts starts new sessions, so no broker is fenced.
-    let was_cut_off = context
-        .state
-        .host_facts(context.server.host)
+    let was_cut_off = state
+        .host_facts(facts.server.host)
         .cut_off_at
         .is_some_and(|cut_off_at| cut_off_at > history.last.time);
-    match context.state.session_end(heartbeat.cluster, &history)? {
+    match state.session_end(heartbeat.cluster, &history)? {
         SessionEnd::TimedOut(_) if was_cut_off => None,
         end => Some((request, end)),
     }
@@ -254,7 +261,7 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
     let cause = HEARTBEAT_GAP.says(cause, remedy).citing(previous);
 
     let state = context.state;
-    let at = context.pdu_ref();
+    let at = context.facts.pdu_ref();
     let text = say!("Broker {id} sent no heartbeat {long}", id, long = Extent::HowLong);
     let before = state.capture.pdus.pdu_ref(previous).unwrap_or(at);
     let failure = Failure::new(&HEARTBEATS_STOPPED, at)
@@ -280,7 +287,7 @@ pub(super) fn still_fenced(context: &Context, out: &mut Recorder) {
     let (Some((true, place)), false) = (answer.is_fenced, beat.wants_shutdown) else {
         return;
     };
-    if context.now - fenced.began >= MAX_NORMAL_WAIT && beat.epoch == fenced.epoch {
+    if context.facts.now - fenced.began >= MAX_NORMAL_WAIT && beat.epoch == fenced.epoch {
         let id = beat.broker;
         let (why, remedy) = match answer.is_caught_up {
             true if beat.wants_fence => (": it has caught up, but it is still starting", "See its log"),
@@ -342,7 +349,7 @@ fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static 
 /// Explains the brokers whose heartbeat interval is longer than the session timeout (KAFKA-19432).
 ///
 /// A broker that pauses or loses its link is late, too. But its gaps differ, and it has normal ones in between.
-fn rare_heartbeats(state: &State, out: &mut Recorder) {
+fn rare_heartbeats(state: &State, out: &mut Finalizer) {
     for (node @ NodeId { id, .. }, broker) in state.cluster.brokers.observed() {
         let Some(heartbeats) = broker.evenly_late_heartbeats.as_deref() else {
             continue;
@@ -360,7 +367,7 @@ fn rare_heartbeats(state: &State, out: &mut Recorder) {
         let broker = Component::Broker(node);
         let cause = out.conclude(broker, *heartbeats, HEARTBEAT_INTERVAL_TOO_LONG.says(cause, remedy));
         out.explain(broker, cause, |episode| {
-            [&BROKER_WAS_FENCED, &HEARTBEATS_STOPPED].contains(&episode.symptom)
+            [&BROKER_WAS_FENCED, &HEARTBEATS_STOPPED].contains(&episode.failure.symptom)
         });
     }
 }

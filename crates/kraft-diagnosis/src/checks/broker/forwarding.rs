@@ -6,7 +6,7 @@ use kraft_state::State;
 use kraft_state::thresholds::STALE;
 
 use crate::checks::context::{Context, broker_of};
-use crate::{Episode, Recorder, rules, say};
+use crate::{Episode, Finalizer, Recorder, rules, say};
 
 rules! {
     problem FORWARDING_STUCK = "forwarding_stuck", Warn, Sequence,
@@ -14,7 +14,7 @@ rules! {
 }
 
 /// Ends the episodes of the brokers that forward requests again.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Finalizer) {
     out.resolve(&[&FORWARDING_STUCK], forwards_again);
 }
 
@@ -26,7 +26,7 @@ pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
     ) else {
         return;
     };
-    if context.now - forward.began >= STALE && forward.server != context.server {
+    if context.facts.now - forward.began >= STALE && forward.server != context.facts.server {
         let api = context
             .state
             .capture
@@ -52,6 +52,6 @@ fn forwards_again(episode: &Episode, state: &State) -> bool {
         .is_some_and(|client| {
             client
                 .rejected_forward
-                .is_none_or(|now| now.began > episode.last.at.time)
+                .is_none_or(|now| now.began > episode.failure.last.at.time)
         })
 }

@@ -30,7 +30,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
 
 /// The reason why a heartbeat is rejected.
 fn cause(context: &Context) -> Option<Finding> {
-    (context.error_code()? == STALE_BROKER_EPOCH).then(|| stale_broker_epoch(context))
+    (context.facts.error_code()? == STALE_BROKER_EPOCH).then(|| stale_broker_epoch(context))
 }
 
 pub(super) fn broker_id(context: &Context) -> i32 {
@@ -88,7 +88,7 @@ pub(super) fn beat<'a>(context: &Context<'a>) -> Option<&'a HeartbeatRequest> {
 
 /// The response, unless it has an error.
 pub(super) fn answer(context: &Context) -> Option<HeartbeatResponse> {
-    if let (MessageContent::HeartbeatResponse(answer), Some(0)) = (context.content, context.error_code()) {
+    if let (MessageContent::HeartbeatResponse(answer), Some(0)) = (context.facts.content, context.facts.error_code()) {
         Some(*answer)
     } else {
         None
@@ -96,7 +96,7 @@ pub(super) fn answer(context: &Context) -> Option<HeartbeatResponse> {
 }
 
 fn stale_broker_epoch(context: &Context) -> Finding {
-    let place = context.error_range();
+    let place = context.facts.error_range();
     let id = broker_id(context);
     let given = context.broker.and_then(|broker| broker.accepted);
     let sent = beat(context).map(|beat| beat.epoch);

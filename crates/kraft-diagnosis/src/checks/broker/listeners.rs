@@ -69,8 +69,8 @@ fn is_reachable(request: BrokerRegistrationRequest) -> bool {
 
 fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     // If all nodes run on the same machine, loopback addresses work.
-    let is_unreachable = !context.is_local && !is_reachable(request);
-    let mut is_usable = context.is_complete;
+    let is_unreachable = !context.facts.is_local && !is_reachable(request);
+    let mut is_usable = context.facts.is_complete;
     for found in hosts(request) {
         let Some(host) = found.text() else { continue };
         let mut find = |cause: Sentence| {
@@ -91,18 +91,14 @@ fn unusable_host(context: &Context, request: BrokerRegistrationRequest, out: &mu
         }
     }
     if is_usable {
-        out.recovery(
-            out.origin().component.as_node(),
-            Detail::Whole,
-            any_of(&[&UNUSABLE_HOST]),
-        );
+        out.recovery(out.origin.component.as_node(), Detail::Whole, any_of(&[&UNUSABLE_HOST]));
     }
 }
 
 fn local_listener(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     let hosts = hosts(request).filter_map(|found| Some((found, found.text()?)));
     let mut local = hosts.filter(|(_, host)| is_loopback(host)).peekable();
-    if local.peek().is_some() && !context.is_local && is_reachable(request) {
+    if local.peek().is_some() && !context.facts.is_local && is_reachable(request) {
         for (found, host) in local {
             let host = context.name(NameKind::Host, host);
             let cause = say!(

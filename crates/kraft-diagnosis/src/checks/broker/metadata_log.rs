@@ -26,7 +26,7 @@ pub(super) fn on_records(context: &Context, out: &mut Recorder) {
 fn news<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a LogEntry> {
     let progress = context
         .state
-        .log(context.state.cluster_of_log(context.connection))
+        .log(context.state.cluster_of_log(context.facts.connection))
         .map(|log| log.progress)
         .unwrap_or_default();
     let Context { facts, state, .. } = *context;
@@ -53,7 +53,7 @@ fn fenced(context: &Context, out: &mut Recorder) {
         // the session of a starting or stopped broker has expired.
         let has_asked = beat.is_some_and(|beat| {
             let last = beat.history.last;
-            last.is_leaving && entry.written_at(last.time, context.now) - last.time < LATE_RESPONSE
+            last.is_leaving && entry.written_at(last.time, context.facts.now) - last.time < LATE_RESPONSE
         });
         let why = if has_asked {
             " at its own request (fencing or controlled shutdown)"
@@ -102,7 +102,7 @@ fn finalized(context: &Context, out: &mut Recorder) {
 }
 
 fn another_process(context: &Context, out: &mut Recorder) {
-    let Some(cluster) = context.state.cluster_of(context.connection) else {
+    let Some(cluster) = context.state.cluster_of(context.facts.connection) else {
         return;
     };
     for entry in news(context) {

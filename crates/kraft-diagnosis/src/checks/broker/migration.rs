@@ -4,14 +4,14 @@ use kraft_state::State;
 use kraft_state::thresholds::MAX_NORMAL_WAIT;
 
 use crate::checks::context::Context;
-use crate::{Episode, Recorder, rules};
+use crate::{Episode, Finalizer, Recorder, rules};
 
 rules! {
     problem MIGRATION_PENDING = "migration_pending", Warn, Sequence, "Migration from ZooKeeper does not start", can_end;
 }
 
 /// Ends the episodes of the migrations that have begun.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Finalizer) {
     out.resolve(&[&MIGRATION_PENDING], has_begun);
 }
 
@@ -21,7 +21,7 @@ pub(super) fn migration_waits(context: &Context, out: &mut Recorder) {
     let waiting = log.and_then(|log| log.waits_for_migration);
     let Some((seen, began)) = waiting else { return };
     // The controller begins as soon as all ZooKeeper brokers have registered.
-    if context.now - began >= MAX_NORMAL_WAIT {
+    if context.facts.now - began >= MAX_NORMAL_WAIT {
         let cause = "Migration from ZooKeeper has not begun: the controller waits for brokers that have not registered";
         let remedy = "Restart each ZooKeeper broker with zookeeper.metadata.migration.enable=true. The controller's log names them";
         out.report(MIGRATION_PENDING.says(cause, remedy).citing(seen).once());

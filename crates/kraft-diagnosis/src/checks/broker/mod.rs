@@ -22,7 +22,7 @@ use kraft_protocol::views::Body;
 use kraft_state::{State, Transition};
 
 use crate::checks::context::Context;
-use crate::{Component, Detail, Recorder, Rule, any_of};
+use crate::{Component, Detail, Finalizer, Recorder, Rule, any_of};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -44,7 +44,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
 
 /// Checks a registration, a heartbeat, or the records about brokers in the metadata log.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
-    match Body::new(context.message) {
+    match Body::new(context.facts.message) {
         Body::BrokerRegistrationRequest(request) => {
             listeners::on_request(context, request, out);
             features::on_request(context, request, out);
@@ -64,7 +64,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
             fencing::follow_start(context, out);
             shutdown::takes_long(context, out);
         }
-        Body::FetchResponse(_) if !context.log.is_empty() => metadata_log::on_records(context, out),
+        Body::FetchResponse(_) if !context.facts.log.is_empty() => metadata_log::on_records(context, out),
         _ => {}
     }
 }
@@ -93,7 +93,7 @@ pub(super) fn on_transition(transition: &Transition, context: &Context, out: &mu
 }
 
 /// Adds the brokers that are not running at the end, or not in sync.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     fencing::at_end(state, out);
     shutdown::at_end(state, out);
     restarts::at_end(state, out);

@@ -55,7 +55,7 @@ impl RegisteredProcess {
     fn of(context: &Context, broker: &Broker) -> RegisteredProcess {
         match broker.heartbeat_despite_duplicate() {
             Some(_) => RegisteredProcess::Alive,
-            None if broker.may_be_alive(context.now, context.state.assumed_session_timeout()) => {
+            None if broker.may_be_alive(context.facts.now, context.state.assumed_session_timeout()) => {
                 RegisteredProcess::Unknown
             }
             None => RegisteredProcess::Gone,
@@ -89,7 +89,7 @@ fn another_process(context: &Context, request: BrokerRegistrationRequest, out: &
         return;
     };
     let there = before.origin.listener;
-    let here = origin(context).listener;
+    let here = origin(context.facts).listener;
     if there.is_known() && there != here {
         let cause = say!(
             "Broker {id} is still registered at {there}: is this a second broker, or a restart after a crash?",
@@ -110,7 +110,7 @@ fn second_process(context: &Context, request: BrokerRegistrationRequest, out: &m
     let Some((before, place, id)) = registered_process(context, request, RegisteredProcess::Alive) else {
         return;
     };
-    let twins = same_id(id, twins::locate(before.origin, origin(context)));
+    let twins = same_id(id, twins::locate(before.origin, origin(context.facts)));
     out.report(
         SECOND_PROCESS
             .at(place, twins, twins::CHANGE_ONE)
@@ -119,7 +119,8 @@ fn second_process(context: &Context, request: BrokerRegistrationRequest, out: &m
 }
 
 fn unclean_shutdown(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
-    let (Some(broker), Some(id), Some(epoch)) = (context.broker, id(context), request.previous_broker_epoch()) else {
+    let (Some(broker), Some(id), Some(epoch)) = (context.broker, id(context.facts), request.previous_broker_epoch())
+    else {
         return;
     };
     let Some(before) = broker.accepted else { return };
@@ -139,14 +140,14 @@ fn unclean_shutdown(context: &Context, request: BrokerRegistrationRequest, out: 
 }
 
 fn two_processes(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
-    let (Some(broker), Some(id), Some(now)) = (context.broker, id(context), request.incarnation_id()) else {
+    let (Some(broker), Some(id), Some(now)) = (context.broker, id(context.facts), request.incarnation_id()) else {
         return;
     };
     let (Some(last), Some(earlier)) = (broker.last_attempt, broker.previous_incarnation) else {
         return;
     };
     if earlier.incarnation == now && last.incarnation != now {
-        let twins = same_id(id, twins::locate(last.origin, origin(context)));
+        let twins = same_id(id, twins::locate(last.origin, origin(context.facts)));
         let finding = TWO_PROCESSES
             .at(place(request.incarnation_id_field()), twins, twins::CHANGE_ONE)
             .citing(last.request);
@@ -155,7 +156,8 @@ fn two_processes(context: &Context, request: BrokerRegistrationRequest, out: &mu
 }
 
 fn two_addresses(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
-    let (Some(broker), Some(id)) = (context.broker, id(context)) else {
+    let facts = context.facts;
+    let (Some(broker), Some(id)) = (context.broker, id(facts)) else {
         return;
     };
     let Some(before) = broker.accepted else { return };
@@ -164,12 +166,12 @@ fn two_addresses(context: &Context, request: BrokerRegistrationRequest, out: &mu
     });
     let is_alive = broker
         .heartbeat
-        .is_some_and(|heartbeat| context.now - heartbeat.history.last.time < timeout);
-    if before.origin.sender.host != context.client.host
+        .is_some_and(|heartbeat| facts.now - heartbeat.history.last.time < timeout);
+    if before.origin.sender.host != facts.client.host
         && is_alive
         && Some(before.incarnation) != request.incarnation_id()
     {
-        let addresses = [before.origin, origin(context)].map(|origin| origin.sender);
+        let addresses = [before.origin, origin(facts)].map(|origin| origin.sender);
         let Some([one, other]) = twins::pair(addresses) else {
             return;
         };

@@ -8,7 +8,9 @@ use kraft_state::{ClusterKey, IsrSource, MAX_BROKERS, NodeId, OutOfSyncReplica, 
 
 use crate::checks::context::Context;
 use crate::checks::words::counted;
-use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
+use crate::{
+    Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, rules, say,
+};
 
 rules! {
     problem PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
@@ -20,7 +22,7 @@ rules! {
 
 /// Checks a change of the leader or the ISR of a partition.
 pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut Recorder) {
-    let at = out.origin().location;
+    let at = out.origin.location;
     let target = change.target;
     let partition = Component::Partition(target);
     let update = &change.update;
@@ -97,7 +99,7 @@ pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mu
             target = change.target,
             seconds = Extent::Seconds
         );
-        let failure = Failure::new(&REPLICA_OUT_OF_SYNC, context.pdu_ref())
+        let failure = Failure::new(&REPLICA_OUT_OF_SYNC, context.facts.pdu_ref())
             .since(replica.occurrences.first)
             .saying(
                 text,
@@ -119,10 +121,10 @@ pub(super) fn on_caught_up(change: &PartitionChange, context: &Context, out: &mu
 }
 
 /// Adds the brokers that are not in sync, and drops the offline partitions of deleted topics.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.revise(&[&PARTITION_OFFLINE], |episode, _| {
         let is_deleted =
-            matches!(episode.detail, Detail::TopicId(id) if state.partitions.replicas.deleted.get(&id).is_some());
+            matches!(episode.failure.detail, Detail::TopicId(id) if state.partitions.replicas.deleted.get(&id).is_some());
         !(is_deleted && episode.is_open())
     });
     for (node, failure) in out_of_sync_brokers(state) {

@@ -79,13 +79,14 @@ pub(super) fn place(field: Option<FoundValue>) -> ByteRange {
 
 fn no_log_dirs(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     let log_dirs = request.log_dirs();
-    if let (WITH_LOG_DIRS.., Some(0), Some(place)) = (context.version, log_dirs.declared_len(), log_dirs.range()) {
+    if let (WITH_LOG_DIRS.., Some(0), Some(place)) = (context.facts.version, log_dirs.declared_len(), log_dirs.range())
+    {
         let remedy = "Check the broker's log for failed directories. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
         let cause = "No log directories";
         out.report_for(context.api(), NO_LOG_DIRS.at(place, cause, remedy));
     }
     if let Some((level, seen)) = too_old_for_log_dirs(context) {
-        let version = context.version;
+        let version = context.facts.version;
         let level = Argument::Level(level);
         let cause = say!(
             "The broker is too old: metadata.version {level} requires log directories, which registration \
@@ -100,7 +101,7 @@ fn no_log_dirs(context: &Context, request: BrokerRegistrationRequest, out: &mut 
 
 /// The finalized level, if it requires log directories but this version of the request cannot contain them.
 fn too_old_for_log_dirs(context: &Context) -> Option<(i64, PduId)> {
-    if context.version >= WITH_LOG_DIRS {
+    if context.facts.version >= WITH_LOG_DIRS {
         return None;
     }
     finalized_metadata_version(context).filter(|(level, _)| *level >= DIRECTORY_ASSIGNMENT)
@@ -134,7 +135,7 @@ pub(super) fn duplicate_directory(id: [u8; 16]) -> Sentence {
 /// Describes a directory id that another broker has registered, and cites that registration. Otherwise returns `None`.
 pub(super) fn foreign_directory(directory: [u8; 16], context: &Context) -> Option<(Sentence, PduId)> {
     let &(owner, registration) = cluster(context)?.directories.get(&u128::from_be_bytes(directory))?;
-    if Some(owner) == id(context) {
+    if Some(owner) == id(context.facts) {
         return None;
     }
     let directory = Argument::Uuid(directory);
@@ -272,7 +273,7 @@ fn rack_missing(context: &Context, request: BrokerRegistrationRequest, out: &mut
     let Some(rack) = request.rack_field() else { return };
     let has_rack = rack.text().is_some_and(|rack| !rack.is_empty());
     if let (false, Some((other, seen))) = (has_rack, cluster(context).and_then(|cluster| cluster.with_rack)) {
-        if Some(other) != id(context) {
+        if Some(other) != id(context.facts) {
             let cause = say!("No rack, but broker {other} has one", other);
             out.report(RACK_MISSING.at(rack.range(), cause, "Check broker.rack").citing(seen));
         }
@@ -287,7 +288,7 @@ fn last_attempt<'a>(context: &Context<'a>, request: BrokerRegistrationRequest) -
 }
 
 fn retry(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
-    let (Some(last), Some(id)) = (last_attempt(context, request), id(context)) else {
+    let (Some(last), Some(id)) = (last_attempt(context, request), id(context.facts)) else {
         return;
     };
     let mut find = |cause: Sentence, remedy: &'static str| {
@@ -332,7 +333,7 @@ fn amended(context: &Context, request: BrokerRegistrationRequest, out: &mut Reco
     let Some(before) = context.broker.and_then(|broker| broker.accepted) else {
         return;
     };
-    if let (Some(id), true) = (id(context), Some(before.incarnation) == request.incarnation_id()) {
+    if let (Some(id), true) = (id(context.facts), Some(before.incarnation) == request.incarnation_id()) {
         let cause = say!("Broker {id} updates its registration, without a restart", id);
         let finding = AMENDED
             .at(place(request.incarnation_id_field()), cause, "")

@@ -23,8 +23,8 @@ use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::checks::twins::{self, same_id};
 use crate::{
-    Argument, Circumstance, Citation, Component, Detail, Extent, Failure, Finding, JoinStep, LIKELY, Persistence,
-    Recorder, Sentence, rules, say, seconds,
+    Argument, Circumstance, Citation, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
+    LIKELY, Persistence, Recorder, Sentence, rules, say, seconds,
 };
 
 rules! {
@@ -59,14 +59,14 @@ pub(super) fn on_response(context: &Context, response: BrokerRegistrationRespons
     epoch_changed(context, response, out);
     throttled(response, out);
     // Other errors have their own episodes.
-    if let (Some((cluster, id)), Some(NOT_CONTROLLER)) = (context.subject, context.error_code()) {
+    if let (Some((cluster, id)), Some(NOT_CONTROLLER)) = (context.subject, context.facts.error_code()) {
         check_registered(cluster, id, context.state, out);
     }
 }
 
 /// The reason why a registration is rejected.
 fn cause(context: &Context) -> Option<Finding> {
-    match context.error_code()? {
+    match context.facts.error_code()? {
         UNSUPPORTED_VERSION => Some(unsupported(context)),
         DUPLICATE_BROKER_REGISTRATION => session_lingers(context).or_else(|| Some(duplicate(context))),
         BROKER_ID_NOT_REGISTERED => Some(migration(context)),
@@ -77,18 +77,18 @@ fn cause(context: &Context) -> Option<Finding> {
 }
 
 /// Adds the brokers that are still registering, and judges each change of an epoch by the heartbeats after it.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (node, _) in state.cluster.brokers.all.iter().rev() {
         check_registered(state.cluster_name(node.cluster), node.id, state, out);
     }
     // A broker that has retried its registration gets an epoch for each request, and normally goes on with the last one.
     out.qualify(&[&EPOCH_CHANGED], Circumstance::Inconclusive, |episode, engine| {
         let mut causes = engine.open_causes(episode.component, HEARTBEATS);
-        !causes.any(|cause| *cause.rule == EPOCH_UNKNOWN)
+        !causes.any(|cause| *cause.finding.rule == EPOCH_UNKNOWN)
     });
 }
 
-fn check_registered(cluster: Name, id: i32, state: &State, out: &mut Recorder) {
+fn check_registered(cluster: Name, id: i32, state: &State, out: &mut impl FailureSink) {
     if let Some(failure) = not_registered(cluster, id, state) {
         out.stall(Component::Broker(state.node_in(cluster, id)), failure);
     }
@@ -175,7 +175,7 @@ fn time_without_retry(cluster: Name, id: i32, state: &State) -> Option<TimeDelta
 /// The request that this response belongs to, and the registration in it.
 fn waiting<'a>(context: &Context<'a>) -> Option<(PduId, &'a Registration)> {
     if let RequestInfo::Registration(asked) = context.facts.request_info {
-        Some((context.request?, asked))
+        Some((context.facts.request?, asked))
     } else {
         None
     }
@@ -210,7 +210,7 @@ fn throttled(response: BrokerRegistrationResponse, out: &mut Recorder) {
 }
 
 fn unsupported(context: &Context) -> Finding {
-    let place = context.error_range();
+    let place = context.facts.error_range();
     if let Some((request, registration)) = waiting(context) {
         if let Some((_, cause)) = inverted_ranges(registration).next() {
             return UNSUPPORTED_FEATURE.at(place, cause, "").citing(request);
@@ -265,7 +265,7 @@ fn holder(context: &Context, waiting: &Registration) -> Option<(RegistrationOrig
 }
 
 fn duplicate(context: &Context) -> Finding {
-    let place = context.error_range();
+    let place = context.facts.error_range();
     let timeout = timeout(context);
 
     let taken = say!(
@@ -342,7 +342,7 @@ fn session_lingers(context: &Context) -> Option<Finding> {
     let remedy = "It has restarted after a shutdown, and will retry";
     Some(
         SESSION_NOT_EXPIRED
-            .at(context.error_range(), cause, remedy)
+            .at(context.facts.error_range(), cause, remedy)
             .citing(answer),
     )
 }
@@ -365,7 +365,7 @@ fn migration(context: &Context) -> Finding {
         None => "Complete the migration first, or check its zookeeper.metadata.migration.enable",
     };
     ID_NOT_REGISTERED
-        .at(context.error_range(), cause, remedy)
+        .at(context.facts.error_range(), cause, remedy)
         .citing(migrating)
 }
 
@@ -392,9 +392,10 @@ fn invalid_directory(
 
 /// Reports the first of the controller's checks that the request fails.
 fn invalid(context: &Context) -> Finding {
+    let facts = context.facts;
     let find = |evidence, cause: Sentence, remedy: &'static str| {
         REGISTRATION_INVALID
-            .at(context.error_range(), cause, remedy)
+            .at(facts.error_range(), cause, remedy)
             .citing(evidence)
     };
     let of_directory =
@@ -407,14 +408,14 @@ fn invalid(context: &Context) -> Finding {
         return find(None, cause.symptom(), "The request was not captured in full");
     };
 
-    if context.version < WITH_LOG_DIRS && !registration.is_migrating {
+    if facts.version < WITH_LOG_DIRS && !registration.is_migrating {
         let cause = say!(
             "The broker is {LIKELY}too old: metadata.version 3.7-IV2 and later requires log directories, which registration v{version} cannot list",
             LIKELY,
-            version = context.version
+            version = facts.version
         );
         find(Some(request), cause.likely(), "Upgrade this broker")
-    } else if context.version >= WITH_LOG_DIRS && registration.directories.is_empty() {
+    } else if facts.version >= WITH_LOG_DIRS && registration.directories.is_empty() {
         find(
             Some(request),
             say!("The registration lists no log directories"),
@@ -439,15 +440,15 @@ fn invalid(context: &Context) -> Finding {
 }
 
 fn failed(context: &Context) -> Finding {
-    let place = context.error_range();
+    let place = context.facts.error_range();
     match waiting(context).and_then(|(_, registration)| registration.unknown_protocol) {
         Some(id) => CONTROLLER_FAILED
             .at(place, unknown_protocol(id), "")
-            .citing(context.request),
+            .citing(context.facts.request),
         None => {
             let cause = say!(
                 "Controller {server} failed while processing the registration",
-                server = context.server
+                server = context.facts.server
             );
             let remedy = "See its log for the exception";
             CONTROLLER_FAILED.at(place, cause.symptom(), remedy)
@@ -464,7 +465,8 @@ fn epoch_changed(context: &Context, response: BrokerRegistrationResponse, out: &
             .filter(|accepted| accepted.incarnation == waiting.incarnation)
     });
     let found = response.broker_epoch_field();
-    if let (Some(before), Some(found), Some((NONE, _)), Some((_, id))) = (before, found, context.error, context.subject)
+    if let (Some(before), Some(found), Some((NONE, _)), Some((_, id))) =
+        (before, found, context.facts.error, context.subject)
     {
         if found.int() != Some(before.epoch) {
             let cause = say!(

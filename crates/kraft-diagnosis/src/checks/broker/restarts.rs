@@ -7,8 +7,8 @@ use kraft_state::{LifeCycleSteps, NodeId, Occurrences, Stage, State};
 
 use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
 use crate::{
-    Argument, Circumstance, Citation, Component, Detail, Extent, Failure, Persistence, Recorder, Sentence, any_of,
-    rules, say,
+    Argument, Circumstance, Citation, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence,
+    Recorder, Sentence, any_of, rules, say,
 };
 
 rules! {
@@ -21,14 +21,14 @@ rules! {
 pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder) {
     let id = node.id;
     let broker = Component::Broker(node);
-    let at = out.origin().location;
+    let at = out.origin.location;
     if steps.completed_start.is_some() {
         out.recovery(broker, Detail::Whole, any_of(&[&BROKER_STOPS_AFTER_START]));
     }
     if let Some(start) = steps.aborted_start {
         // A broker that is told to stop while it starts completes its start first, so once may be intended. It is worth
         // a warning if this start should have ended an outage.
-        let is_repeated = out.current(broker, &BROKER_STOPS_AFTER_START).is_some();
+        let is_repeated = out.engine().current(broker, &BROKER_STOPS_AFTER_START).is_some();
         let text = say!(
             "Broker {id} started and requested a shutdown right after it was unfenced ({often})",
             id,
@@ -57,7 +57,7 @@ pub(super) fn on_steps(node: NodeId, steps: &LifeCycleSteps, out: &mut Recorder)
 
 /// Ends the episodes of failed starts if a successful start has followed, and explains the restart loops with the stage
 /// of each start.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&BROKER_STOPS_AFTER_START], |episode, state| {
         let Component::Broker(node) = episode.component else {
             return false;
@@ -79,7 +79,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 }
 
 /// Explains the failures of a broker with its series of `starts`, if that is a restart loop.
-fn explain_loop(node: NodeId, starts: Occurrences<PduRef>, state: &State, out: &mut Recorder) {
+fn explain_loop(node: NodeId, starts: Occurrences<PduRef>, state: &State, out: &mut Finalizer) {
     /// The number of starts whose stages the text lists.
     const MAX_STAGES: u32 = 4;
 
@@ -119,7 +119,7 @@ fn explain_loop(node: NodeId, starts: Occurrences<PduRef>, state: &State, out: &
     ];
     // An outage that was over before the first of these starts had another cause.
     out.explain(broker, cause, |episode| {
-        symptoms.contains(&episode.symptom) && episode.last.at.frame >= starts.first.frame
+        symptoms.contains(&episode.failure.symptom) && episode.failure.last.at.frame >= starts.first.frame
     });
 }
 

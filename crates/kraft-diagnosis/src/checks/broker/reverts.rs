@@ -4,7 +4,7 @@ use kraft_state::facts::ChangeSubject;
 
 use crate::checks::context::Context;
 use crate::checks::words::change_subject;
-use crate::{Component, Extent, Failure, Recorder, Repeat, rules, say};
+use crate::{Component, Extent, Failure, FailureSink, Recorder, Repeat, rules, say};
 
 rules! {
     warning CHANGE_REVERTED = "change_reverted", "Cluster change keeps being reverted";
@@ -29,7 +29,7 @@ pub(super) fn on_revert(subject: ChangeSubject, context: &Context, out: &mut Rec
         (None, Some(target)) => Component::Partition(target),
         (None, None) => Component::Quorum(context.cluster()),
     };
-    let at = out.origin().location;
+    let at = out.origin.location;
     let failure = Failure::new(&CHANGE_REVERTED, at)
         .saying(text, remedy)
         .separate_for(subject)

@@ -8,7 +8,7 @@ use kraft_state::{BrokerStatus, Occurrences, ProcessId, ProcessStatus, State};
 use super::fencing::HEARTBEATS_STOPPED;
 use super::heartbeat::{answer, broker_id};
 use crate::checks::context::{Context, broker_of};
-use crate::{Component, Episode, Extent, Failure, Recorder, rules, say};
+use crate::{Component, Episode, Extent, Failure, FailureSink, Finalizer, Recorder, rules, say};
 
 rules! {
     problem SHUTDOWN_PENDING = "shutdown_pending", "Broker waits for permission to shut down", state;
@@ -17,12 +17,12 @@ rules! {
 }
 
 /// Adds the brokers that are shutting down, or have done so.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&SHUTDOWN_TAKES_LONG], has_shut_down);
     for (node, record) in state.cluster.brokers.observed() {
         let broker = Component::Broker(node);
         let Some(seen) = record.seen else { continue };
-        if record.status == BrokerStatus::ShuttingDown && out.current(broker, &HEARTBEATS_STOPPED).is_none() {
+        if record.status == BrokerStatus::ShuttingDown && out.engine().current(broker, &HEARTBEATS_STOPPED).is_none() {
             let text = say!(
                 "Broker {id} has been waiting {long} for the controller to let it shut down",
                 id = node.id,
@@ -50,7 +50,7 @@ pub(super) fn takes_long(context: &Context, out: &mut Recorder) {
     let Some((false, place)) = answer.should_shut_down else {
         return;
     };
-    if context.now - since >= MAX_NORMAL_WAIT {
+    if context.facts.now - since >= MAX_NORMAL_WAIT {
         let id = broker_id(context);
         let cause = say!(
             "Broker {id} is still waiting to shut down: partition leaders are being moved, or another broker is \
@@ -67,7 +67,7 @@ fn has_shut_down(episode: &Episode, state: &State) -> bool {
 }
 
 /// Notes a broker whose last process has completed a controlled shutdown.
-fn completed(number: ProcessId, state: &State, out: &mut Recorder) -> Option<FindingId> {
+fn completed(number: ProcessId, state: &State, out: &mut Finalizer) -> Option<FindingId> {
     let process = state.cluster.brokers.process(number)?;
     if state.process_status(number) != ProcessStatus::Known(BrokerStatus::Gone) {
         return None;

@@ -12,7 +12,7 @@ use kraft_protocol::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_RE
 use kraft_state::{State, Transition};
 
 use crate::checks::context::Context;
-use crate::{Recorder, Rule};
+use crate::{FailureSink, Finalizer, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -27,15 +27,16 @@ pub(super) static RULES: &[&[&Rule]] = &[
 
 /// Checks a message, if it is a Produce response or belongs to a Fetch.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
-    if context.kind.id == FETCH_RESPONSE.id && context.quorum_message.is_none() {
-        if !context.is_too_late {
+    let facts = context.facts;
+    if facts.kind.id == FETCH_RESPONSE.id && facts.quorum_message.is_none() {
+        if !facts.is_too_late {
             position::on_response(context, out);
             transactions::on_fetch_response(context, out);
         }
         truncation::on_fetch_response(context, out);
-    } else if context.kind.id == FETCH_REQUEST.id && out.depth.prepares_report() {
+    } else if facts.kind.id == FETCH_REQUEST.id && out.engine().depth.prepares_report() {
         stuck::on_fetch_request(context, out);
-    } else if context.kind.id == PRODUCE_RESPONSE.id && out.depth.prepares_report() {
+    } else if facts.kind.id == PRODUCE_RESPONSE.id && out.engine().depth.prepares_report() {
         producer::on_response(context, out);
     }
 }
@@ -45,7 +46,7 @@ pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mu
     match transition {
         Transition::Reader(key, change) => reader::on_change(context, *key, *change, out),
         Transition::Duplicates(duplicates) => producer::on_duplicates(context, duplicates, out),
-        Transition::GroupWaits(group, target) if out.depth.prepares_report() => {
+        Transition::GroupWaits(group, target) if out.engine().depth.prepares_report() => {
             stuck::on_wait(*group, *target, context.state, out);
         }
         Transition::GroupResumed(group, target) => stuck::on_resumed(*group, *target, out),
@@ -54,7 +55,7 @@ pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mu
 }
 
 /// Adds the readers that do not advance, and the records that are lost.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     transactions::at_end(state, out);
     producer::at_end(state, out);
     position::at_end(state, out);

@@ -9,7 +9,10 @@ use kraft_state::{ConsumerGroup, GroupProgress, LagSample, LagTrend, State};
 use super::reader::{damage, offset_in};
 use crate::checks::context::Context;
 use crate::checks::words::counted;
-use crate::{Argument, Circumstance, Component, Extent, Failure, Finding, LIKELY, Persistence, Recorder, rules, say};
+use crate::{
+    Argument, Circumstance, Component, Extent, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence, Recorder,
+    rules, say,
+};
 
 rules! {
     problem READ_AGAIN = "read_again", "Group without committed offsets has consumed records again";
@@ -28,12 +31,12 @@ const START_EARLIER: &str =
 
 /// Checks a Fetch response to a consumer.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
-    let MessageContent::Fetched(partitions) = context.content else {
+    let MessageContent::Fetched(partitions) = context.facts.content else {
         return;
     };
     behind(context, partitions, out);
     starts_at_end(context, partitions, out);
-    if out.depth.prepares_report() {
+    if out.engine().depth.prepares_report() {
         for fetched in partitions {
             read_again(context, fetched, out);
             last_record_read_again(context, fetched, out);
@@ -42,7 +45,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
 }
 
 /// Adds the groups that wait at the end, and withdraws the causes that any commit refutes, even a failed or a later one.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     let mut waiting = HashSet::default();
     for (name, group) in state.groups.current().filter(|(_, group)| !group.has_received) {
         let Some(failure) = waits_at_end(name, group, state) else {
@@ -73,7 +76,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let was_evicted = state.evicted.groups.contains_key(&group);
         let holds = !was_evicted
             && state.groups.all.get(&group).is_some_and(|group| {
-                if *episode.symptom == READ_AGAIN {
+                if *episode.failure.symptom == READ_AGAIN {
                     !group.has_tried_commit && state.groups.all.evictions() == 0
                 } else {
                     group.commits_one_short(target)
@@ -90,12 +93,12 @@ fn behind(context: &Context, partitions: &[FetchedPartition], out: &mut Recorder
     let Some(group) = context.known_client().and_then(|client| client.group()) else {
         return;
     };
-    let group = context.state.group_on(context.connection, group);
+    let group = context.state.group_on(context.facts.connection, group);
     let Some(known) = context.state.groups.all.get(&group) else {
         return;
     };
     for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
-        let now = LagSample::of(fetched, context.pdu_ref());
+        let now = LagSample::of(fetched, context.facts.pdu_ref());
         let target = fetched.target;
         let pace = known.partitions.all().get(&target).and_then(GroupProgress::fetch_trend);
         if LagTrend::after(pace, now).is_falling_behind() {
@@ -122,7 +125,7 @@ fn starts_at_end(context: &Context, partitions: &[FetchedPartition], out: &mut R
             .state
             .partitions
             .consumed
-            .get(&(context.client, target))
+            .get(&(context.facts.client, target))
             .and_then(|reading| reading.resuming);
         let Some(resuming) = resuming else { continue };
         if let Some(skipped) = resuming.skipped_by(fetched) {
@@ -192,7 +195,7 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
     let resuming = state
         .partitions
         .consumed
-        .get(&(context.client, fetched.target))?
+        .get(&(context.facts.client, fetched.target))?
         .resuming?;
     let progress = state
         .groups
@@ -217,9 +220,9 @@ fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder)
     );
     let remedy = "Check whether its commits fail, and whether its offsets were deleted";
 
-    let failure = damage(&READ_AGAIN, context.pdu_ref())
+    let failure = damage(&READ_AGAIN, context.facts.pdu_ref())
         .saying(text, remedy)
-        .of_client(context.client);
+        .of_client(context.facts.client);
     // The first consumer may have died before its first commit was due.
     let cause = say!(
         "Group {group} {LIKELY}never commits offsets: the capture has no commit attempt",
@@ -239,7 +242,7 @@ fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &m
     let resuming = state
         .partitions
         .consumed
-        .get(&(context.client, fetched.target))?
+        .get(&(context.facts.client, fetched.target))?
         .resuming?;
     let group = state.groups.all.get(&resuming.group)?;
     let offset = group.habitual_short_commit(fetched.target)?;
@@ -253,9 +256,9 @@ fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &m
     );
     let remedy = "Check which offsets the application commits";
 
-    let failure = damage(&LAST_RECORD_READ_AGAIN, context.pdu_ref())
+    let failure = damage(&LAST_RECORD_READ_AGAIN, context.facts.pdu_ref())
         .saying(text, remedy)
-        .of_client(context.client);
+        .of_client(context.facts.client);
     let mut episode = out.failure(Component::GroupPartition(resuming.group, fetched.target), failure);
     episode.because(one_short(resuming.group, fetched.target))
 }

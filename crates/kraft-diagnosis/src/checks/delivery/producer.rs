@@ -12,7 +12,10 @@ use kraft_state::{Duplicates, Occurrences, ProducedPartition, ProducerAccount, S
 use super::reader::damage;
 use crate::checks::context::Context;
 use crate::checks::words::{counted, the_client};
-use crate::{Argument, Component, Detail, Failure, LIKELY, LoggedFinding, Persistence, Recorder, rules, say};
+use crate::{
+    Argument, Component, Detail, Failure, FailureSink, Finalizer, LIKELY, LoggedFinding, Persistence, Recorder, rules,
+    say,
+};
 
 rules! {
     problem RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";
@@ -30,7 +33,7 @@ const SEQUENCE_ERRORS: [i64; 2] = [code("OUT_OF_ORDER_SEQUENCE_NUMBER"), code("U
 /// Records that a request may write records for the second time. With a producer id, it would not (KIP-98).
 pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mut Recorder) {
     let Duplicates { target, records, since } = *duplicates;
-    let client = context.client;
+    let client = context.facts.client;
     let text = say!(
         "{who} sent {records} to {target} again although the first attempt was not rejected, so they may be written twice",
         who = the_client(client),
@@ -39,7 +42,7 @@ pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mu
     );
     let remedy = "Check for duplicates in the topic";
 
-    let failure = damage(&RECORDS_DUPLICATED, context.pdu_ref())
+    let failure = damage(&RECORDS_DUPLICATED, context.facts.pdu_ref())
         .saying(text, remedy)
         .since(since);
     let cause = say!(
@@ -55,14 +58,18 @@ pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mu
 
 /// Records the partitions in which a Produce response acknowledges records.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
-    let appended = context.partitions.iter().filter(|partition| !partition.has_error());
+    let appended = context
+        .facts
+        .partitions
+        .iter()
+        .filter(|partition| !partition.has_error());
     for target in appended.filter_map(|partition| partition.target(&context.state.names)) {
-        out.success(Component::Producer(context.client, target));
+        out.success(Component::Producer(context.facts.client, target));
     }
 }
 
 /// Adds the records that were dropped or deleted.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (key, account) in state.partitions.producer_accounts.iter() {
         check_dropped(key, account, out);
     }
@@ -73,7 +80,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 }
 
 /// Adds the records that were rejected for good, if their producer has gone on with later ones.
-fn check_dropped((client, target): (ClientKey, TopicPartition), account: &ProducerAccount, out: &mut Recorder) {
+fn check_dropped((client, target): (ClientKey, TopicPartition), account: &ProducerAccount, out: &mut Finalizer) {
     let mut records_by_code: HashMap<i64, u64> = HashMap::default();
     for batch in &account.open {
         let Some((code, response)) = batch.rejection else {
@@ -102,13 +109,16 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
         let mut failure = Failure::new(&RECORDS_DROPPED, response).saying(text, remedy);
         failure.attributes.error = Some(code);
         let requests = Component::Client(client, Some(PRODUCE_REQUEST.key));
-        let mut causes = out.causes_of(requests, Detail::Target(target));
-        causes.extend(out.causes_of(requests, Detail::Target(TopicPartition::topic(target.topic))));
+        let mut causes = out.engine().causes_of(requests, Detail::Target(target));
+        causes.extend(
+            out.engine()
+                .causes_of(requests, Detail::Target(TopicPartition::topic(target.topic))),
+        );
         let explains = |cause: &LoggedFinding| {
-            let is_of_error = cause.origin.attributes.error == Some(code) && !cause.rule.repeats_error;
-            is_of_error || cause.rule.violation.is_some()
+            let is_of_error = cause.origin.attributes.error == Some(code) && !cause.finding.rule.repeats_error;
+            is_of_error || cause.finding.rule.violation.is_some()
         };
-        causes.retain(|id| out.log.get(*id).is_some_and(|cause| explains(cause)));
+        causes.retain(|id| out.engine().log.get(*id).is_some_and(|cause| explains(cause)));
         out.failure(
             Component::Producer(client, target),
             failure.separate_for(code).lasting(Persistence::Damage),
@@ -136,7 +146,7 @@ fn check_retention(
     (client, target): (ClientKey, TopicPartition),
     produced: &ProducedPartition,
     start: Option<(ClientKey, i64, PduRef)>,
-    out: &mut Recorder,
+    out: &mut Finalizer,
 ) {
     let Some(time) = produced.expired_timestamp else {
         if let Some((client, _, seen)) = start.filter(|(_, offset, _)| *offset > produced.first_offset) {

@@ -11,8 +11,8 @@ use kraft_state::{ReaderChange, ReaderId, ReaderKey, Rewind};
 use crate::checks::context::Context;
 use crate::checks::words::{consumer, counted};
 use crate::{
-    Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, Repeat, Rule, Sentence, any_of, measured,
-    rules, say,
+    Circumstance, Component, Detail, Extent, Failure, FailureSink, Persistence, Recorder, Repeat, Rule, Sentence,
+    any_of, measured, rules, say,
 };
 
 rules! {
@@ -28,7 +28,7 @@ rules! {
 /// Checks something that a response has changed in the account of a reader.
 pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: ReaderChange, out: &mut Recorder) {
     let component = Component::Reader(reader, target);
-    let at = context.pdu_ref();
+    let at = context.facts.pdu_ref();
     match change {
         ReaderChange::Acquired => out.success(component),
         ReaderChange::Advanced => {
@@ -65,7 +65,7 @@ pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: 
 
             let failure = match rewinds {
                 Some(rewinds) => damage(&REDELIVERED, rewinds.last).since(rewinds.first),
-                None => damage(&REDELIVERED, at).of_client(context.client),
+                None => damage(&REDELIVERED, at).of_client(context.facts.client),
             };
             out.failure(component, failure.saying(text, remedy));
         }
@@ -121,7 +121,7 @@ fn refetched((reader, target): ReaderKey, rewind: Rewind, response: PduRef) -> F
 fn on_aborted(context: &Context, (reader, target): ReaderKey, records: u64, out: &mut Recorder) {
     if context
         .state
-        .connection(context.connection)
+        .connection(context.facts.connection)
         .fetch
         .config
         .is_read_committed
@@ -136,10 +136,10 @@ fn on_aborted(context: &Context, (reader, target): ReaderKey, records: u64, out:
     );
     let remedy = "Check whether it should see them";
 
-    let failure = damage(&ABORTED_RECORDS_DELIVERED, context.pdu_ref()).saying(text, remedy);
+    let failure = damage(&ABORTED_RECORDS_DELIVERED, context.facts.pdu_ref()).saying(text, remedy);
     let cause = say!(
         "Consumer {client} fetches {target} with isolation level read_uncommitted",
-        client = context.client,
+        client = context.facts.client,
         target
     );
     let remedy = "If it should not see aborted records, switch to read_committed (`isolation.level`)";

@@ -18,8 +18,8 @@ use super::standstill::{MAX_SEARCHED, STUCK_REMEDY, StandstillFinder};
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::{
-    Circumstance, Component, Detail, Extent, Failure, Finding, LIKELY, Persistence, Recorder, Repeat, Sentence, any_of,
-    measured, rules, say,
+    Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence, Recorder,
+    Repeat, Sentence, any_of, measured, rules, say,
 };
 
 rules! {
@@ -74,9 +74,10 @@ pub(super) fn on_resumed(name: Name, target: TopicPartition, out: &mut Recorder)
 
 /// Records the pauses that a Fetch request ends.
 pub(super) fn on_fetch_request(context: &Context, out: &mut Recorder) {
+    let facts = context.facts;
     let state = context.state;
-    let fetch = &state.connection(context.connection).fetch;
-    let added = context
+    let fetch = &state.connection(facts.connection).fetch;
+    let added = facts
         .partitions
         .iter()
         .filter(|partition| fetch.may_have_added(partition.key()));
@@ -84,12 +85,12 @@ pub(super) fn on_fetch_request(context: &Context, out: &mut Recorder) {
         let last = state
             .partitions
             .consumed
-            .get(&(context.client, target))
+            .get(&(facts.client, target))
             .and_then(|it| it.last);
-        let Some(last) = last.filter(|last| last.connection == context.connection) else {
+        let Some(last) = last.filter(|last| last.connection == facts.connection) else {
             continue;
         };
-        if let Some((component, failure)) = not_fetched(context.client, target, last, state) {
+        if let Some((component, failure)) = not_fetched(facts.client, target, last, state) {
             out.stall(component, failure);
             out.recovery(component, Detail::Whole, any_of(&[&PARTITION_NOT_FETCHED]));
         }
@@ -97,7 +98,7 @@ pub(super) fn on_fetch_request(context: &Context, out: &mut Recorder) {
 }
 
 /// Adds the partitions in which a group does not advance.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     let inspector = RecordInspector::new(state);
     for (name, group) in state.groups.all.iter() {
         let standstills = StandstillFinder::new(name, group, state);
@@ -139,7 +140,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 impl Progress<'_> {
     /// Records the stall of the group in the partition, if it has one.
-    fn check(&self, standstills: &StandstillFinder, inspector: &RecordInspector, out: &mut Recorder) {
+    fn check(&self, standstills: &StandstillFinder, inspector: &RecordInspector, out: &mut impl FailureSink) {
         if self.group.has_moved() {
             return;
         }
@@ -153,12 +154,12 @@ impl Progress<'_> {
         let Some((offset, failure)) = evidence.into_iter().flatten().min_by_key(|(_, it)| it.is_excused()) else {
             return;
         };
-        let Some(mut episode) = out.stall(Component::GroupPartition(self.name, self.target), failure) else {
+        let Some(mut open) = out.stall(Component::GroupPartition(self.name, self.target), failure) else {
             return;
         };
-        if let (Some(client), true) = (episode.attributes.client, episode.causes.is_empty()) {
+        if let (Some(client), true) = (open.episode.failure.attributes.client, open.episode.causes.is_empty()) {
             let defect = inspector.explain(client, self.target, offset);
-            episode.because(defect.or_else(|| self.waits_for_last_record(client, offset)));
+            open.because(defect.or_else(|| self.waits_for_last_record(client, offset)));
         }
     }
 

@@ -9,7 +9,10 @@ use kraft_state::thresholds::{MAX_NORMAL_WAIT, STALE};
 use kraft_state::{ConsumedPartition, ReaderId, RepeatedOffset, State};
 
 use crate::checks::context::Context;
-use crate::{Circumstance, Component, Detail, Episode, Failure, Persistence, Recorder, any_of, measured, rules, say};
+use crate::{
+    Circumstance, Component, Detail, Episode, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, measured,
+    rules, say,
+};
 
 rules! {
     problem TRANSACTION_OPEN = "transaction_open", "Open transaction blocks read_committed consumers", state;
@@ -40,17 +43,18 @@ fn transaction_owners(state: &State) -> HashMap<(TopicPartition, i64), Transacti
 
 /// Records the unusually long transactions whose end a Fetch response shows.
 pub(super) fn on_fetch_response(context: &Context, out: &mut Recorder) {
+    let facts = context.facts;
     let state = context.state;
-    let MessageContent::Fetched(partitions) = context.content else {
+    let MessageContent::Fetched(partitions) = facts.content else {
         return;
     };
-    if !out.depth.prepares_report() || !state.connection(context.connection).fetch.config.is_read_committed {
+    if !out.engine().depth.prepares_report() || !state.connection(facts.connection).fetch.config.is_read_committed {
         return;
     }
     let owners = LazyCell::new(|| transaction_owners(state));
     for fetched in partitions {
         let target = fetched.target;
-        let consumed = state.partitions.consumed.get(&(context.client, target));
+        let consumed = state.partitions.consumed.get(&(facts.client, target));
         let Some((open, length)) = consumed.and_then(|consumed| long_transaction(consumed, state)) else {
             continue;
         };
@@ -58,8 +62,8 @@ pub(super) fn on_fetch_response(context: &Context, out: &mut Recorder) {
             continue;
         }
         let is_writing = owners.get(&(target, open.offset)).is_some_and(|owner| owner.is_writing);
-        let failure = ended_transaction(target, open, length, context.pdu_ref());
-        let reader = Component::Reader(ReaderId::Consumer(context.client), target);
+        let failure = ended_transaction(target, open, length, facts.pdu_ref());
+        let reader = Component::Reader(ReaderId::Consumer(facts.client), target);
         out.stall(reader, failure.given_if(is_writing, Circumstance::MayBeIntended));
         out.recovery(reader, Detail::Whole, any_of(&[&TRANSACTION_OPEN]));
     }
@@ -74,7 +78,7 @@ fn compare_with_later(ended: &mut Episode, state: &State) -> bool {
     let Some(consumed) = state.partitions.consumed.get(&(client, target)) else {
         return true;
     };
-    let seen = ended.seen();
+    let seen = ended.failure.seen();
     // The next one is still open, and may take as long.
     let open = consumed.open_transaction.as_ref();
     if open.is_some_and(|open| open.occurrences.first.time - seen.last.time < STALE) {
@@ -86,7 +90,7 @@ fn compare_with_later(ended: &mut Episode, state: &State) -> bool {
 }
 
 /// Adds the consumers that have seen a transaction open for unusually long.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.revise(&[&TRANSACTION_OPEN], |ended, _| compare_with_later(ended, state));
 
     let owners = LazyCell::new(|| transaction_owners(state));

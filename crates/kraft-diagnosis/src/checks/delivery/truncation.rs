@@ -7,7 +7,9 @@ use kraft_state::facts::TopicPartition;
 
 use crate::checks::context::Context;
 use crate::checks::words::the_client;
-use crate::{Circumstance, Component, Failure, Finding, Persistence, Recorder, measured, rules, say};
+use crate::{
+    Circumstance, Component, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, measured, rules, say,
+};
 
 rules! {
     problem LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
@@ -21,18 +23,18 @@ pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
     if state.partitions.replicas.elections.is_empty() {
         return;
     }
-    let connection = state.connection(response.connection);
+    let connection = state.connection(response.facts.connection);
     let Some(follower) = connection.fetch.config.replica_id else {
         return;
     };
-    for partition in response.partitions {
+    for partition in response.facts.partitions {
         let (Some(to), Some(target)) = (partition.diverging_offset(), partition.target(&state.names)) else {
             continue;
         };
         let Some(election) = state
             .partitions
             .replicas
-            .unclean_election_before(target, response.frame)
+            .unclean_election_before(target, response.facts.frame)
         else {
             continue;
         };
@@ -43,14 +45,14 @@ pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
         if may_have_been_in_sync && from > to {
             // A follower may also drop records that it has kept from an earlier, clean change of the leader.
             let cause = unclean_election(election.leader, target, to, !election.previous_isr.is_empty());
-            let failure = lost(target, from, to, response.pdu_ref()).since(election.at);
+            let failure = lost(target, from, to, response.facts.pdu_ref()).since(election.at);
             out.failure(Component::Partition(target), failure).because(cause);
         }
     }
 }
 
 /// Adds the partitions that have lost records at the end of their log.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (target, truncation) in state.partitions.truncations.iter() {
         // Partitions in two clusters have offsets of their own.
         let client = state.clients.get(truncation.client);

@@ -19,7 +19,8 @@ use crate::checks::context::{Context, EventContext, is_node};
 use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::words::{describe_shared_address, the_client};
 use crate::{
-    Circumstance, Component, Detail, Episode, Failure, Finding, LIKELY, Persistence, Recorder, any_of, rules, say,
+    Circumstance, Component, Detail, Episode, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence, Recorder,
+    any_of, rules, say,
 };
 
 rules! {
@@ -52,11 +53,11 @@ pub(super) fn name_behind_tls(context: &EventContext) -> Option<Finding> {
 
 /// Records that DNS has resolved the name of the recorder's endpoint after all.
 pub fn on_name_resolved(out: &mut Recorder) {
-    out.recovery(out.origin().component, Detail::Whole, any_of(&[&UNKNOWN_HOST]));
+    out.recovery(out.origin.component, Detail::Whole, any_of(&[&UNKNOWN_HOST]));
 }
 
 /// Judges each advertised address by what has happened to it, and the clients by whether they have found a broker.
-pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Finalizer) {
     let hosts = progress_by_origin(state, successes);
     for (host, lookups) in state.endpoints.lookups.failures() {
         unresolved_name(host, lookups, &hosts, state, out);
@@ -77,10 +78,11 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recor
 
 /// Decides which `never_connects` episodes to keep. One is dropped if a failed DNS lookup or connection already shows
 /// why its client reaches no broker.
-fn judge_unused_addresses(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
+fn judge_unused_addresses(state: &State, successes: &ClientSuccesses, out: &mut Finalizer) {
     let serious = out
+        .engine()
         .episodes()
-        .filter(|episode| is_serious(episode) && !episode.is_mitigated());
+        .filter(|episode| is_serious(episode) && !episode.failure.is_mitigated());
     let failing: HashSet<Origin> = serious
         .filter_map(|episode| origin_at_unreached_address(episode, state))
         .collect();
@@ -110,9 +112,9 @@ fn judge_unused_addresses(state: &State, successes: &ClientSuccesses, out: &mut 
             episode.add_circumstance(Circumstance::FewAttempts);
         }
         // An advertised localhost is correct if Docker forwards a published port from there.
-        let is_forwarded =
-            successes.has_begun_work(client) || working_paths.contains(&(client.host, episode.attributes.server));
-        keeps_asking || (!is_forwarded && wants_broker(client, episode, state))
+        let is_forwarded = successes.has_begun_work(client)
+            || working_paths.contains(&(client.host, episode.failure.attributes.server));
+        keeps_asking || (!is_forwarded && wants_broker(client, &episode.failure, state))
     });
     out.resolve(&[&NEVER_CONNECTS], |episode, _| {
         episode
@@ -192,7 +194,7 @@ fn unresolved_name(
     lookups: &LookupSeries,
     hosts: &HashMap<Origin, HostProgress>,
     state: &State,
-    out: &mut Recorder,
+    out: &mut Finalizer,
 ) -> Option<FindingId> {
     let (server, id) = state.endpoints.advertised.find_name(&lookups.name)?;
     let client_host = state.names.host(host);
@@ -248,11 +250,12 @@ fn origin_at_unreached_address(episode: &Episode, state: &State) -> Option<Origi
     // An address that only shares its port with an advertised name may be a spare bootstrap server. After an IPv6
     // address, the client may be about to try IPv4.
     let advertised = state.advertised_to(client_host, server);
-    let is_advertised = advertised
-        .is_some_and(|found| (found.is_certain && !is_ipv6(server, &state.names)) || episode.attempts >= REPEATED);
+    let is_advertised = advertised.is_some_and(|found| {
+        (found.is_certain && !is_ipv6(server, &state.names)) || episode.failure.attempts >= REPEATED
+    });
     let is_unreached =
-        *episode.symptom == CANNOT_CONNECT && is_advertised && !state.endpoints.servers.get(server).is_up;
-    if episode.is_open() && (is_unreached || *episode.symptom == UNKNOWN_HOST) {
+        *episode.failure.symptom == CANNOT_CONNECT && is_advertised && !state.endpoints.servers.get(server).is_up;
+    if episode.is_open() && (is_unreached || *episode.failure.symptom == UNKNOWN_HOST) {
         let address = advertised.map_or(server, |found| found.address);
         Some(Origin::of_attempt(client_host, address, state))
     } else {
@@ -276,17 +279,18 @@ fn wants_broker(key: ClientKey, episode: &Failure, state: &State) -> bool {
 /// Checks a response to a client that has only sent bootstrap requests so far. The capture may lack its lookups and its
 /// connection attempts, because of a filter or because they are on another host.
 fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
+    let facts = context.facts;
     let client = context.known_client()?;
     // Without TCP headers, the capture would not show an attempt to connect.
-    let lacks_tcp = context.state.connection(context.connection).transport.gaps.lacks_tcp;
-    if lacks_tcp || !context.errors.is_empty() || context.state.activity_of(client).next().is_some() {
+    let lacks_tcp = context.state.connection(facts.connection).transport.gaps.lacks_tcp;
+    if lacks_tcp || !facts.errors.is_empty() || context.state.activity_of(client).next().is_some() {
         return None;
     }
-    let BrokerAddress { id, host, port } = metadata::first_address(context.message)?;
-    let is_own_host = is_loopback(host) && !context.is_local;
+    let BrokerAddress { id, host, port } = metadata::first_address(facts.message)?;
+    let is_own_host = is_loopback(host) && !facts.is_local;
     let keeps_asking = keeps_asking(context, client);
     let is_for_topic_or_group = || {
-        let response = context.message.cast::<MetadataResponse>();
+        let response = facts.message.cast::<MetadataResponse>();
         response.is_none_or(|response| {
             metadata::partition_counts(response, &context.state.names)
                 .next()
@@ -302,8 +306,8 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     let address = Endpoint { host, port };
     let text = say!(
         "{who} got metadata from {server}, but was not seen using {address}, which broker {id} advertises",
-        who = the_client(context.client),
-        server = context.server,
+        who = the_client(facts.client),
+        server = facts.server,
         address,
         id
     );
@@ -312,18 +316,18 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
     } else {
         "Check that the client can resolve this name, and check advertised.listeners on the brokers"
     };
-    let mut failure = Failure::new(&NEVER_CONNECTS, context.pdu_ref())
-        .shown_by(context.pdu_ref(), say!("Broker {id} advertises {address}", id, address))
+    let mut failure = Failure::new(&NEVER_CONNECTS, facts.pdu_ref())
+        .shown_by(facts.pdu_ref(), say!("Broker {id} advertises {address}", id, address))
         .saying(text, remedy)
         .lasting(Persistence::Final);
-    failure.attributes.server = Some(context.server);
-    let mut episode = out.failure(Component::Client(context.client, None), failure);
+    failure.attributes.server = Some(facts.server);
+    let mut episode = out.failure(Component::Client(facts.client, None), failure);
     if !keeps_asking {
         return None;
     }
     let cause = say!(
         "{client} does not connect to {address}, which broker {id} advertises",
-        client = context.client,
+        client = facts.client,
         address,
         id
     );
@@ -334,14 +338,13 @@ fn never_connects(context: &Context, out: &mut Recorder) -> Option<FindingId> {
 /// this distinguishes it from a client that works with another broker. A health check repeats such requests, too, but
 /// more slowly.
 fn keeps_asking(context: &Context, client: &Client) -> bool {
+    let facts = context.facts;
     let state = context.state;
-    let Some(search) = client.bootstrap.filter(|search| search.is_ongoing(context.now)) else {
+    let Some(search) = client.bootstrap.filter(|search| search.is_ongoing(facts.now)) else {
         return false;
     };
-    let duration = context.now - search.began;
-    if search.count + 1 < REPEATED
-        || duration < GIVING_UP
-        || state.host_facts(context.client.host).has_failed_connection
+    let duration = facts.now - search.began;
+    if search.count + 1 < REPEATED || duration < GIVING_UP || state.host_facts(facts.client.host).has_failed_connection
     {
         return false;
     }
@@ -350,8 +353,8 @@ fn keeps_asking(context: &Context, client: &Client) -> bool {
     let has_second = client
         .connections
         .iter()
-        .any(|id| *id != context.connection && !state.connection(*id).is_closed());
-    let advertiser = state.endpoints.advertised.find(context.server, &state.names);
+        .any(|id| *id != facts.connection && !state.connection(*id).is_closed());
+    let advertiser = state.endpoints.advertised.find(facts.server, &state.names);
     let is_there = advertiser.is_some_and(|advertiser| advertiser.is_certain || has_second);
     !is_there && (client.has_producer_id_or_coordinator || (client.topic.is_some() && is_in_hurry))
 }
@@ -359,7 +362,7 @@ fn keeps_asking(context: &Context, client: &Client) -> bool {
 /// Reports brokers that advertise the same address. This is only a note, because a Kafka-aware proxy may serve all
 /// brokers at one address.
 fn shared_address(context: &Context, out: &mut Recorder) {
-    let Some(response) = context.message.cast::<MetadataResponse>() else {
+    let Some(response) = context.facts.message.cast::<MetadataResponse>() else {
         return;
     };
     let brokers = BrokerList::read(response, &context.state.names);

@@ -10,7 +10,10 @@ use kraft_state::{Connection, State};
 use super::waiting::{is_closed_after_records, is_response_under_way};
 use crate::checks::context::{EventContext, is_node};
 use crate::checks::words::the_client;
-use crate::{Argument, Component, Detail, Episode, Extent, Failure, Finding, Recorder, Repeat, api_name, rules, say};
+use crate::{
+    Argument, Component, Detail, Episode, Extent, Failure, FailureSink, Finalizer, Finding, Recorder, Repeat, api_name,
+    rules, say,
+};
 
 rules! {
     problem RECONNECT_LOOP = "reconnect_loop", "Connections of a producer or consumer keep being closed", consequence;
@@ -37,10 +40,10 @@ pub(super) fn on_close(context: &EventContext, out: &mut Recorder) {
 
     let component = Component::Client(client, None);
     let detail = Detail::Server(context.server);
-    let mut episodes = out.open_episodes(component, detail).iter();
-    let previous = episodes.find(|episode| *episode.symptom == RECONNECT_LOOP);
+    let mut episodes = out.engine().open_episodes(component, detail).iter();
+    let previous = episodes.find(|episode| *episode.failure.symptom == RECONNECT_LOOP);
     // A restart closes all connections at once. Only one that was opened since then is a repeat.
-    if previous.is_some_and(|previous| opened_at <= previous.last.at.time) {
+    if previous.is_some_and(|previous| opened_at <= previous.failure.last.at.time) {
         return;
     }
     let is_by_client = context.closed_by_client().is_some();
@@ -143,23 +146,24 @@ pub(super) fn on_server_close(context: &EventContext, out: &mut Recorder) -> Opt
         return None;
     }
     // A restart closes all connections at once. Only one that was opened since then counts as a repeat.
-    let before = out.current(context.endpoint(), &CLOSED_REPEATEDLY);
-    if before.is_some_and(|before| connection.usage.first_request_at <= Some(before.last.at.time)) {
+    let before = out.engine().current(context.endpoint(), &CLOSED_REPEATEDLY);
+    if before.is_some_and(|before| connection.usage.first_request_at <= Some(before.failure.last.at.time)) {
         return None;
     }
 
     let failure = context.tally(&CLOSED_REPEATEDLY).outcome("closed");
-    let mut episode = out.failure(context.endpoint(), failure);
+    let mut open = out.failure(context.endpoint(), failure);
     // A server that stops may accept some more connections, and close them.
-    let has_lasted = episode.attempts >= REPEATED && episode.seen().duration() >= MAX_FAILOVER_TIME;
+    let has_lasted =
+        open.episode.failure.attempts >= REPEATED && open.episode.failure.seen().duration() >= MAX_FAILOVER_TIME;
     if !has_lasted {
         return None;
     }
-    episode.because(describe_closes(context, connection))
+    open.because(describe_closes(context, connection))
 }
 
 /// Ends the episodes after which a connection has lasted.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Finalizer) {
     out.resolve(&[&CLOSED_REPEATEDLY], a_connection_lasts);
 }
 
@@ -181,14 +185,14 @@ pub(super) fn on_client_close(context: &EventContext, out: &mut Recorder) -> Opt
     let client_id = context.client.id.map(|id| context.state.names.bytes(id));
     let stem = client_id.as_deref().map(without_number);
     let failure = context.tally(&CONNECTION_PER_MESSAGE).separate_for(stem);
-    let mut episode = out.failure(context.endpoint(), failure);
+    let mut open = out.failure(context.endpoint(), failure);
     // Tools and scripts open a few such connections, too.
-    let is_habit =
-        episode.attempts >= MANY_BLIPS && episode.seen().duration() <= MAX_FAILOVER_TIME * i64::from(episode.attempts);
+    let is_habit = open.episode.failure.attempts >= MANY_BLIPS
+        && open.episode.failure.seen().duration() <= MAX_FAILOVER_TIME * i64::from(open.episode.failure.attempts);
     if !is_habit {
         return None;
     }
-    episode.because(CONNECTION_PER_MESSAGE.says(cause, remedy))
+    open.because(CONNECTION_PER_MESSAGE.says(cause, remedy))
 }
 
 /// `producer-` for `producer-12`.
@@ -227,14 +231,14 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
 
 /// Whether a later connection of the client has lasted much longer than those that were closed.
 fn a_connection_lasts(episode: &Episode, state: &State) -> bool {
-    let Some(client) = episode.attributes.client else {
+    let Some(client) = episode.failure.attributes.client else {
         return false;
     };
-    let streak = episode.seen();
+    let streak = episode.failure.seen();
     let usual = streak.mean_interval();
-    let later = state
-        .connections_of(client)
-        .filter(|it| it.server() == episode.attributes.server && it.usage.first_request_at > Some(streak.last.time));
+    let later = state.connections_of(client).filter(|it| {
+        it.server() == episode.failure.attributes.server && it.usage.first_request_at > Some(streak.last.time)
+    });
     later
         .filter_map(|it| Some(it.usage.activity?.last_request_at - it.usage.first_request_at?))
         .any(|lasts| lasts > usual * 2)

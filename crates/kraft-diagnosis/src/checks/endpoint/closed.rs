@@ -16,8 +16,8 @@ use crate::checks::context::EventContext;
 use crate::checks::request::sasl::SASL_FAILED;
 use crate::checks::words::the_client;
 use crate::{
-    Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, Finding, JoinStep, LIKELY,
-    Persistence, Recorder, api_name, rules, say,
+    Argument, Circumstance, Component, Detail, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding,
+    JoinStep, LIKELY, Persistence, Recorder, api_name, rules, say,
 };
 
 rules! {
@@ -44,11 +44,11 @@ pub(super) fn on_close(context: &EventContext, known_cause: Option<FindingId>, o
     let Some((api, failure)) = disconnected(context) else {
         return;
     };
-    let mut episode = out.failure(Component::Client(context.client, Some(api)), failure);
-    episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
+    let mut open = out.failure(Component::Client(context.client, Some(api)), failure);
+    open.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
     if known_cause.is_none() {
-        let cause = cause(context, Step::Request(api), episode.streak);
-        episode.because(cause);
+        let cause = cause(context, Step::Request(api), open.episode.streak);
+        open.because(cause);
     }
 }
 
@@ -144,7 +144,9 @@ fn is_turned_away(context: &EventContext, failed: FailedStep, engine: &Engine) -
         .connection
         .is_some_and(|connection| connection.exchanges.has_seen_response());
     let is_repeated = engine.open_episodes(endpoint, Detail::Whole).iter().any(|episode| {
-        episode.is_for(failed) && episode.attempts >= REPEATED && context.at.time - episode.first.at.time >= SAME_EVENT
+        episode.failure.is_for(failed)
+            && episode.failure.attempts >= REPEATED
+            && context.at.time - episode.failure.first.at.time >= SAME_EVENT
     });
     has_responded && is_repeated && !engine.has_worked(endpoint)
 }
@@ -174,18 +176,18 @@ fn is_for_kafka(context: &EventContext) -> bool {
 }
 
 /// Makes an episode final if all attempts of its client have failed. With acks=0, no attempt is known to succeed.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.revise(&[&DISCONNECTED], |episode, engine| {
         let is_one_way = episode.component.client().is_some_and(|client| {
             state
                 .connections_of(client)
                 .any(|connection| connection.usage.is_one_way)
         });
-        let is_transient = episode.is_open() && episode.persistence() != Persistence::Final;
+        let is_transient = episode.is_open() && episode.failure.persistence() != Persistence::Final;
         if is_transient && !is_one_way && !may_follow_from_stop(episode, state) && !engine.has_worked(episode.component)
         {
             episode.add_circumstance(Circumstance::NeverWorked);
-            if episode.attempts < REPEATED {
+            if episode.failure.attempts < REPEATED {
                 episode.add_circumstance(Circumstance::FewAttempts);
             }
         }
@@ -202,8 +204,12 @@ fn may_follow_from_stop(episode: &Episode, state: &State) -> bool {
     let is_from_before = |connection: &Connection| {
         connection.server() == Some(server) && connection.transport.gaps.lacks_start && connection.is_closed()
     };
-    let has_stopped = state.endpoints.servers.get(server).went_down_after(episode.first.at);
-    episode.attempts < REPEATED && (has_stopped || state.connections_of(client).any(is_from_before))
+    let has_stopped = state
+        .endpoints
+        .servers
+        .get(server)
+        .went_down_after(episode.failure.first.at);
+    episode.failure.attempts < REPEATED && (has_stopped || state.connections_of(client).any(is_from_before))
 }
 
 /// The cause for a client that closes its connections when it has to send the next token of its authentication.
@@ -335,8 +341,8 @@ fn rejected_size(context: &EventContext) -> Option<u32> {
 }
 
 fn too_large(context: &EventContext, bytes: u32, out: &mut Recorder) -> Option<FindingId> {
-    let mut episode = out.failure(context.endpoint(), context.tally(&REQUEST_TOO_LARGE));
-    let streak = episode.seen();
+    let mut open = out.failure(context.endpoint(), context.tally(&REQUEST_TOO_LARGE));
+    let streak = open.episode.failure.seen();
     let server = context.server;
     let bytes = Argument::Measure(bytes.into());
     let cause = say!(
@@ -350,7 +356,7 @@ fn too_large(context: &EventContext, bytes: u32, out: &mut Recorder) -> Option<F
     if streak.count < REPEATED || context.known_server().accepted_frame <= streak.first.frame {
         return None;
     }
-    episode.because(REQUEST_TOO_LARGE.says(cause.likely(), remedy))
+    open.because(REQUEST_TOO_LARGE.says(cause.likely(), remedy))
 }
 
 /// The cause for a client that does not authenticate on a SASL listener. Such a listener responds to ApiVersions, and

@@ -8,7 +8,7 @@ use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, i
 
 use super::step::CANNOT_CONNECT;
 use crate::checks::context::{EventContext, SYNS, is_like_node};
-use crate::{Episode, Failure, Finding, LIKELY, Recorder, Sentence, rules, say};
+use crate::{Episode, Failure, FailureSink, Finding, LIKELY, Recorder, Sentence, rules, say};
 
 rules! {
     cause NO_BROKER_FOUND = "no_broker_found", Note, Sequence,
@@ -41,8 +41,10 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
         return None;
     }
     // A client that gets through over IPv4 each time has not failed.
-    let previous = out.current(context.endpoint(), &CANNOT_CONNECT);
-    if previous.is_some_and(|previous| servers.works_over_ipv4(context.server, previous.last.at.time, &state.names)) {
+    let previous = out.engine().current(context.endpoint(), &CANNOT_CONNECT);
+    if previous
+        .is_some_and(|previous| servers.works_over_ipv4(context.server, previous.failure.last.at.time, &state.names))
+    {
         out.retract(context.endpoint(), &CANNOT_CONNECT);
     }
 
@@ -51,8 +53,9 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
         // The first retransmission has counted this connection.
         if tcp.syns > 2
             && out
+                .engine()
                 .current(context.endpoint(), &CANNOT_CONNECT)
-                .is_some_and(|it| it.outcome == failure.outcome)
+                .is_some_and(|it| it.failure.outcome == failure.outcome)
         {
             failure.outcome = None;
         }
@@ -164,6 +167,7 @@ fn advertiser(context: &EventContext) -> Option<AdvertisedBroker> {
 }
 
 fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occurrences) -> Option<Finding> {
+    let state = context.state;
     let is_refused = is_refused(context);
     let AdvertisedBroker {
         address: server,
@@ -171,20 +175,18 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
         is_certain,
     } = advertiser;
     // If the address has worked, or clients work with other brokers, it is likely right: the broker may be restarting.
-    let is_right =
-        context.known_server().is_up || context.state.path_facts(context.client.host, server).has_bootstrapped;
+    let is_right = context.known_server().is_up || state.path_facts(context.client.host, server).has_bootstrapped;
     let is_repeated = streak.count >= REPEATED;
     let is_enough = if is_right {
         is_repeated && streak.duration() >= RESTART
-    } else if is_ipv6(context.server, &context.state.names) {
+    } else if is_ipv6(context.server, &state.names) {
         // The client may be about to try IPv4.
         is_repeated
             && (streak.duration() >= SAME_EVENT
-                || context
-                    .state
+                || state
                     .endpoints
                     .servers
-                    .has_failed_over_ipv4(context.server, &context.state.names))
+                    .has_failed_over_ipv4(context.server, &state.names))
     } else {
         is_repeated || is_certain
     };

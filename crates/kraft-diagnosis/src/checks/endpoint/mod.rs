@@ -29,7 +29,7 @@ use kraft_state::thresholds::REPEATED;
 use crate::checks::context::{Context, EventContext};
 use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::wait::is_timed;
-use crate::{Detail, Recorder, Rule, any_of};
+use crate::{Detail, FailureSink, Finalizer, Recorder, Rule, any_of};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -48,28 +48,23 @@ pub(super) static RULES: &[&[&Rule]] = &[
 
 /// Checks a response. The first one after ApiVersions and SASL shows that the endpoint works.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
-    let (Some(exchange), false) = (context.exchange, context.is_forwarded) else {
+    let facts = context.facts;
+    let (Some(exchange), false) = (context.exchange, facts.is_forwarded) else {
         return;
     };
     // The close has been judged already, and the client does not get this response.
-    if context.is_too_late {
+    if facts.is_too_late {
         return;
     }
     let endpoint = context.endpoint();
-    if is_timed(context.request_info) {
+    if is_timed(facts.request_info) {
         unanswered::on_response(context, out);
     }
-    path::on_response(endpoint, exchange.length.max(context.length), out);
-    if context
-        .state
-        .connection(context.connection)
-        .usage
-        .first_regular_response
-        == Some(context.id)
-    {
-        setup::on_served(endpoint, Some(context.client), out);
+    path::on_response(endpoint, exchange.length.max(facts.length), out);
+    if context.state.connection(facts.connection).usage.first_regular_response == Some(facts.id) {
+        setup::on_served(endpoint, Some(facts.client), out);
     }
-    if [METADATA_RESPONSE.id, FIND_COORDINATOR_RESPONSE.id].contains(&context.kind.id) {
+    if [METADATA_RESPONSE.id, FIND_COORDINATOR_RESPONSE.id].contains(&facts.kind.id) {
         addresses::on_addresses(context, out);
     }
 }
@@ -77,7 +72,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 /// Checks an encrypted response of the recorder's endpoint. After a few of them, the client must be past its SASL
 /// authentication.
 pub fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
-    let endpoint = out.origin().component;
+    let endpoint = out.origin.component;
     path::on_response(endpoint, 0, out);
     out.recovery(
         endpoint,
@@ -99,32 +94,32 @@ pub fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
 pub(super) fn on_event(context: &EventContext, violation: Option<FindingId>, out: &mut Recorder) {
     setup::on_progress(context, out);
     tls::on_event(context, out);
-    let fails_setup = setup::failed_step(context, out).is_some();
+    let fails_setup = setup::failed_step(context, out.engine()).is_some();
     let cause = violation.or_else(|| path::on_event(context, fails_setup, out));
     if cause.is_none() {
         unanswered::on_encrypted_event(context, out);
     }
-    if setup::has_failed_before(context, out) {
+    if setup::has_failed_before(context, out.engine()) {
         return;
     }
 
     if let Some((api, failure)) = unanswered::abandoned(context) {
         unanswered::on_abandoned(context, api, failure, cause, out);
-    } else if let Some(failed) = setup::failed_step(context, out) {
+    } else if let Some(failed) = setup::failed_step(context, out.engine()) {
         setup::on_failure(context, failed, cause, out);
     } else if context.after(TcpEvent::Closed).is_some() {
         closed::on_close(context, cause, out);
     }
 
     churn::on_client_close(context, out);
-    if context.after(TcpEvent::Closed).is_some() && out.depth.prepares_report() {
+    if context.after(TcpEvent::Closed).is_some() && out.engine().depth.prepares_report() {
         churn::on_close(context, out);
         silent::on_close(context, out);
     }
 }
 
 /// Adds the missing responses, and judges the episodes by what else the capture shows.
-pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Finalizer) {
     setup::at_end(state, out);
     step::at_end(out);
     path::at_end(state, out);

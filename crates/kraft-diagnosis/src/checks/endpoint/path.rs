@@ -10,8 +10,8 @@ use super::waiting::{given_up, request_of_client};
 use crate::checks::context::EventContext;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::{
-    Attributes, Circumstance, Component, Detail, Extent, Failure, Finding, LIKELY, Persistence, Recorder, any_of,
-    rules, say,
+    Attributes, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, LIKELY, Persistence,
+    Recorder, any_of, rules, say,
 };
 
 rules! {
@@ -59,14 +59,14 @@ pub(super) fn on_response(endpoint: Component, size: u32, out: &mut Recorder) {
 }
 
 /// Drops the losses of idle connections whose server turned out to be down, because that explains them.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     let has_exited = |attributes: Attributes, lost_at| {
         attributes
             .server
             .is_some_and(|server| state.endpoints.servers.get(server).went_down_after(lost_at))
     };
     out.revise(&[&IDLE_CONNECTION_LOST], |episode, _| {
-        !has_exited(episode.attributes, episode.first.at)
+        !has_exited(episode.failure.attributes, episode.failure.first.at)
     });
     out.withdraw(&IDLE_CONNECTION_DROPPED, |cause| {
         has_exited(cause.origin.attributes, cause.occurrences.first)
@@ -76,13 +76,14 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 fn on_idle_loss(context: &EventContext, loss: IdleLoss, fails_setup: bool, out: &mut Recorder) -> Option<FindingId> {
     let endpoint = context.endpoint();
     if out
+        .engine()
         .current(endpoint, &IDLE_CONNECTION_LOST)
-        .is_some_and(|episode| context.known_server().went_down_after(episode.first.at))
+        .is_some_and(|episode| context.known_server().went_down_after(episode.failure.first.at))
     {
         out.retract(endpoint, &IDLE_CONNECTION_LOST);
     }
     // A single reset may come from a host that has rebooted.
-    let is_repeated = out.current(endpoint, &IDLE_CONNECTION_LOST).is_some();
+    let is_repeated = out.engine().current(endpoint, &IDLE_CONNECTION_LOST).is_some();
     let text = say!(
         "{host} lost a request to {server} on a previously idle connection ({often})",
         host = context.host(),
@@ -149,12 +150,13 @@ fn on_incomplete_transfer(context: &EventContext, out: &mut Recorder) -> Option<
         .saying(text, remedy)
         .normal_for(MAX_FAILOVER_TIME)
         .outcome(NO_RESPONSE_OUTCOME);
-    let mut episode = out.failure(context.endpoint(), failure);
-    let is_reachable = episode.attempts > 1 && context.known_server().accepted_frame > episode.first.at.frame;
+    let mut open = out.failure(context.endpoint(), failure);
+    let is_reachable = open.episode.failure.attempts > 1
+        && context.known_server().accepted_frame > open.episode.failure.first.at.frame;
     if !is_reachable {
         return None;
     }
-    episode.because(only_small_packets(context))
+    open.because(only_small_packets(context))
 }
 
 /// Records a retransmission while no complete, readable request is pending. A client does not send the rest of a
@@ -188,12 +190,12 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
     if !is_counted(connection, context.endpoint(), out) {
         failure = failure.outcome(NO_RESPONSE_OUTCOME);
     }
-    let mut episode = out.failure(context.endpoint(), failure);
+    let mut open = out.failure(context.endpoint(), failure);
 
     if encrypted::has_lost_request(context) {
-        return episode.because(lost_when_idle(context));
+        return open.because(lost_when_idle(context));
     }
-    if !is_readable || episode.seen().duration() < HANG {
+    if !is_readable || open.episode.failure.seen().duration() < HANG {
         return None;
     }
     let cause = say!(
@@ -205,13 +207,13 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
     } else {
         "Check that the host is up, and capture there to see whether the packets arrive"
     };
-    episode.because(REQUEST_LOST.says(cause, remedy))
+    open.because(REQUEST_LOST.says(cause, remedy))
 }
 
 /// Whether an earlier retransmission has already counted a connection as failed.
 fn is_counted(connection: &Connection, endpoint: Component, out: &Recorder) -> bool {
-    let episode = out.current(endpoint, &DATA_UNACKNOWLEDGED);
-    episode.is_some_and(|episode| connection.transport.retransmitted_at >= Some(episode.first.at.time))
+    let episode = out.engine().current(endpoint, &DATA_UNACKNOWLEDGED);
+    episode.is_some_and(|episode| connection.transport.retransmitted_at >= Some(episode.failure.first.at.time))
 }
 
 /// The cause for a request that TCP keeps retransmitting.

@@ -18,7 +18,7 @@ use super::unidentified::is_assumed;
 use crate::checks::context::is_like_node;
 use crate::checks::giving_up::ClientSuccesses;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::{Circumstance, Component, Episode, Failure, Persistence, Recorder, Rule};
+use crate::{Circumstance, Component, Episode, Failure, FailureSink, Finalizer, Persistence, Rule};
 
 /// The symptoms that are recorded for any server that may be Kafka's.
 static OF_ANY_SERVER: [&Rule; 10] = [
@@ -35,7 +35,7 @@ static OF_ANY_SERVER: [&Rule; 10] = [
 ];
 
 /// Drops the endpoints that may not be Kafka's, and judges the others by what else their hosts have reached.
-pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Finalizer) {
     drop_one_way(state, out);
     end_shared_outages(out);
 
@@ -53,14 +53,14 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recor
         Circumstance::ServerStillDown,
         |episode, engine| {
             let connects = engine.current(episode.component, &CANNOT_CONNECT);
-            let goes_on = connects.is_some_and(|connects| connects.outcome == Some(NO_RESPONSE_OUTCOME));
-            goes_on && episode.is_open() && episode.seen().duration() >= MAX_FAILOVER_TIME
+            let goes_on = connects.is_some_and(|connects| connects.failure.outcome == Some(NO_RESPONSE_OUTCOME));
+            goes_on && episode.is_open() && episode.failure.seen().duration() >= MAX_FAILOVER_TIME
         },
     );
 
     // A program that exits closes its connections, too, whatever they are doing.
     out.qualify(&[&SASL_ABANDONED], Circumstance::ImpatientClient, |episode, _| {
-        episode.attempts < REPEATED || episode.seen().duration() < SAME_EVENT
+        episode.failure.attempts < REPEATED || episode.failure.seen().duration() < SAME_EVENT
     });
 
     let of_setup = [
@@ -77,16 +77,22 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recor
 
 /// Ends the failures of the hosts that have not tried again, if another host has failed in the same way at the same time,
 /// and has got through since. The success of just any host would prove nothing, because a firewall may block a single one.
-fn end_shared_outages(out: &mut Recorder) {
+fn end_shared_outages(out: &mut Finalizer) {
     /// The maximum number of ended outages of a server with which each open one is compared.
     const MAX_COMPARED: usize = 64;
 
     let symptoms = [&CANNOT_CONNECT, &NO_FIRST_RESPONSE];
     let mut ended: HashMap<_, Vec<(Occurrences, FrameRef)>> = HashMap::default();
-    for episode in out.episodes().filter(|episode| symptoms.contains(&episode.symptom)) {
+    for episode in out
+        .engine()
+        .episodes()
+        .filter(|episode| symptoms.contains(&episode.failure.symptom))
+    {
         if let Some(recovery) = episode.recovered_at() {
-            let outages = ended.entry((episode.server(), episode.symptom.name)).or_default();
-            outages.push((episode.seen(), recovery.at));
+            let outages = ended
+                .entry((episode.server(), episode.failure.symptom.info.name))
+                .or_default();
+            outages.push((episode.failure.seen(), recovery.at));
         }
     }
     for outages in ended.values_mut() {
@@ -94,8 +100,8 @@ fn end_shared_outages(out: &mut Recorder) {
         outages.truncate(MAX_COMPARED);
     }
     out.resolve(&symptoms, |episode, _| {
-        let own = episode.seen();
-        let outages = ended.get(&(episode.server(), episode.symptom.name));
+        let own = episode.failure.seen();
+        let outages = ended.get(&(episode.server(), episode.failure.symptom.info.name));
         outages.into_iter().flatten().any(|(other, recovery)| {
             // Hosts notice an outage at different times, and some give up at once.
             let noticed_until = own.last.time.max(own.first.time + MAX_FAILOVER_TIME);
@@ -106,7 +112,7 @@ fn end_shared_outages(out: &mut Recorder) {
 }
 
 /// Drops the failures among hosts of which only one direction was captured. There, every connection seems to fail.
-fn drop_one_way(state: &State, out: &mut Recorder) {
+fn drop_one_way(state: &State, out: &mut Finalizer) {
     let account = state.byte_account();
     if account.one_way_hosts.is_empty() {
         return;
@@ -116,7 +122,7 @@ fn drop_one_way(state: &State, out: &mut Recorder) {
     let two_way = sets_of(&account.two_way_hosts);
     let is_credible = |episode: &Episode| {
         let client_host = episode.component.client().map(|client| client.host);
-        let server_host = episode.attributes.server.map(|server| server.host);
+        let server_host = episode.failure.attributes.server.map(|server| server.host);
         let is_in = |sets: &HashSet<_>| {
             client_host
                 .iter()
@@ -137,12 +143,12 @@ fn drop_one_way(state: &State, out: &mut Recorder) {
 fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_host_served: bool, state: &State) -> bool {
     let servers = &state.endpoints.servers;
     // Clients try all addresses of a host name in turn.
-    if servers.works_over_ipv4(server, episode.last.at.time, &state.names) {
+    if servers.works_over_ipv4(server, episode.failure.last.at.time, &state.names) {
         return false;
     }
-    let counts = episode.grace() < TimeDelta::MAX;
+    let counts = episode.failure.grace() < TimeDelta::MAX;
     // A failed handshake only lacks a cause if its host has completed another one.
-    let may_have_exited = *episode.symptom == HANDSHAKE_FAILED && episode.causes.is_empty();
+    let may_have_exited = *episode.failure.symptom == HANDSHAKE_FAILED && episode.causes.is_empty();
     let is_served = is_host_served || may_have_exited;
     if counts && weigh_by_host(episode, client_host, server, is_served, state) {
         return true;
@@ -154,7 +160,7 @@ fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_hos
     let are_all_unanswered =
         (hosts.has_requests || localhost.has_requests) && !hosts.has_responses && !localhost.has_responses;
     let may_be_behind_proxy = are_all_unanswered && state.capture.ports.is_server_port(server.port);
-    let is_refused = episode.outcome == Some(REFUSED_OUTCOME);
+    let is_refused = episode.failure.outcome == Some(REFUSED_OUTCOME);
     if counts && (may_be_behind_proxy || is_assumed(client_host, server, is_refused, state)) {
         episode.add_circumstance(Circumstance::PortAssumed);
         return true;
@@ -166,32 +172,33 @@ fn judge_open(episode: &mut Episode, client_host: Name, server: Endpoint, is_hos
 
 /// Whether one failure is enough if its host then gives up. It must be at a Kafka address, and not at a guessed port.
 fn is_conclusive(episode: &Episode, state: &State) -> bool {
+    let failure = &episode.failure;
     let Some((client_host, server)) = episode
         .component
         .client()
         .map(|client| client.host)
-        .zip(episode.attributes.server)
+        .zip(failure.attributes.server)
     else {
         return false;
     };
     let is_kafka = is_kafka(client_host, server, state);
     let known = state.endpoints.servers.get(server);
     // Within `MAX_FAILOVER_TIME` of the last attempt, the server may still be starting, and the client may still retry.
-    let has_stayed_away = state.capture.clock.observed_time(episode.last.at.time, state.now) >= MAX_FAILOVER_TIME;
-    if *episode.symptom == CANNOT_CONNECT {
+    let has_stayed_away = state.capture.clock.observed_time(failure.last.at.time, state.now) >= MAX_FAILOVER_TIME;
+    if *failure.symptom == CANNOT_CONNECT {
         return is_kafka && !known.is_up && has_stayed_away;
     }
 
-    let is_closed_at = |step| episode.is_for(FailedStep::new(step, Ending::ByServer));
+    let is_closed_at = |step| failure.is_for(FailedStep::new(step, Ending::ByServer));
     // On a published port, `docker-proxy` turns a refusal into a close.
     let may_be_refusal = is_closed_at(Step::ApiVersions) && is_loopback(&state.names.bytes(server.host));
     // The clients of a broker that stops go on at another one. While it runs, it responds to anybody's ApiVersions.
-    let may_be_stopping = known.went_down_after(episode.last.at) || (known.is_kafka && is_closed_at(Step::ApiVersions));
+    let may_be_stopping = known.went_down_after(failure.last.at) || (known.is_kafka && is_closed_at(Step::ApiVersions));
     if may_be_stopping || (may_be_refusal && !has_stayed_away) {
         return false;
     }
     // Scanners and HTTP probes fail at brokers, too.
-    has_kafka_client(episode, server, state) || (is_kafka && !is_closed_at(Step::OtherData))
+    has_kafka_client(failure, server, state) || (is_kafka && !is_closed_at(Step::OtherData))
 }
 
 /// Whether a client has sent a Kafka request, or has begun TLS on a port that is configured for Kafka.
@@ -213,9 +220,9 @@ fn weigh_by_host(
     is_host_served: bool,
     state: &State,
 ) -> bool {
-    let is_handshake = [&HANDSHAKE_FAILED, &FOREIGN_RESPONSE].contains(&episode.symptom);
-    let has_kafka_client = has_kafka_client(episode, server, state);
-    let is_node = is_node_at_controller(episode, client_host, server, state);
+    let is_handshake = [&HANDSHAKE_FAILED, &FOREIGN_RESPONSE].contains(&episode.failure.symptom);
+    let has_kafka_client = has_kafka_client(&episode.failure, server, state);
+    let is_node = is_node_at_controller(&episode.failure, client_host, server, state);
     if is_host_served {
         // A list of bootstrap servers may have spare addresses.
         if !has_kafka_client && !is_node && !is_known_as_kafka(client_host, server, state) {
@@ -227,13 +234,19 @@ fn weigh_by_host(
     // All attempts of this host have failed, which is worth a warning however short the capture is.
     if is_handshake {
         episode.add_circumstance(Circumstance::NeverWorked);
-    } else if has_kafka_client && episode.attempts < REPEATED && episode.persistence() == Persistence::Transient {
+    } else if has_kafka_client
+        && episode.failure.attempts < REPEATED
+        && episode.failure.persistence() == Persistence::Transient
+    {
         episode.add_circumstance(Circumstance::NeverWorked);
         episode.add_circumstance(Circumstance::FewAttempts);
     } else if is_node && !state.path_facts(client_host, server).has_responses {
         episode.add_circumstance(Circumstance::NoController);
     }
-    has_kafka_client || is_node || is_kafka(client_host, server, state) || has_broker_port(server, episode.symptom)
+    has_kafka_client
+        || is_node
+        || is_kafka(client_host, server, state)
+        || has_broker_port(server, episode.failure.symptom)
 }
 
 /// Whether failed connections look like those of a node that tries to reach a controller.

@@ -13,7 +13,9 @@ use super::step::{
 };
 use super::{addresses, closed, connect, encrypted, foreign, step, tls, unanswered};
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::{Component, Detail, Engine, Episode, Failure, Finding, Persistence, Recorder, any_of};
+use crate::{
+    Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, any_of,
+};
 
 /// The step that fails in an event. Returns `None` if nothing fails, or if the connection is beyond its setup.
 pub(super) fn failed_step(context: &EventContext, engine: &Engine) -> Option<FailedStep> {
@@ -70,7 +72,7 @@ fn pending_step(context: &EventContext, engine: &Engine) -> Option<Step> {
     // A client whose ApiVersions request has failed may try older and older requests in its place.
     let at_api_versions = FailedStep::new(Step::ApiVersions, Ending::ByServer);
     let mut episodes = engine.open_episodes(context.endpoint(), Detail::Whole).iter();
-    let is_fallback = context.is_unanswered() && episodes.any(|episode| episode.is_for(at_api_versions));
+    let is_fallback = context.is_unanswered() && episodes.any(|episode| episode.failure.is_for(at_api_versions));
     if context.asks_versions() || is_fallback {
         return Some(Step::ApiVersions);
     }
@@ -116,14 +118,14 @@ pub(super) fn on_failure(
         return;
     };
 
-    let mut episode = out.failure(endpoint, context.with_last_data(failure));
-    episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
+    let mut open = out.failure(endpoint, context.with_last_data(failure));
+    open.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
     if known_cause.is_none() {
-        let cause = cause(context, failed, &episode);
-        episode.because(cause);
+        let cause = cause(context, failed, &open.episode);
+        open.because(cause);
     }
-    if *episode.symptom == NO_FIRST_RESPONSE {
-        episode.inherit(endpoint, Detail::Whole, any_of(&unanswered::CAUSES_OF_SILENCE));
+    if *open.episode.failure.symptom == NO_FIRST_RESPONSE {
+        open.inherit(endpoint, Detail::Whole, any_of(&unanswered::CAUSES_OF_SILENCE));
     }
 }
 
@@ -136,7 +138,7 @@ fn weigh(failure: Failure, failed: FailedStep, context: &EventContext, out: &mut
             Some(failure)
         }
         (Step::Connect, _) => connect::weigh(failure, context, out),
-        (_, Ending::ByServer) => Some(closed::weigh(failure, failed, context, out)),
+        (_, Ending::ByServer) => Some(closed::weigh(failure, failed, context, out.engine())),
         (_, Ending::ByClient | Ending::Unanswered) => unanswered::weigh(failure, failed.step, context),
     }
 }
@@ -195,7 +197,7 @@ pub(super) fn on_served(endpoint: Component, client: Option<ClientKey>, out: &mu
 }
 
 /// Adds the open connections whose ClientHello has long been waiting for a response.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for connection in state.connections().filter(|connection| !connection.is_closed()) {
         let Some(session) = connection.undecrypted_without_gaps() else {
             continue;

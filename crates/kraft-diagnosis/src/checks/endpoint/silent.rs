@@ -7,7 +7,9 @@ use kraft_state::{Connection, State};
 
 use crate::checks::context::{EventContext, is_node};
 use crate::checks::words::the_client;
-use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, rules, say};
+use crate::{
+    Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, rules, say,
+};
 
 rules! {
     warning CLIENT_SILENT = "client_silent", "Client sends no request after ApiVersions or its authentication", state;
@@ -21,13 +23,14 @@ pub(super) fn on_close(context: &EventContext, out: &mut Recorder) {
 }
 
 /// Checks the open connections, and then judges each client by what else the capture shows.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for connection in state.connections().filter(|connection| !connection.is_closed()) {
         check(connection, state.latest_frame(), state, out);
     }
     out.revise(&[&CLIENT_SILENT], |episode, _| {
         // The capture of a broker lacks the connections on which its clients work with other brokers.
         let server = episode
+            .failure
             .attributes
             .server
             .map(|server| state.endpoints.servers.get(server));
@@ -42,7 +45,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 }
 
 /// Records a connection that has been idle from its handshake `until` a frame.
-fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Recorder) {
+fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut impl FailureSink) {
     let is_idle = connection.usage.first_regular_response.is_none() && connection.exchanges.is_empty();
     if !is_idle || !connection.is_captured_whole() {
         return;
@@ -79,7 +82,10 @@ fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Reco
         .separate_for(last_response.frame.frame)
         .lasting(Persistence::Final)
         .normal_for(MAX_NORMAL_WAIT);
-    out.absence(Component::Client(client, None), failure);
+    let component = Component::Client(client, None);
+    if let Some(failure) = failure.without_gap(component, state) {
+        out.failure(component, failure);
+    }
 }
 
 /// Whether an application has got no further than the handshake on any connection. One at a controller has its own symptom.

@@ -5,7 +5,7 @@ use kraft_protocol::util::{Endpoint, FrameRef, Name, NameTable};
 use kraft_state::{LookupSeries, Occurrences};
 
 use crate::checks::words::NO_RESPONSE_OUTCOME;
-use crate::{Argument, Component, Extent, Failure, JoinStep, Recorder, Rule, Sentence, api_name, rules, say};
+use crate::{Argument, Component, Extent, Failure, Finalizer, JoinStep, Rule, Sentence, api_name, rules, say};
 
 rules! {
     problem UNKNOWN_HOST = "unknown_host", "Broker's host name does not resolve";
@@ -112,7 +112,7 @@ pub(super) struct FailedStep {
 
 /// Rewords the episodes in which some connections were refused and others got no response. The count covers both
 /// outcomes, so a text that names only one would be wrong.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Finalizer) {
     out.revise(&[&CANNOT_CONNECT], |episode, _| {
         if let (Component::Endpoint { client_host, server }, true) = (episode.component, episode.has_mixed_failures) {
             let text = say!(

@@ -17,8 +17,8 @@ use crate::checks::context::{Context, EventContext};
 use crate::checks::wait::{Wait, is_timed};
 use crate::checks::words::{NO_RESPONSE_OUTCOME, SEE_BREAKDOWN, sender, the_client};
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, Finding, Persistence, Recorder, Rule, any_of, api_name,
-    rules, say,
+    Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder,
+    Rule, any_of, api_name, rules, say,
 };
 
 rules! {
@@ -47,11 +47,11 @@ pub(super) static CAUSES_OF_SILENCE: [&Rule; 5] = [
 
 /// Ends the timeouts of the client that gets a response.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
-    out.recovery(context.requests(), Detail::Server(context.server), |_| true);
+    out.recovery(context.requests(), Detail::Server(context.facts.server), |_| true);
     // Other threads of a broker that hangs may still respond to Metadata requests, and to other clients.
-    if is_workload_api(context.kind.key) {
+    if is_workload_api(context.facts.kind.key) {
         out.recovery(context.endpoint(), Detail::Whole, |failure| {
-            *failure.symptom == BROKER_HANGS && failure.attributes.client == Some(context.client)
+            *failure.symptom == BROKER_HANGS && failure.attributes.client == Some(context.facts.client)
         });
     }
 }
@@ -64,13 +64,13 @@ pub(super) fn on_abandoned(
     known_cause: Option<FindingId>,
     out: &mut Recorder,
 ) {
-    let mut episode = out.failure(Component::Client(context.client, Some(api)), failure);
-    episode.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
+    let mut open = out.failure(Component::Client(context.client, Some(api)), failure);
+    open.explained_by(known_cause.or_else(|| context.connection?.validation.fatal_violation));
     if known_cause.is_none() {
-        let cause = cause(context, episode.streak);
-        episode.because(cause);
+        let cause = cause(context, open.episode.streak);
+        open.because(cause);
     }
-    episode.inherit(context.endpoint(), Detail::Whole, any_of(&CAUSES_OF_SILENCE));
+    open.inherit(context.endpoint(), Detail::Whole, any_of(&CAUSES_OF_SILENCE));
 }
 
 /// The cause for the connections in `streak`, which their client has closed while it waited.
@@ -105,16 +105,16 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
     if waited >= CONNECT_TIMEOUT {
         failure = failure.lasting(Persistence::Final);
     }
-    let mut episode = out.failure(context.endpoint(), context.with_last_data(failure));
-    if is_hang(waited, episode.seen()) {
+    let mut open = out.failure(context.endpoint(), context.with_last_data(failure));
+    if is_hang(waited, open.episode.failure.seen()) {
         let cause = say!("{server} receives encrypted requests but does not respond", server);
         let remedy = "See its log. A thread dump shows where the request hangs";
-        episode.because(BROKER_HANGS.says(cause, remedy));
+        open.because(BROKER_HANGS.says(cause, remedy));
     }
 }
 
 /// Adds the requests that have no response.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for connection in state.connections() {
         missing_response(connection, state, out);
     }
@@ -388,7 +388,7 @@ pub fn outstanding_request(connection: &Connection) -> Option<&Exchange<PendingR
 }
 
 /// Records the oldest request of a connection, if it is overdue.
-fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) -> Option<()> {
+fn missing_response(connection: &Connection, state: &State, out: &mut Finalizer) -> Option<()> {
     let request = outstanding_request(connection)?;
     let sent = state.capture.pdus.pdu_ref(request.request)?;
     let side = connection.client?;

@@ -21,7 +21,10 @@ use kraft_state::{
 use super::step::{Ending, FailedStep, Step, UNKNOWN_HOST};
 use super::tls::cause_of;
 use crate::checks::context::{EventContext, NetworkEvent};
-use crate::{Circumstance, Component, Detail, Episode, Failure, Finding, Persistence, Recorder, Sentence, rules, say};
+use crate::{
+    Circumstance, Component, Detail, Episode, Failure, FailureSink, Finalizer, Finding, Persistence, Sentence, rules,
+    say,
+};
 
 rules! {
     note NAME_UNRESOLVED = "name_unresolved", "Host name that may be Kafka's does not resolve", state;
@@ -87,7 +90,7 @@ impl Observation<'_> {
 }
 
 /// Adds the most frequent observations that no other check has reported. Other failures never crowd out a name like `kafka`.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     let mut observations = tls_observations(state);
     observations.extend(failed_attempts(state));
     observations.extend(failed_lookups(state, out));
@@ -153,7 +156,7 @@ fn failed_attempts(state: &State) -> Vec<Observation<'_>> {
 }
 
 /// The lookups that fail. Other unknown names do not matter if that of a broker is known to fail.
-fn failed_lookups<'a>(state: &'a State, out: &Recorder) -> Vec<Observation<'a>> {
+fn failed_lookups<'a>(state: &'a State, out: &Finalizer) -> Vec<Observation<'a>> {
     let mut failures = state.endpoints.lookups.failures();
     failures.retain(|(host, lookups)| may_be_sought_name(*host, &lookups.name, state));
     // Kubernetes and Docker remove the name of a node while it restarts.
@@ -164,7 +167,11 @@ fn failed_lookups<'a>(state: &'a State, out: &Recorder) -> Vec<Observation<'a>> 
             .is_some_and(|host| state.endpoints.servers.has_node(host));
         !is_of_node || (lookups.messages.count >= REPEATED && state.now - lookups.messages.last.time <= MAX_NORMAL_WAIT)
     });
-    if out.episodes().any(|episode| *episode.symptom == UNKNOWN_HOST) {
+    if out
+        .engine()
+        .episodes()
+        .any(|episode| *episode.failure.symptom == UNKNOWN_HOST)
+    {
         failures.retain(|(_, lookups)| lookups.kind == DnsKind::Query);
     }
     failures
@@ -174,7 +181,7 @@ fn failed_lookups<'a>(state: &'a State, out: &Recorder) -> Vec<Observation<'a>> 
 }
 
 /// Whether another check reports the same connections, or their client has got through over IPv4.
-fn is_covered(observation: &Observation, state: &State, out: &Recorder) -> bool {
+fn is_covered(observation: &Observation, state: &State, out: &Finalizer) -> bool {
     let Some((client, address)) = observation.failing_ends() else {
         return false;
     };
@@ -185,7 +192,9 @@ fn is_covered(observation: &Observation, state: &State, out: &Recorder) -> bool 
         host,
         port: address.port(),
     };
-    let episodes = out.open_episodes(Component::Endpoint { client_host, server }, Detail::Whole);
+    let episodes = out
+        .engine()
+        .open_episodes(Component::Endpoint { client_host, server }, Detail::Whole);
     let has_cause = episodes.iter().any(|episode| !episode.causes.is_empty());
     episodes.iter().any(|episode| is_serious(episode))
         || (has_cause && !observation.is_warning(state))
@@ -197,13 +206,14 @@ fn is_covered(observation: &Observation, state: &State, out: &Recorder) -> bool 
 
 /// Whether an episode of failed connections is enough for a warning.
 pub(super) fn is_serious(episode: &Episode) -> bool {
-    let length = episode.seen().duration();
+    let failure = &episode.failure;
+    let length = failure.seen().duration();
     let is_lasting =
-        episode.attempts >= REPEATED || length >= MAX_FAILOVER_TIME || episode.persistence() == Persistence::Final;
-    episode.words.is_some() && !episode.is_excused() && length >= episode.grace() && is_lasting
+        failure.attempts >= REPEATED || length >= MAX_FAILOVER_TIME || failure.persistence() == Persistence::Final;
+    failure.words.is_some() && !failure.is_excused() && length >= failure.grace() && is_lasting
 }
 
-fn record(observation: &Observation, state: &State, out: &mut Recorder) {
+fn record(observation: &Observation, state: &State, out: &mut Finalizer) {
     match *observation {
         Observation::Lookup(host, lookups) => {
             let client_host = state.names.host(host);
@@ -327,8 +337,8 @@ pub(super) fn is_assumed(client_host: Name, server: Endpoint, is_refused: bool, 
 
 /// Says that a failure counts only because of its port. A broker's port, or TLS records with the lengths of Kafka's
 /// messages, need no such note.
-fn explain_assumed_port(state: &State, out: &mut Recorder) {
-    let failing = out.episodes().filter_map(|episode| {
+fn explain_assumed_port(state: &State, out: &mut Finalizer) {
+    let failing = out.engine().episodes().filter_map(|episode| {
         let Component::Endpoint { client_host, server } = episode.component else {
             return None;
         };
@@ -336,7 +346,7 @@ fn explain_assumed_port(state: &State, out: &mut Recorder) {
             || state.clients.encrypted.servers.get(&server).is_some();
         let is_by_port = !is_broker && is_assumed(client_host, server, false, state);
         if is_by_port && episode.is_open() && is_serious(episode) {
-            Some((episode.first, episode.component, server))
+            Some((episode.failure.first, episode.component, server))
         } else {
             None
         }

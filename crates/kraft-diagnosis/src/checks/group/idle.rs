@@ -13,7 +13,8 @@ use super::leaving::is_settled;
 use crate::checks::context::Context;
 use crate::checks::words::consumer;
 use crate::{
-    Circumstance, Component, Detail, Extent, Failure, LIKELY, Persistence, Recorder, Sentence, any_of, rules, say,
+    Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, LIKELY, Persistence, Recorder, Sentence,
+    any_of, rules, say,
 };
 
 rules! {
@@ -32,6 +33,7 @@ pub(super) fn on_success(
     response: &GroupResponse,
     out: &mut Recorder,
 ) {
+    let facts = context.facts;
     let group = request.group;
     let Some(member) = context.state.member(group, request.member) else {
         return;
@@ -39,32 +41,32 @@ pub(super) fn on_success(
     let Some(known) = context.state.groups.all.get(&group).filter(|known| !known.has_workers) else {
         return;
     };
-    if context.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id || !context.is_complete {
+    if facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id || !facts.is_complete {
         return;
     }
     let assigned = response.assigned_partitions(&context.state.names);
     let new_count = assigned.map(|partitions| partitions.len() as u32);
     if new_count > Some(0) {
         out.recovery(Component::Group(group), Detail::Whole, |failure| {
-            *failure.symptom == MEMBER_WITHOUT_PARTITION && failure.attributes.client == Some(context.client)
+            *failure.symptom == MEMBER_WITHOUT_PARTITION && failure.attributes.client == Some(facts.client)
         });
     } else if new_count.or(member.assigned.map(|(count, _)| count)) == Some(0) {
         let text = say!(
             "{who} in group {group} had no partition {long}, so it gets no records{subscription}",
             subscription = describe_subscription(member),
-            who = consumer(context.client),
+            who = consumer(facts.client),
             group,
             long = Extent::HowLong
         );
-        let remedy = if known.members.is_any_live_except(request.member, context.now) {
+        let remedy = if known.members.is_any_live_except(request.member, facts.now) {
             "Compare the number of members with the number of partitions that they subscribe to"
         } else {
             "Check that the subscription matches an existing topic, and whether other members have all its partitions"
         };
 
-        let failure = Failure::new(&MEMBER_WITHOUT_PARTITION, context.pdu_ref())
+        let failure = Failure::new(&MEMBER_WITHOUT_PARTITION, facts.pdu_ref())
             .saying(text, remedy)
-            .of_client(context.client);
+            .of_client(facts.client);
         out.failure(
             Component::Group(group),
             failure.normal_for(STALE).given(Circumstance::MayBeIntended),
@@ -89,7 +91,7 @@ fn describe_subscription(member: &GroupMember) -> Option<Sentence> {
 }
 
 /// Adds the first idle member of each stable group.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&SOURCE_TOPICS_MISSING], is_settled);
     for (name, group) in state.groups.current().filter(|(_, group)| group.rebalance.is_none()) {
         for member in group.live_members(state.now) {
@@ -115,7 +117,7 @@ pub(super) fn follow_member(group: Name, member: &GroupMember, state: &State, ou
     }
 }
 
-fn record_idle(group: Name, member: &GroupMember, failure: Failure, state: &State, out: &mut Recorder) {
+fn record_idle(group: Name, member: &GroupMember, failure: Failure, state: &State, out: &mut impl FailureSink) {
     let failure = failure.after_last_gap(member.client, state);
     if let Some(mut episode) = failure.and_then(|failure| out.stall(Component::Group(group), failure)) {
         let heartbeats = Component::Client(member.client, Some(HEARTBEAT_REQUEST.key));
@@ -215,8 +217,9 @@ fn would_show_fetches(client: &Client, member: &GroupMember, state: &State) -> b
 
 /// A consumer fetches as soon as it knows its offsets. If it has no version in common with the broker, it only stays in its group.
 pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
+    let facts = context.facts;
     // This is the version of Kafka 0.10.
-    if context.kind.id != HEARTBEAT_REQUEST.id || context.version != 0 {
+    if facts.kind.id != HEARTBEAT_REQUEST.id || facts.version != 0 {
         return;
     }
     let offer = context.session.api_versions.as_ref();
@@ -240,15 +243,15 @@ pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
         let cause = say!(
             "{client} is {LIKELY}too old for {server}: it never fetches records",
             LIKELY,
-            client = context.client,
-            server = context.server
+            client = facts.client,
+            server = facts.server
         )
         .likely();
         let remedy = "Upgrade its Kafka library: it sends Kafka 0.10 requests, and Kafka 4 accepts Fetch v4 and higher";
         let finding = NO_COMMON_VERSION
             .says(cause, remedy)
             .citing(offer.response)
-            .once_per(context.server);
+            .once_per(facts.server);
         out.report(finding);
     }
 }

@@ -14,8 +14,8 @@ use super::rebalances;
 use crate::checks::context::Context;
 use crate::checks::words::{consumer, member_of};
 use crate::{
-    Component, Detail, Episode, Extent, Failure, Finding, LIKELY, Location, Persistence, Recorder, Sentence, any_of,
-    rules, say,
+    Component, Detail, Episode, Extent, Failure, FailureSink, Finalizer, Finding, LIKELY, Location, Persistence,
+    Recorder, Sentence, any_of, rules, say,
 };
 
 rules! {
@@ -55,7 +55,7 @@ pub(super) fn on_request(context: &Context, request: &GroupRequest, out: &mut Re
             }
             continue;
         };
-        let client = member.map_or(context.client, |member| member.client);
+        let client = member.map_or(context.facts.client, |member| member.client);
         let timeouts = member.map_or(request.timeouts, |member| member.timeouts);
         let text = say!(
             "{who} left group {group}: it did not call poll() within max.poll.interval.ms{limit}",
@@ -77,14 +77,20 @@ pub(super) fn on_request(context: &Context, request: &GroupRequest, out: &mut Re
 fn continues_rejoin_loop(context: &Context, member: &GroupMember) -> bool {
     let is_in_loop = membership(member.client, context.state).is_some_and(|membership| membership.is_in_rejoin_loop());
     // A process that has replaced the looping one is the same client, but has its own connection.
-    let earlier_leaves = &context.state.connection(context.connection).usage.unexplained_leaves;
-    is_in_loop && !earlier_leaves.is_empty() && member.has_outlasted_poll_interval(context.now)
+    let earlier_leaves = &context
+        .state
+        .connection(context.facts.connection)
+        .usage
+        .unexplained_leaves;
+    is_in_loop && !earlier_leaves.is_empty() && member.has_outlasted_poll_interval(context.facts.now)
 }
 
 fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Recorder) {
-    let client = context.client;
+    let facts = context.facts;
+    let state = context.state;
+    let client = facts.client;
     // In the new protocol, and with other clients than Kafka's own, members do not say why they leave.
-    if membership(client, context.state).is_some_and(|membership| membership.would_rejoin_in_loop(context.connection)) {
+    if membership(client, state).is_some_and(|membership| membership.would_rejoin_in_loop(facts.connection)) {
         let text = say!(
             "{who} {LIKELY}exceeds max.poll.interval.ms{limit} between calls of poll(), so its library leaves group {group}",
             LIKELY,
@@ -101,15 +107,15 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
         count_leaves(context, group, &observed, REJOIN_LOOP.says(text.likely(), FEWER), out);
     }
 
-    let connection = context.state.connection(context.connection);
-    let was_settled = MemberId::of(request.member_id).is_some_and(|id| context.state.groups.rebalances.is_settled(id));
+    let connection = context.connection();
+    let was_settled = MemberId::of(request.member_id).is_some_and(|id| state.groups.rebalances.is_settled(id));
     let has_left = connection.usage.left_group == Some(group);
-    let is_consumer = context.kind.id != JOIN_GROUP_REQUEST.id || request.subscription().is_some();
+    let is_consumer = facts.kind.id != JOIN_GROUP_REQUEST.id || request.subscription().is_some();
     // The coordinator tells a member to rejoin in the response to its last request, so a capture gap may hide that.
-    let member = context.state.member(group, MemberId::of(request.member_id));
-    let would_show_prompt = member.is_none_or(|member| context.state.would_show_requests_of(member));
+    let member = state.member(group, MemberId::of(request.member_id));
+    let would_show_prompt = member.is_none_or(|member| state.would_show_requests_of(member));
     let is_unprompted = was_settled && would_show_prompt && !has_seen_brokers_change(context);
-    if (is_unprompted || has_left) && is_consumer && connection.is_complete_since(context.now) {
+    if (is_unprompted || has_left) && is_consumer && connection.is_complete_since(facts.now) {
         let text = say!(
             "{who} rejoined group {group} unprompted {often}",
             who = consumer(client),
@@ -119,7 +125,7 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
         let remedy =
             "Each rejoin triggers a rebalance. Check in its log why it ends its session or changes its subscription";
 
-        let failure = Failure::new(&UNPROMPTED_REJOIN, context.pdu_ref()).saying(text, remedy);
+        let failure = Failure::new(&UNPROMPTED_REJOIN, facts.pdu_ref()).saying(text, remedy);
         let mut episode = out.past_failure(Component::Group(group), failure.of_client(client).setback());
         // A member that has timed out has left first.
         if has_left {
@@ -135,9 +141,9 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
 /// Whether the client has just learned that a broker has left or returned. That changes the racks of the replicas, so the
 /// leader of a group starts a rebalance (KIP-881).
 fn has_seen_brokers_change(context: &Context) -> bool {
-    let client = context.state.clients.get(context.client);
+    let client = context.state.clients.get(context.facts.client);
     let changed_at = client.and_then(|client| client.brokers_changed_at);
-    changed_at.is_some_and(|changed_at| context.now - changed_at <= STALE)
+    changed_at.is_some_and(|changed_at| context.facts.now - changed_at <= STALE)
 }
 
 /// A member that was removed learns it from its next request. The leader of the group gets a list without it. Returns
@@ -148,18 +154,18 @@ pub(super) fn on_response(
     response: &GroupResponse,
     out: &mut Recorder,
 ) -> Option<FindingId> {
+    let state = context.state;
     let group = request.group;
-    let client = context.client;
+    let client = context.facts.client;
     let (error, range) = response.error;
     if error == 0 {
-        for (_, member) in context
-            .state
+        for (_, member) in state
             .groups
             .all
             .get(&group)?
             .unlisted_members(response.listed_members())
         {
-            if context.state.would_show_requests_of(member) {
+            if state.would_show_requests_of(member) {
                 on_dropped(context, group, member, out);
             }
         }
@@ -169,8 +175,7 @@ pub(super) fn on_response(
     }
 
     if request.had_session_expired {
-        let timeouts = context
-            .state
+        let timeouts = state
             .member(group, request.member)
             .map_or(request.timeouts, |member| member.timeouts);
         return timed_out(
@@ -183,8 +188,8 @@ pub(super) fn on_response(
     }
     // The library has left the group while the application was still busy with its records. An application that leaves
     // on purpose commits first.
-    let has_left = membership(client, context.state)?.has_left_without_reason();
-    if !has_left || !matches!(context.request_info, RequestInfo::Commit(_)) {
+    let has_left = membership(client, state)?.has_left_without_reason();
+    if !has_left || !matches!(context.facts.request_info, RequestInfo::Commit(_)) {
         return None;
     }
     let text = say!(
@@ -204,7 +209,7 @@ pub(super) fn on_response(
 }
 
 /// A timeout is only over if its consumer has been a stable member since.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(
         &[
             &MAX_POLL_INTERVAL_EXCEEDED,
@@ -224,7 +229,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// Whether the consumer of an episode is now a stable member of its group.
 pub(super) fn is_settled(episode: &Episode, state: &State) -> bool {
-    let client = episode.attributes.client.or(episode.component.client());
+    let client = episode.failure.attributes.client.or(episode.component.client());
     client
         .and_then(|client| membership(client, state))
         .is_some_and(|membership| membership.is_stable(state.now))
@@ -243,7 +248,7 @@ fn on_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Re
     );
     let remedy = "Check the end of the logs of these members";
 
-    let failure = Failure::new(&MEMBERS_DROPPED, context.pdu_ref()).saying(text, remedy);
+    let failure = Failure::new(&MEMBERS_DROPPED, context.facts.pdu_ref()).saying(text, remedy);
     out.past_failure(Component::Group(group), failure.of_client(client).setback())
         .explained_by(cause);
 }
@@ -281,21 +286,23 @@ fn timed_out(
     cause: Finding,
     out: &mut Recorder,
 ) -> Option<FindingId> {
-    let failure = timeout(client, out.origin().location, lost_membership(context, group, client));
+    let failure = timeout(client, out.origin.location, lost_membership(context, group, client));
     out.past_failure(Component::Group(group), failure)
         .because(cause.of(Component::Client(client, None)).once_per(group))
 }
 
 /// Records the earlier leaves on a connection that have turned out to be timeouts, each of them once.
 fn count_leaves(context: &Context, group: Name, observed: &Sentence, cause: Finding, out: &mut Recorder) -> FindingId {
-    let client = context.client;
+    let client = context.facts.client;
     let component = Component::Group(group);
     let cause = out.report(cause.of(Component::Client(client, None)).once_per(group));
-    let counted = out.last_past_failure(component, Detail::Client(client), &MEMBER_TIMED_OUT);
+    let counted = out
+        .engine()
+        .last_past_failure(component, Detail::Client(client), &MEMBER_TIMED_OUT);
     let connection = membership(client, context.state).and_then(|membership| membership.leave_connection);
     let leaves = &context
         .state
-        .connection(connection.unwrap_or(context.connection))
+        .connection(connection.unwrap_or(context.facts.connection))
         .usage
         .unexplained_leaves;
     for &leave in leaves.iter().filter(|leave| Some(leave.pdu) > counted) {

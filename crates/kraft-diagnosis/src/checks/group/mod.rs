@@ -12,7 +12,7 @@ use kraft_state::State;
 use kraft_state::facts::{GroupRequest, MemberAction, MemberId, MessageContent, PendingGroupRequest};
 
 use crate::checks::context::Context;
-use crate::{Component, Recorder, Rule};
+use crate::{Component, FailureSink, Finalizer, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -25,26 +25,27 @@ pub(super) static RULES: &[&[&Rule]] = &[
 
 /// Checks a message of a member. Returns the reason why its group does not know it, if a response says so.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) -> Option<FindingId> {
+    let facts = context.facts;
     idle::no_common_version(context, out);
-    if let MessageContent::GroupRequest(request) = context.content {
+    if let MessageContent::GroupRequest(request) = facts.content {
         leaving::on_request(context, request, out);
-        if out.depth.prepares_report() {
+        if out.engine().depth.prepares_report() {
             stalls_before_request(context, request, out);
         }
     }
-    let MessageContent::GroupResponse(response) = context.content else {
+    let MessageContent::GroupResponse(response) = facts.content else {
         return None;
     };
-    let request = context.request_info.group_request()?;
+    let request = facts.request_info.group_request()?;
     let (error, _) = response.error;
-    if error == 0 && context.kind.id == JOIN_GROUP_RESPONSE.id {
+    if error == 0 && facts.kind.id == JOIN_GROUP_RESPONSE.id {
         rebalances::on_joined(context, request.group, out);
     } else if error == 0 {
         if shows_work(context, request) {
             out.success(Component::Group(request.group));
         }
         idle::on_success(context, request, response, out);
-        if out.depth.prepares_report() {
+        if out.engine().depth.prepares_report() {
             stalls_at_success(context, request, out);
         }
     }
@@ -94,7 +95,7 @@ fn shows_work(context: &Context, request: &PendingGroupRequest) -> bool {
 }
 
 /// Adds the groups that do not become stable, and those that leave records waiting.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     leaving::at_end(state, out);
     rebalances::at_end(state, out);
     idle::at_end(state, out);

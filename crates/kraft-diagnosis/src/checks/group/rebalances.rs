@@ -11,7 +11,8 @@ use kraft_state::{ClientOccurrences, ConsumerGroup, GroupMember, State};
 use crate::checks::context::Context;
 use crate::checks::words::member_of;
 use crate::{
-    Argument, Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, Repeat, any_of, rules, say,
+    Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, Repeat,
+    any_of, rules, say,
 };
 
 rules! {
@@ -27,29 +28,30 @@ const NO_ASSIGNMENT: &str = "Members have joined, but none gets an assignment: c
 
 /// Checks how long a successful JoinGroup request has waited.
 pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
-    let sent = context.request.and_then(|pdu| context.state.capture.pdus.pdu_ref(pdu));
-    let Some(sent) = sent.filter(|sent| context.now - sent.time >= MIN_OUTAGE_TIME) else {
+    let facts = context.facts;
+    let sent = facts.request.and_then(|pdu| context.state.capture.pdus.pdu_ref(pdu));
+    let Some(sent) = sent.filter(|sent| facts.now - sent.time >= MIN_OUTAGE_TIME) else {
         return;
     };
     let text = say!(
         "{who} waited for a rebalance of group {group} {long}",
-        who = member_of(group, context.client, context.state),
+        who = member_of(group, facts.client, context.state),
         group,
         long = Extent::HowLong
     );
     let waited = say!(
         "JoinGroup has waited for {time}",
-        time = Argument::Time(context.now - sent.time)
+        time = Argument::Time(facts.now - sent.time)
     );
-    let failure = Failure::new(&REBALANCE_STUCK, context.pdu_ref())
-        .shown_by(context.pdu_ref(), waited)
+    let failure = Failure::new(&REBALANCE_STUCK, facts.pdu_ref())
+        .shown_by(facts.pdu_ref(), waited)
         .saying(text, WAITS_FOR_MEMBER);
-    out.past_failure(Component::Group(group), failure.since(sent).of_client(context.client));
+    out.past_failure(Component::Group(group), failure.since(sent).of_client(facts.client));
 }
 
 /// Counts a member that leaves soon after it has joined. A deployment replaces older members.
 pub(super) fn on_leave(context: &Context, name: Name, member: &GroupMember, out: &mut Recorder) {
-    let age = context.now - member.began;
+    let age = context.facts.now - member.began;
     let Some(group) = context.state.groups.all.get(&name) else {
         return;
     };
@@ -67,13 +69,16 @@ pub(super) fn on_leave(context: &Context, name: Name, member: &GroupMember, out:
     let progress_at = if group.has_lag() {
         group.advanced_at
     } else {
-        Some(context.now)
+        Some(context.facts.now)
     };
     // When a group is scaled up and down again, all members have joined before the first one leaves.
     let component = Component::Group(name);
-    let first_leave = out.current(component, &MEMBER_CHURN).map(|churn| churn.first.at.time);
+    let first_leave = out
+        .engine()
+        .current(component, &MEMBER_CHURN)
+        .map(|churn| churn.failure.first.at.time);
     let is_scaled_down = first_leave.is_none_or(|first_leave| member.began < first_leave);
-    let failure = Failure::new(&MEMBER_CHURN, context.pdu_ref())
+    let failure = Failure::new(&MEMBER_CHURN, context.facts.pdu_ref())
         .saying(text, remedy)
         .looping(Repeat::new(progress_at).aged(age, "the join").explained(is_scaled_down))
         .of_client(member.client)
@@ -97,13 +102,16 @@ pub(super) fn follow_storm(name: Name, group: &ConsumerGroup, state: &State, out
 }
 
 /// Adds the groups whose rebalance does not end, or that keep rebalancing.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (name, group) in state.groups.current() {
         let stuck = stuck_rebalance(name, group, state);
-        if let Some(mut episode) = stuck.and_then(|failure| out.absence(Component::Group(name), failure)) {
-            if let (Some(client), Some(code)) = (episode.attributes.client, episode.attributes.error) {
+        if let Some(mut open) = stuck.and_then(|failure| out.absence(Component::Group(name), failure)) {
+            if let (Some(client), Some(code)) = (
+                open.episode.failure.attributes.client,
+                open.episode.failure.attributes.error,
+            ) {
                 let joins = Component::Client(client, Some(JOIN_GROUP_REQUEST.key));
-                episode.inherit(joins, Detail::Key(name), |cause| {
+                open.inherit(joins, Detail::Key(name), |cause| {
                     cause.origin.attributes.error == Some(code)
                 });
             }

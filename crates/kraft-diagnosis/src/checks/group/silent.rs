@@ -8,7 +8,9 @@ use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME};
 use kraft_state::{ConsumerGroup, GroupMember, State};
 
 use crate::checks::words::consumer;
-use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
+use crate::{
+    Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, rules, say,
+};
 
 rules! {
     problem MEMBERS_GONE = "members_gone", "All consumers have disconnected without leaving or committing", consequence;
@@ -31,7 +33,7 @@ pub(super) fn on_request(name: Name, group: &ConsumerGroup, id: MemberId, state:
 }
 
 /// Adds the members that have fallen silent.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (name, group) in state.groups.current() {
         for (id, member) in group.members.all().iter() {
             check(name, group, id, member, state, out);
@@ -66,7 +68,14 @@ fn members_gone(name: Name, group: &ConsumerGroup, state: &State) -> Option<Fail
     is_shown.then(|| failure.lasting(Persistence::Final).given(Circumstance::MayBeIntended))
 }
 
-fn check(name: Name, group: &ConsumerGroup, id: MemberId, member: &GroupMember, state: &State, out: &mut Recorder) {
+fn check(
+    name: Name,
+    group: &ConsumerGroup,
+    id: MemberId,
+    member: &GroupMember,
+    state: &State,
+    out: &mut impl FailureSink,
+) {
     if group.has_workers || !is_silent(member, state) {
         return;
     }

@@ -8,7 +8,9 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::{EPISODE_GAP, MAX_NORMAL_WAIT, STALE, WINDOW};
 use kraft_state::{Assignment, ConsumerGroup, GroupMember, ProducedPartition, State};
 
-use crate::{Circumstance, Component, Detail, Extent, Failure, Persistence, Recorder, any_of, rules, say};
+use crate::{
+    Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, rules, say,
+};
 
 rules! {
     problem PARTITION_UNASSIGNED = "partition_unassigned", "Partition is assigned to no member of a group", state;
@@ -24,7 +26,7 @@ const MAX_SEARCHED: usize = 5000;
 const MAX_CHECKED: usize = 200;
 
 /// Adds the groups that leave records waiting.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // A consumer that has exited early was no batch job if the next one keeps running.
     out.revise(&[&GROUP_ABANDONED], |episode, _| {
         if let Some(group) = episode.component.group().and_then(|name| state.groups.all.get(&name)) {

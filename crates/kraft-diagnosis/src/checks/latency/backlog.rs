@@ -16,7 +16,8 @@ use super::patterns::commits_each;
 use super::requests::where_time_goes;
 use crate::checks::words::{SEE_BREAKDOWN, SEE_BROKER, consumer};
 use crate::{
-    Argument, Citation, Component, Detail, Failure, Finding, Persistence, Recorder, Sentence, measured, rules, say,
+    Argument, Citation, Component, Detail, Failure, FailureSink, Finalizer, Finding, Persistence, Recorder, Sentence,
+    measured, rules, say,
 };
 
 rules! {
@@ -32,19 +33,19 @@ pub(super) fn on_growth(client: ClientKey, target: TopicPartition, state: &State
         return;
     };
     // A lag may have been at its lowest hours ago. The problem has only lasted since it was first found.
-    let earlier = out.open_stall(backlog.component(), Detail::Client(client));
+    let earlier = out.engine().open_stall(backlog.component(), Detail::Client(client));
     let start = match earlier {
-        Some(earlier) if state.now - earlier.last.at.time <= EPISODE_GAP => earlier.first,
+        Some(earlier) if state.now - earlier.failure.last.at.time <= EPISODE_GAP => earlier.failure.first,
         _ => backlog.seen.last.into(),
     };
     out.stall(backlog.component(), failure(&backlog, None, None).since(start));
 }
 
 /// Adds the consumers that fall behind, and notes those that are slow while records wait.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // Of the lags that still grow, only the largest one of each consumer is reported.
     out.revise(&[&BACKLOG_GROWING], |episode, _| {
-        let attributes = episode.attributes.with(episode.component);
+        let attributes = episode.failure.attributes.with(episode.component);
         let (Some(client), Some(target), true) = (attributes.client, attributes.target, episode.is_open()) else {
             return true;
         };
@@ -60,7 +61,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for it in self_made(state) {
         let has_records_waiting = match backlogs.get(&it.key.client) {
             Some(backlog) => !hot.contains_key(&backlog.target),
-            None => it.fetches.with_backlog >= (it.load.requests / 2).max(1),
+            None => it.account.fetches.with_backlog >= (it.account.load.requests / 2).max(1),
         };
         let is_lag_growing = backlogs.contains_key(&it.key.client);
         let cause = has_records_waiting.then(|| slow_consumer(it, is_lag_growing).shown_by(longest_pause(it)));
@@ -70,7 +71,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     let mut consumers: Vec<_> = of_clients(state)
         .filter(|it| it.key.role == ConnectionRole::Consumer)
         .collect();
-    consumers.order_by(|it| it.fetches.with_backlog);
+    consumers.order_by(|it| it.account.fetches.with_backlog);
     let busiest: HashMap<_, _> = consumers.into_iter().map(|it| (it.key.client, it)).collect();
     let mut members = MembersByGroup::default();
     for (client, backlog) in backlogs {
@@ -93,7 +94,7 @@ fn failure(backlog: &Backlog, busiest: Option<&AssessedBreakdown>, current_lag: 
     let who = backlog
         .group
         .map_or(client.clone(), |group| say!("Group {group}", group));
-    let (place, remedy) = match busiest.and_then(|it| where_time_goes(&it.phases, it.key.server)) {
+    let (place, remedy) = match busiest.and_then(|it| where_time_goes(&it.account.phases, it.key.server)) {
         _ if backlog.is_fetched => (
             Some(say!(
                 ". {client} fetches the records in time, but its commits are further and further behind",
@@ -244,14 +245,14 @@ impl Backlog {
 /// the breakdown with the most such time is returned.
 fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
     let is_slow = |it: &AssessedBreakdown| {
-        let is_steady = it.fetches.pauses >= REPEATED || it.phases[Phase::Client] >= MAX_FAILOVER_TIME;
-        it.phases.percent(&[Phase::Client]) >= 50
+        let is_steady = it.account.fetches.pauses >= REPEATED || it.account.phases[Phase::Client] >= MAX_FAILOVER_TIME;
+        it.account.phases.percent(&[Phase::Client]) >= 50
             && is_steady
             && !state.latency.patterns.get(&it.key.client).is_some_and(commits_each)
     };
     let mut all: Vec<AssessedBreakdown> = unhindered(ConnectionRole::Consumer, state).filter(is_slow).collect();
     let mut known = HashSet::default();
-    all.order_by(|it| std::cmp::Reverse(it.phases[Phase::Client]));
+    all.order_by(|it| std::cmp::Reverse(it.account.phases[Phase::Client]));
     all.retain(|it| known.insert(it.key.client));
     all
 }
@@ -314,7 +315,7 @@ fn hot_partition(backlog: &Backlog, share: i64, partitions: usize) -> Finding {
 }
 
 fn longest_pause(it: AssessedBreakdown) -> Option<Citation> {
-    let (pause, response) = it.fetches.longest_pause?;
+    let (pause, response) = it.account.fetches.longest_pause?;
     let reason = say!(
         "The consumer paused for {pause} before this Fetch",
         pause = Argument::Time(pause)
@@ -330,7 +331,7 @@ const PROCESS_FASTER: &str =
 fn slow_consumer(it: AssessedBreakdown, is_lag_growing: bool) -> Finding {
     let who = consumer(it.key.client);
     let share = it.percent(&[Phase::Client]);
-    if it.fetches.backoffs >= REPEATED.max(it.fetches.pauses / 5 * 4) {
+    if it.account.fetches.backoffs >= REPEATED.max(it.account.fetches.pauses / 5 * 4) {
         let cause = say!(
             "{who} pauses for a second between fetches although records are waiting, {share} % of the time",
             who,

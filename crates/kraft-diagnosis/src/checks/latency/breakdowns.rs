@@ -10,8 +10,8 @@ use kraft_state::{
 
 use crate::checks::words::{SEE_BROKER, the_client};
 use crate::{
-    Argument, Circumstance, Component, Detail, Failure, Finding, Location, Persistence, Recorder, measured, rules, say,
-    seconds,
+    Argument, Circumstance, Component, Detail, Failure, FailureSink, Finalizer, Finding, Location, Persistence,
+    measured, rules, say, seconds,
 };
 
 rules! {
@@ -68,15 +68,8 @@ impl Bottleneck {
 pub(crate) struct AssessedBreakdown<'a> {
     /// The client, the server and the role of the connections.
     pub(crate) key: BreakdownKey,
-    account: &'a LatencyBreakdown,
-}
-
-impl std::ops::Deref for AssessedBreakdown<'_> {
-    type Target = LatencyBreakdown;
-
-    fn deref(&self) -> &LatencyBreakdown {
-        self.account
-    }
+    /// The times and counts.
+    pub(crate) account: &'a LatencyBreakdown,
 }
 
 /// The breakdowns of clients that can be [assessed](AssessedBreakdown::new).
@@ -102,35 +95,37 @@ impl AssessedBreakdown<'_> {
 
     /// The retransmissions in both directions.
     pub(crate) fn loss(&self) -> PacketLoss {
-        let mut traffic = self.sent;
-        traffic += self.received;
+        let mut traffic = self.account.sent;
+        traffic += self.account.received;
         PacketLoss {
             traffic,
-            stalled: self.phases[Phase::Retransmission],
-            total: self.phases.captured(),
+            stalled: self.account.phases[Phase::Retransmission],
+            total: self.account.phases.captured(),
         }
     }
 
     /// Whether the client advertises a zero window for at least 20 % of the time.
     pub(crate) fn is_unread(&self) -> bool {
-        self.phases.percent(&[Phase::ClientZeroWindow]) >= 20
+        self.account.phases.percent(&[Phase::ClientZeroWindow]) >= 20
     }
 
     /// The round trip time, if it is long and the transfer of large messages takes most of the time.
     pub(crate) fn transfer_bound_round_trip(&self) -> Option<TimeDelta> {
-        self.round_trip
-            .filter(|time| *time >= FAR && self.phases.percent(&[Phase::Transfer]) >= 50)
+        self.account
+            .round_trip
+            .filter(|time| *time >= FAR && self.account.phases.percent(&[Phase::Transfer]) >= 50)
     }
 
     /// The mean size of a consumer's responses, if it is nearly always behind and yet waits for small responses most of the time.
     pub(crate) fn small_response_size(&self) -> Option<u64> {
         const MAX_SMALL: u64 = 64 << 10;
-        let behind = self.fetches.with_backlog;
-        let is_waiting = self.phases.percent(&[Phase::Network, Phase::Broker]) >= 50;
-        if behind < OFTEN.max(self.load.requests / 5 * 4) || !is_waiting {
+        let behind = self.account.fetches.with_backlog;
+        let is_waiting = self.account.phases.percent(&[Phase::Network, Phase::Broker]) >= 50;
+        if behind < OFTEN.max(self.account.load.requests / 5 * 4) || !is_waiting {
             return None;
         }
-        self.fetches
+        self.account
+            .fetches
             .bytes
             .checked_div(behind.into())
             .filter(|bytes| *bytes <= MAX_SMALL)
@@ -138,18 +133,20 @@ impl AssessedBreakdown<'_> {
 
     /// Whether the client spends at least 70 % of its time in the phases that count as latency (`Phase::BUSY`).
     pub(crate) fn is_saturated(&self) -> bool {
-        self.phases.percent(&Phase::BUSY) >= 70
+        self.account.phases.percent(&Phase::BUSY) >= 70
     }
 
     /// The run of requests that take seconds, if it is sustained until the end.
     pub(crate) fn current_run(&self) -> Option<&SlowRequests> {
-        let run = self.slow.as_deref();
-        run.filter(|run| run.is_sustained() && self.exchanges.last.time - run.responses.last.time < MAX_FAILOVER_TIME)
+        let run = self.account.slow.as_deref();
+        run.filter(|run| {
+            run.is_sustained() && self.account.exchanges.last.time - run.responses.last.time < MAX_FAILOVER_TIME
+        })
     }
 
     /// The percentage of the time that is spent in these phases, as a value for a sentence.
     pub(crate) fn percent(&self, owners: &[Phase]) -> Argument {
-        Argument::Measure(self.phases.percent(owners))
+        Argument::Measure(self.account.phases.percent(owners))
     }
 
     /// Whether the client has this role, and its connections neither lose packets nor stall.
@@ -163,20 +160,28 @@ impl AssessedBreakdown<'_> {
     }
 
     /// Records a finding about the whole breakdown. It is a note, unless it explains that the client is held up.
-    pub(super) fn conclude(&self, finding: Option<Finding>, out: &mut Recorder) -> Option<FindingId> {
-        Some(out.conclude(self.component(), self.exchanges, finding?))
+    pub(super) fn conclude(&self, finding: Option<Finding>, out: &mut Finalizer) -> Option<FindingId> {
+        Some(out.conclude(self.component(), self.account.exchanges, finding?))
     }
 
     /// Records that the client spends its time with this server in some `phases`, unless something else holds it up there.
-    pub(super) fn hold_up(&self, by: &Bottleneck, phases: &[Phase], cause: Option<FindingId>, out: &mut Recorder) {
+    pub(super) fn hold_up(&self, by: &Bottleneck, phases: &[Phase], cause: Option<FindingId>, out: &mut Finalizer) {
         let BreakdownKey { client, server, role } = self.key;
-        let mut episodes = out.open_episodes(self.component(), Detail::Server(server)).iter();
-        if episodes.any(|episode| *episode.symptom == HELD_UP && episode.is_for(role)) {
+        let mut episodes = out
+            .engine()
+            .open_episodes(self.component(), Detail::Server(server))
+            .iter();
+        if episodes.any(|episode| *episode.failure.symptom == HELD_UP && episode.failure.is_for(role)) {
             return;
         }
-        let mut failure = by.failure(client, Some(server), self.phases.percent(phases), self.exchanges);
+        let mut failure = by.failure(
+            client,
+            Some(server),
+            self.account.phases.percent(phases),
+            self.account.exchanges,
+        );
         if phases == [Phase::Retransmission] {
-            failure = during_loss(failure, &self.stall_frames);
+            failure = during_loss(failure, &self.account.stall_frames);
         }
         out.failure(self.component(), failure.separate_for(role))
             .explained_by(cause);

@@ -6,7 +6,7 @@ use kraft_state::{ConnectionRole, Phase, State, TimedResponses};
 
 use super::breakdowns::{AssessedBreakdown, ROUND_TRIPS, of_clients, rate};
 use crate::checks::words::consumer;
-use crate::{Argument, Finding, Recorder, measured, rules, say};
+use crate::{Argument, Finalizer, Finding, measured, rules, say};
 
 rules! {
     note BEHIND_LONG_POLL = "behind_long_poll", "Requests wait behind a long poll";
@@ -16,15 +16,20 @@ rules! {
 }
 
 /// Adds the consumers that their own Fetch requests hold up.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for it in of_clients(state) {
-        if let Some(queued) = it.behind_fetch.as_deref().filter(|queued| queued.responses.count >= 5) {
+        if let Some(queued) = it
+            .account
+            .behind_fetch
+            .as_deref()
+            .filter(|queued| queued.responses.count >= 5)
+        {
             out.conclude(it.component(), queued.responses, behind_fetch(it, *queued));
         }
         it.conclude(min_bytes(it), out);
         it.conclude(busy_polling(it), out);
         let cause = it.conclude(small(it), out);
-        if it.small_response_size().is_some() && it.phases.captured() >= MAX_FAILOVER_TIME {
+        if it.small_response_size().is_some() && it.account.phases.captured() >= MAX_FAILOVER_TIME {
             it.hold_up(&ROUND_TRIPS, &[Phase::Network, Phase::Broker], cause, out);
         }
     }
@@ -46,12 +51,12 @@ fn behind_fetch(it: AssessedBreakdown, queued: TimedResponses) -> Finding {
 }
 
 fn min_bytes(it: AssessedBreakdown) -> Option<Finding> {
-    if it.fetches.held_back < REPEATED {
+    if it.account.fetches.held_back < REPEATED {
         return None;
     }
     let client = it.key.client;
-    let wait = Argument::Time(it.fetches.held_max_wait);
-    let bytes = Argument::Size(it.fetches.held_min_bytes.into());
+    let wait = Argument::Time(it.account.fetches.held_max_wait);
+    let bytes = Argument::Size(it.account.fetches.held_min_bytes.into());
     let cause = say!(
         "Records reach {client} up to {wait} late, because it asks the broker to wait for {bytes}",
         client,
@@ -65,8 +70,8 @@ fn min_bytes(it: AssessedBreakdown) -> Option<Finding> {
 }
 
 fn busy_polling(it: AssessedBreakdown) -> Option<Finding> {
-    let count = it.fetches.empty;
-    let time = it.phases.captured();
+    let count = it.account.fetches.empty;
+    let time = it.account.phases.captured();
     if f64::from(count) < f64::from(BUSY_POLLING_RATE) * time.as_secs_f64() {
         return None;
     }
@@ -88,7 +93,7 @@ fn small(it: AssessedBreakdown) -> Option<Finding> {
     let FetchLimits {
         per_partition: of_partition,
         total: of_all,
-    } = it.fetches.limits;
+    } = it.account.fetches.limits;
     let (limit, setting) = if (1..=of_all).contains(&of_partition) {
         (of_partition, "`max.partition.fetch.bytes`")
     } else {
@@ -98,7 +103,7 @@ fn small(it: AssessedBreakdown) -> Option<Finding> {
         .small_response_size()
         .filter(|bytes| limit <= 64 << 10 && bytes * 2 >= limit.into())?;
     let bytes = Argument::Size(bytes as i64);
-    let each = Argument::Time(it.phases.captured() / it.load.requests.into());
+    let each = Argument::Time(it.account.phases.captured() / it.account.load.requests.into());
     let cause = say!(
         "{who} is behind, but fetches only {bytes} at a time, once every {each}",
         who = consumer(it.key.client),

@@ -8,7 +8,7 @@ use kraft_state::{ConnectionRole, EncryptedBreakdown, PacketLoss, Phase, State};
 
 use super::breakdowns::{AssessedBreakdown, Bottleneck, during_loss, of_clients};
 use crate::checks::words::the_client;
-use crate::{Argument, Citation, Component, Finding, LIKELY, Recorder, Sentence, rules, say};
+use crate::{Argument, Citation, Component, FailureSink, Finalizer, Finding, LIKELY, Sentence, rules, say};
 
 rules! {
     note PACKET_LOSS = "packet_loss", "Network loses packets";
@@ -37,15 +37,20 @@ pub(super) const TRANSFER: Bottleneck = Bottleneck {
 };
 
 /// Adds the clients that their connections hold up.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for it in of_clients(state) {
         let loss = it.conclude(loss(it), out);
-        if loss.is_some() && it.phases[Phase::Retransmission] >= COSTLY_LOSS {
+        if loss.is_some() && it.account.phases[Phase::Retransmission] >= COSTLY_LOSS {
             it.hold_up(&RETRANSMISSIONS, &[Phase::Retransmission], loss, out);
         }
-        let closings = || Citation::of_all(it.stall_frames.zero_windows(), "The client advertises a zero window");
+        let closings = || {
+            Citation::of_all(
+                it.account.stall_frames.zero_windows(),
+                "The client advertises a zero window",
+            )
+        };
         let unread = it.conclude(unread(it).map(|finding| finding.shown_by(closings())), out);
-        if unread.is_some() && it.phases[Phase::ClientZeroWindow] >= LATE_RESPONSE {
+        if unread.is_some() && it.account.phases[Phase::ClientZeroWindow] >= LATE_RESPONSE {
             it.hold_up(&FULL_WINDOW, &[Phase::ClientZeroWindow], unread, out);
         }
         let window = it.conclude(window(it), out);
@@ -58,7 +63,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 }
 
 /// Adds the hosts that retransmissions hold up on connections that cannot be decrypted.
-fn encrypted_loss(state: &State, out: &mut Recorder) {
+fn encrypted_loss(state: &State, out: &mut Finalizer) {
     for ((host, server), breakdown) in state.latency.encrypted.iter() {
         let EncryptedBreakdown { responses, loss, .. } = breakdown;
         let is_like_kafka = state.clients.encrypted.servers.get(&server).is_some();
@@ -99,17 +104,18 @@ fn describe_loss(client: ClientKey, server: Endpoint, loss: &PacketLoss) -> Sent
 }
 
 fn loss(it: AssessedBreakdown) -> Option<Finding> {
+    let account = it.account;
     let loss = it.loss();
     if !loss.is_significant() {
         return None;
     }
     let cause = describe_loss(it.key.client, it.key.server, &loss);
-    let remedy = if it.phases.percent(&[Phase::Transfer]) >= 30 {
+    let remedy = if account.phases.percent(&[Phase::Transfer]) >= 30 {
         say!(
             "Compare the link's capacity with the {speed} per second that it carries here, and look for drops (ip -s link)",
             speed = Argument::Size(
-                (it.sent.continuation_bytes.max(it.received.continuation_bytes) as f64
-                    / it.phases.captured().as_secs_f64()) as i64
+                (account.sent.continuation_bytes.max(account.received.continuation_bytes) as f64
+                    / account.phases.captured().as_secs_f64()) as i64
             )
         )
     } else {
@@ -118,7 +124,7 @@ fn loss(it: AssessedBreakdown) -> Option<Finding> {
     Some(
         PACKET_LOSS
             .says(cause, remedy)
-            .shown_by(retransmissions(&it.stall_frames)),
+            .shown_by(retransmissions(&account.stall_frames)),
     )
 }
 
@@ -146,9 +152,9 @@ fn window(it: AssessedBreakdown) -> Option<Finding> {
     let round_trip = it.transfer_bound_round_trip()?;
     // The first segments of a response come at once. A producer sends the next request while the last one is on its way.
     let (traffic, starts, does) = if it.key.role == ConnectionRole::Consumer {
-        (it.received, it.load.requests, "gets")
+        (it.account.received, it.account.load.requests, "gets")
     } else {
-        (it.sent, 0, "sends")
+        (it.account.sent, 0, "sends")
     };
     let bytes = (traffic.continuation_bytes as f64
         / (traffic.transfer_time.as_secs_f64() / round_trip.as_secs_f64() + f64::from(starts)).max(1.0))
@@ -210,6 +216,7 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
 }
 
 fn nagle(it: AssessedBreakdown, state: &State) -> Option<Finding> {
+    let account = it.account;
     if !it.is_unhindered(ConnectionRole::Producer) {
         return None;
     }
@@ -218,10 +225,10 @@ fn nagle(it: AssessedBreakdown, state: &State) -> Option<Finding> {
         small_before_ack: early,
         small_right_after_ack: prompt,
         ..
-    } = it.sent;
-    let round_trip = it.round_trip.filter(|time| *time >= FAR)?;
+    } = account.sent;
+    let round_trip = account.round_trip.filter(|time| *time >= FAR)?;
     let waits_for_acks = early <= small / 50 && prompt >= small / 10 * 3;
-    if it.load.coalesced < 10 || small < it.sent.segments / 4 || !waits_for_acks {
+    if account.load.coalesced < 10 || small < account.sent.segments / 4 || !waits_for_acks {
         return None;
     }
     let client = it.key.client;

@@ -17,7 +17,7 @@ pub(super) mod requests;
 use kraft_state::{State, Transition};
 
 use crate::checks::context::Context;
-use crate::{Recorder, Rule};
+use crate::{FailureSink, Finalizer, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -32,13 +32,13 @@ pub(super) static RULES: &[&[&Rule]] = &[
 
 /// Checks a lag that a response has shown to grow.
 pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mut Recorder) {
-    if let (Transition::LagGrew(target), true) = (transition, out.depth.prepares_report()) {
-        backlog::on_growth(context.client, *target, context.state, out);
+    if let (Transition::LagGrew(target), true) = (transition, out.engine().depth.prepares_report()) {
+        backlog::on_growth(context.facts.client, *target, context.state, out);
     }
 }
 
 /// Adds the clients that are slow. The first bottleneck that is found between a client and a server counts.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     link::at_end(state, out);
     produce::at_end(state, out);
     fetch::at_end(state, out);

@@ -9,7 +9,7 @@ use kraft_state::{ClientPatterns, CommitPattern, Occurrences, ProducePattern, St
 
 use super::breakdowns::{Bottleneck, ROUND_TRIPS, rate};
 use crate::checks::words::{consumer, the_client};
-use crate::{Argument, Component, Failure, Finding, Recorder, rules, say};
+use crate::{Argument, Component, Failure, FailureSink, Finalizer, Finding, rules, say};
 
 rules! {
     note SYNCHRONOUS_SEND = "synchronous_send", "Producer sends synchronously, one record at a time";
@@ -29,7 +29,7 @@ const LINGER: Bottleneck = Bottleneck {
 };
 
 /// Adds the clients that show such a pattern. It only holds them up if they have more to do.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (client, patterns) in state.latency.patterns.iter() {
         let component = Component::Client(client, None);
         if let Some(sends) = patterns.produce.as_deref() {
@@ -55,7 +55,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     }
 }
 
-fn check_sends(client: ClientKey, sends: &ProducePattern, out: &mut Recorder) {
+fn check_sends(client: ClientKey, sends: &ProducePattern, out: &mut Finalizer) {
     let component = Component::Client(client, None);
     let seen = sends.responses;
     if seen.duration() < SHORTEST_BREAKDOWN {

@@ -8,7 +8,7 @@ use kraft_state::{ConnectionRole, Phase, SlowRequests, State};
 
 use super::breakdowns::{AssessedBreakdown, Bottleneck, rate, unhindered, where_to_look};
 use crate::checks::words::SEE_BROKER;
-use crate::{Argument, Citation, Component, Episode, Finding, Recorder, rules, say};
+use crate::{Argument, Citation, Component, Episode, Finalizer, Finding, rules, say};
 
 rules! {
     note FOLLOWER_SLOW = "follower_slow", "Produce requests wait for one slow follower";
@@ -23,11 +23,11 @@ const BROKER: Bottleneck = Bottleneck {
 };
 
 /// Adds the producers whose writes are slow.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for it in slow(state) {
         // Requests that take seconds are reported for the server (`slow_responses`), with their periods. A mean that
         // such outliers skew is meaningless.
-        let is_skewed = it.of.load.slow_service * 3 > it.of.load.service;
+        let is_skewed = it.of.account.load.slow_service * 3 > it.of.account.load.service;
         let finding = match (it.why, it.of.current_run()) {
             (SlowCause::Follower(id, _), Some(run)) if is_skewed => {
                 let cause = out.conclude(it.of.component(), run.responses, follower(&it, id, None));
@@ -44,10 +44,15 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         };
         let reason = say!(
             "Longest service time: {time}, not counting its queue time",
-            time = Argument::Time(it.of.load.longest)
+            time = Argument::Time(it.of.account.load.longest)
         );
-        let slowest = it.of.load.slowest.map(|response| Citation::new(response, reason));
-        let cause = out.conclude(it.of.component(), it.of.exchanges, finding.shown_by(slowest));
+        let slowest = it
+            .of
+            .account
+            .load
+            .slowest
+            .map(|response| Citation::new(response, reason));
+        let cause = out.conclude(it.of.component(), it.of.account.exchanges, finding.shown_by(slowest));
         if it.holds_up() {
             it.of.hold_up(&BROKER, &Phase::SERVING, Some(cause), out);
         }
@@ -83,7 +88,7 @@ impl Slow<'_> {
             return false;
         }
         let is_long = self.queue + self.service >= NOTICEABLE_DELAY * 2 || self.elsewhere.is_some();
-        self.of.phases.captured() >= MAX_FAILOVER_TIME
+        self.of.account.phases.captured() >= MAX_FAILOVER_TIME
             && ((is_long && self.of.is_saturated()) || self.of.current_run().is_some())
     }
 }
@@ -91,8 +96,8 @@ impl Slow<'_> {
 /// The producers with enough writes to a broker, each with their mean service time.
 fn timed(state: &State) -> impl Iterator<Item = (AssessedBreakdown<'_>, TimeDelta)> {
     unhindered(ConnectionRole::Producer, state)
-        .filter(|it| it.load.timed >= 5)
-        .filter_map(|it| Some((it, it.load.mean(it.load.service)?)))
+        .filter(|it| it.account.load.timed >= 5)
+        .filter_map(|it| Some((it, it.account.load.mean(it.account.load.service)?)))
 }
 
 /// The producers whose writes to a broker are slow on average.
@@ -105,15 +110,16 @@ fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
             .or_insert(service);
     }
     timed(state).filter_map(move |(it, service)| {
-        let load = it.load;
-        let serving = it.phases.sum(&Phase::SERVING);
-        let queue = it.load.mean(it.load.queue)?;
+        let load = it.account.load;
+        let serving = it.account.phases.sum(&Phase::SERVING);
+        let queue = it.account.load.mean(it.account.load.queue)?;
         // The first write to a partition may wait for its leader.
         let usual = (load.service - load.longest) / i64::from(load.timed - 1);
-        let is_full = load.timed >= 20 && it.phases.percent(&Phase::SERVING) >= 80 && load.queued >= load.timed / 2;
+        let is_full =
+            load.timed >= 20 && it.account.phases.percent(&Phase::SERVING) >= 80 && load.queued >= load.timed / 2;
         let elsewhere =
             Some(fastest[&it.key.client]).filter(|other| *other * 5 <= usual && queue + usual >= NOTICEABLE_DELAY);
-        let why = match it.followers.iter().max_by_key(|(_, time)| *time) {
+        let why = match it.account.followers.iter().max_by_key(|(_, time)| *time) {
             Some(&(follower, time)) if time * 2 >= serving => SlowCause::Follower(follower, time / load.timed.into()),
             _ if is_full && elsewhere.is_none() && queue >= service * 10 => SlowCause::Queue,
             _ => SlowCause::Broker,
@@ -153,7 +159,7 @@ fn follower(it: &Slow, follower: i32, time: Option<TimeDelta>) -> Finding {
 
 fn queue(it: &Slow) -> Finding {
     let client = it.of.key.client;
-    let load = it.of.load;
+    let load = it.of.account.load;
     let queue = Argument::Time(it.queue);
     let requests = rate(1, it.service);
     let records = Some((load.records as f64 / f64::from(load.requests)).round() as i64).filter(|records| *records > 0);
@@ -200,6 +206,6 @@ fn broker(it: &Slow, state: &State) -> Finding {
         compared,
         queued
     );
-    let remedy = where_to_look(&it.of.phases, server, state);
+    let remedy = where_to_look(&it.of.account.phases, server, state);
     PRODUCE_SLOW.says(cause.symptom(), remedy)
 }

@@ -9,7 +9,7 @@ use super::link::{FULL_WINDOW, RETRANSMISSIONS, TRANSFER};
 use crate::checks::context::Context;
 use crate::checks::wait::{Wait, is_timed};
 use crate::checks::words::SEE_BREAKDOWN;
-use crate::{Argument, Component, Detail, Failure, Recorder, Sentence, api_name, measured, rules, say};
+use crate::{Argument, Component, Detail, Failure, FailureSink, Recorder, Sentence, api_name, measured, rules, say};
 
 rules! {
     problem SLOW_RESPONSES = "slow_responses", "Requests to a server take seconds", consequence;
@@ -18,30 +18,30 @@ rules! {
 /// Checks whether a response is late, or is one of many that its client gets slowly.
 pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
     let Some(exchange) = context.exchange else { return };
-    if !out.depth.prepares_report() || context.is_forwarded || !is_timed(context.request_info) {
+    if !out.engine().depth.prepares_report() || context.facts.is_forwarded || !is_timed(context.facts.request_info) {
         return;
     }
-    let server = Component::Server(context.server);
-    let open = out.current(server, &SLOW_RESPONSES);
-    let pause = open.map_or(TimeDelta::ZERO, |open| exchange.sent_at - open.last.at.time);
-    let was_slow = open.is_some_and(|open| open.requests.contains(&(context.client, context.kind.key)));
-    let is_same_api = open.is_some_and(|open| open.attributes.api == Some(context.kind.key));
+    let server = Component::Server(context.facts.server);
+    let open = out.engine().current(server, &SLOW_RESPONSES);
+    let pause = open.map_or(TimeDelta::ZERO, |open| exchange.sent_at - open.failure.last.at.time);
+    let was_slow = open.is_some_and(|open| open.requests.contains(&(context.facts.client, context.facts.kind.key)));
+    let is_same_api = open.is_some_and(|open| open.failure.attributes.api == Some(context.facts.kind.key));
 
-    let connection = context.state.connection(context.connection);
-    let Some(wait) = Wait::of(exchange, connection, context.now, context.state) else {
+    let connection = context.connection();
+    let Some(wait) = Wait::of(exchange, connection, context.facts.now, context.state) else {
         if was_slow && pause >= MAX_FAILOVER_TIME {
             out.recovery(server, Detail::Whole, |_| true);
         }
         return;
     };
     let run = sustained_run(context);
-    let latency = context.now - exchange.fact.first_byte_at;
+    let latency = context.facts.now - exchange.fact.first_byte_at;
     let is_slow = wait.own >= LATE_RESPONSE || run.is_some();
     // A request that has queued behind a late one, or that its client has given up, may still be the slowest of all.
     let is_new_peak = open.is_some_and(|open| {
-        latency > open.peak && pause < TimeDelta::ZERO && (is_slow || open.has_client(context.client))
+        latency > open.failure.peak && pause < TimeDelta::ZERO && (is_slow || open.has_client(context.facts.client))
     });
-    if !is_new_peak && (!is_slow || context.is_too_late) {
+    if !is_new_peak && (!is_slow || context.facts.is_too_late) {
         return;
     }
     // Hiccups of different requests do not add up to a long episode.
@@ -55,9 +55,9 @@ pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
 /// The run of slow requests that a response continues, if that is more than a hiccup.
 fn sustained_run<'a>(context: &Context<'a>) -> Option<&'a SlowRequests> {
     let key = BreakdownKey {
-        client: context.client,
-        server: context.server,
-        role: context.state.connection(context.connection).latency.role,
+        client: context.facts.client,
+        server: context.facts.server,
+        role: context.connection().latency.role,
     };
     let breakdown = context.state.latency.breakdowns.get(&key)?;
     let run = breakdown.slow.as_deref()?;
@@ -67,13 +67,14 @@ fn sustained_run<'a>(context: &Context<'a>) -> Option<&'a SlowRequests> {
 
 /// The failure for one slow response. Its episode keeps the words of the slowest.
 fn slow_response(context: &Context, request: PduRef, latency: TimeDelta, run: Option<&SlowRequests>) -> Failure {
+    let facts = context.facts;
     let state = context.state;
-    let server = context.server;
+    let server = facts.server;
     let longest = Argument::Time(latency);
     let slowest = say!(
         "{api} from {client}",
-        api = api_name(context.kind.key),
-        client = context.client
+        api = api_name(facts.kind.key),
+        client = facts.client
     );
     let text = say!(
         "Requests to {server} are slow: responses take up to {longest} ({slowest})",
@@ -95,14 +96,14 @@ fn slow_response(context: &Context, request: PduRef, latency: TimeDelta, run: Op
         frame = request.frame,
         longest
     );
-    let mut failure = Failure::new(&SLOW_RESPONSES, context.pdu_ref())
-        .shown_by(context.pdu_ref(), waited)
+    let mut failure = Failure::new(&SLOW_RESPONSES, facts.pdu_ref())
+        .shown_by(facts.pdu_ref(), waited)
         .shown_by(request, "The start of the wait")
         .saying(text, remedy)
         .since(run.map_or(request, |run| run.responses.first))
-        .of_client(context.client)
+        .of_client(facts.client)
         .fading();
-    failure.attributes.api = Some(context.kind.key);
+    failure.attributes.api = Some(facts.kind.key);
     failure.peak = latency;
     failure
 }

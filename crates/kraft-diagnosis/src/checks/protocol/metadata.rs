@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 
 use super::context::CheckedPdu;
 use crate::PeerReaction::Stalls;
-use crate::{Argument, Episode, Finding, Recorder, rules, say};
+use crate::{Argument, Episode, Finalizer, Finding, rules, say};
 
 rules! {
     problem INCONSISTENT = "inconsistent_metadata", Error, Protocol,
@@ -19,7 +19,7 @@ rules! {
 
 /// Ends the episodes whose client has used the partition since. Kafka does not read its brokers and topics atomically,
 /// so even a real broker may send one inconsistent response during a failover.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Finalizer) {
     out.resolve(&[&INCONSISTENT], is_used_later);
 }
 
@@ -74,7 +74,7 @@ fn unlisted_leader(response: &CheckedPdu, topic: Topic, partition: Partition) ->
 
 /// Whether the client has produced to the partition, or fetched from it, since the last such response.
 fn is_used_later(episode: &Episode, state: &State) -> bool {
-    let (Some(client), Some(target)) = (episode.attributes.client, episode.attributes.target) else {
+    let (Some(client), Some(target)) = (episode.failure.attributes.client, episode.failure.attributes.target) else {
         return false;
     };
     let produced_at = state
@@ -88,5 +88,5 @@ fn is_used_later(episode: &Episode, state: &State) -> bool {
         .get(&(client, target))
         .and_then(|consumed| consumed.last);
     let fetched_at = last_fetch.map(|fetch| fetch.response.time);
-    produced_at.max(fetched_at) > Some(episode.last.at.time)
+    produced_at.max(fetched_at) > Some(episode.failure.last.at.time)
 }

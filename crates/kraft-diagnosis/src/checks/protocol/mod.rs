@@ -24,7 +24,10 @@ use crate::checks::context::Context;
 use crate::checks::delivery::reader::{FETCH_STALLED, REDELIVERED};
 use crate::checks::delivery::stuck::{COMMITS_STOPPED, CONSUMER_RESTART_LOOP, GROUP_STUCK, REFETCH_LOOP};
 use crate::checks::protocol::context::CheckedPdu;
-use crate::{Attributes, Component, Detail, Engine, Episode, Finding, FindingOrigin, PeerReaction, Recorder, Rule};
+use crate::{
+    Attributes, Component, Detail, Engine, Episode, FailureSink, Finalizer, Finding, FindingOrigin, PeerReaction,
+    Recorder, Rule,
+};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -70,20 +73,20 @@ pub fn report(violation: Finding, pdu: &CheckedPdu, at: PduRef, engine: &mut Eng
 
 /// A response shows that a server accepts the version of its request.
 pub(super) fn on_message(context: &Context, out: &mut Recorder) {
-    if context.direction == Direction::Response {
-        out.recovery(context.requests(), Detail::Version(context.version), |_| true);
+    if context.facts.direction == Direction::Response {
+        out.recovery(context.requests(), Detail::Version(context.facts.version), |_| true);
     }
 }
 
 /// Ends the violations that have passed, and lets invalid responses explain the readers that make no progress.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Finalizer) {
     metadata::at_end(out);
     let mut invalid: HashMap<TopicPartition, Rc<Episode>> = HashMap::default();
-    for episode in out.episodes().filter(|episode| episode.is_open()) {
-        let reaction = episode.symptom.violation;
-        if let (Some(PeerReaction::Stalls), Some(target)) = (reaction, episode.attributes.target) {
+    for episode in out.engine().episodes().filter(|episode| episode.is_open()) {
+        let reaction = episode.failure.symptom.violation;
+        if let (Some(PeerReaction::Stalls), Some(target)) = (reaction, episode.failure.attributes.target) {
             let latest = invalid.entry(target).or_insert_with(|| Rc::clone(episode));
-            if latest.last.pdu < episode.last.pdu {
+            if latest.failure.last.pdu < episode.failure.last.pdu {
                 *latest = Rc::clone(episode);
             }
         }
@@ -101,7 +104,9 @@ pub(super) fn at_end(out: &mut Recorder) {
             return true;
         };
         // A violation never ends, but a reader that has gone on after it is stuck for another reason.
-        if violation.first.pdu <= stall.last.pdu && stall.first.at.time - violation.last.at.time <= RESPONSE_TIMEOUT {
+        if violation.failure.first.pdu <= stall.failure.last.pdu
+            && stall.failure.first.at.time - violation.failure.last.at.time <= RESPONSE_TIMEOUT
+        {
             stall.causes.extend_from_slice(&violation.causes);
         }
         true

@@ -1,9 +1,7 @@
 //! The input that the checks of this folder share.
 
-use std::ops::Deref;
-
 use kraft_protocol::util::Name;
-use kraft_state::facts::{QuorumContent, QuorumMessage, raft_node_id};
+use kraft_state::facts::{Facts, QuorumContent, QuorumMessage, raft_node_id};
 use kraft_state::{NodeState, Quorum, State};
 
 use crate::checks::context::Context;
@@ -11,7 +9,10 @@ use crate::{Component, Episode};
 
 /// The [`Context`] of a message about a quorum, with what was known about that quorum before.
 pub(super) struct QuorumContext<'a> {
-    context: &'a Context<'a>,
+    /// The context that all checks of the message have.
+    pub(super) common: &'a Context<'a>,
+    pub(super) facts: &'a Facts<'a>,
+    pub(super) state: &'a State,
     pub(super) raft: &'a QuorumMessage<'a>,
     /// The cluster id under which the state of the quorum is stored.
     pub(super) cluster_id: Name,
@@ -22,9 +23,11 @@ pub(super) struct QuorumContext<'a> {
 impl<'a> QuorumContext<'a> {
     /// Returns `None` if the message is not about a quorum.
     pub(super) fn of(context: &'a Context<'a>) -> Option<QuorumContext<'a>> {
-        let (raft, cluster_id) = context.quorum_message?;
+        let (raft, cluster_id) = context.facts.quorum_message?;
         Some(QuorumContext {
-            context,
+            common: context,
+            facts: context.facts,
+            state: context.state,
             raft,
             cluster_id,
             quorum: context.state.cluster.quorums.get(cluster_id),
@@ -38,15 +41,7 @@ impl<'a> QuorumContext<'a> {
 
     /// The request of a response.
     pub(super) fn asked(&self) -> Option<QuorumContent> {
-        self.request_info.quorum_request()?.content
-    }
-}
-
-impl<'a> Deref for QuorumContext<'a> {
-    type Target = Context<'a>;
-
-    fn deref(&self) -> &Context<'a> {
-        self.context
+        self.facts.request_info.quorum_request()?.content
     }
 }
 
@@ -57,7 +52,7 @@ pub(super) fn quorum_of(context: &Context) -> Component {
 
 /// The cluster of an episode, and the state of its quorum.
 pub(super) fn quorum_state_of<'a>(episode: &Episode, state: &'a State) -> Option<(Name, &'a Quorum)> {
-    let cluster = episode.attributes.cluster?;
+    let cluster = episode.failure.attributes.cluster?;
     Some((state.cluster_name(cluster), state.quorum_of(cluster)?))
 }
 
@@ -69,20 +64,23 @@ pub(super) fn node_of<'a>(episode: &Episode, state: &'a State) -> Option<&'a Nod
 
 /// Whether the quorum has had a leader since an episode.
 pub(super) fn has_had_leader(episode: &Episode, state: &State) -> bool {
-    quorum_state_of(episode, state)
-        .is_some_and(|(_, quorum)| quorum.leaderless().is_none_or(|now| now.began > episode.last.at.time))
+    quorum_state_of(episode, state).is_some_and(|(_, quorum)| {
+        quorum
+            .leaderless()
+            .is_none_or(|now| now.began > episode.failure.last.at.time)
+    })
 }
 
 /// The `node.id` of a controller that has likely sent the request of an exchange to itself: the server is on its own
 /// host, and the other nodes fetch from other hosts. The broker of a combined node does not fetch from its own
 /// controller: it shares the node's log.
 pub(super) fn self_addressed_node(context: &Context) -> Option<i32> {
-    let node = raft_node_id(&context.state.names.bytes(context.client.id?))?;
+    let node = raft_node_id(&context.state.names.bytes(context.facts.client.id?))?;
     let is_controller = QuorumContext::of(context)?.quorum?.is_controller(node);
-    let host = context.client.host;
+    let host = context.facts.client.host;
     let is_alone = context.state.endpoints.servers.only_node_on(host) == Some(node)
         && context.state.host_facts(host).follower_hosts > 1;
-    if context.is_local && is_controller && is_alone {
+    if context.facts.is_local && is_controller && is_alone {
         Some(node)
     } else {
         None

@@ -3,14 +3,15 @@
 use kraft_protocol::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
 use kraft_protocol::util::PduId;
 use kraft_protocol::views::View;
-use kraft_state::facts::{LeaderAndEpoch, QuorumContent, Vote, quorum};
+use kraft_state::facts::{Facts, LeaderAndEpoch, QuorumContent, Vote, quorum};
 use kraft_state::raft::{follows_another_leader, named_leader, resigned_leader};
 use kraft_state::thresholds::STALE;
 use kraft_state::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
 
 use super::context::{QuorumContext, quorum_of};
 use crate::{
-    Argument, Component, Extent, Failure, JoinStep, LIKELY, Persistence, Recorder, Repeat, Sentence, rules, say,
+    Argument, Component, Extent, Failure, FailureSink, JoinStep, LIKELY, Persistence, Recorder, Repeat, Sentence,
+    rules, say,
 };
 
 rules! {
@@ -28,7 +29,7 @@ rules! {
 
 /// Checks votes, resignations, and the leader that a message names.
 pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
-    match context.kind.id {
+    match context.facts.kind.id {
         id if id == VOTE_RESPONSE.id => {
             vote_granted(context, out);
             vote_refused(context, out);
@@ -104,7 +105,7 @@ fn vote_refused(context: &QuorumContext, out: &mut Recorder) {
             let known = context.quorum.and_then(|quorum| quorum.leader_of(claim.epoch));
             let seen = known
                 .filter(|known| known.node == node)
-                .map_or(context.id, |known| known.pdu);
+                .map_or(context.facts.id, |known| known.pdu);
             return find(Some(seen), say!("this voter follows node {node}, the leader", node));
         }
     }
@@ -151,7 +152,7 @@ struct RejectedCandidate {
 fn rejected_candidate(context: &QuorumContext) -> Option<RejectedCandidate> {
     let (vote, is_granted) = answered_vote(context)?;
     let rejected = context.node(vote.candidate)?.rejected_votes?;
-    if is_granted || !rejected.is_long(context.now) || !follows_another_leader(context.raft, vote) {
+    if is_granted || !rejected.is_long(context.facts.now) || !follows_another_leader(context.raft, vote) {
         return None;
     }
     Some(RejectedCandidate {
@@ -172,12 +173,12 @@ fn candidate_rejected(context: &QuorumContext, out: &mut Recorder) {
     );
     let remedy = "Check that it can reach that leader, and check the leader's advertised address";
 
-    let at = context.pdu_ref();
+    let at = context.facts.pdu_ref();
     let failure = Failure::new(&CANDIDATE_REJECTED, at)
         .saying(text, remedy)
         .since(context.state.capture.pdus.pdu_ref(since).unwrap_or(at))
         .lasting(Persistence::Final);
-    out.failure(Component::Node(context.cluster().node(candidate)), failure);
+    out.failure(Component::Node(context.common.cluster().node(candidate)), failure);
 }
 
 /// The node that resigns, and its epoch.
@@ -206,7 +207,9 @@ fn leader_resigned(context: &QuorumContext, out: &mut Recorder) {
     if is_over || context.node(node).is_some_and(|known| known.has_ended_epoch(epoch)) {
         return;
     }
-    let Some(request) = context.message.cast() else { return };
+    let Some(request) = context.facts.message.cast() else {
+        return;
+    };
     let successors = quorum::preferred_successors(request);
     if successors.is_empty() {
         let cause = say!(
@@ -246,7 +249,7 @@ fn late_resignation(context: &QuorumContext, out: &mut Recorder) {
 
 /// The leader that a message names, and what was known about its quorum.
 fn named<'a>(context: &QuorumContext<'a>) -> Option<(Leader, &'a Quorum)> {
-    Some((named_leader(context.raft.leader?, context)?, context.quorum?))
+    Some((named_leader(context.raft.leader?, context.facts)?, context.quorum?))
 }
 
 /// A change of leader: the new one, the previous one, and their quorum.
@@ -270,17 +273,17 @@ fn leader_changed(context: &QuorumContext, out: &mut Recorder) {
         say!("Node {node} is the new leader, after node {last}", node, last)
     };
     out.report(LEADER_CHANGED.says(cause, "").citing(before.pdu));
-    out.failure(quorum_of(context), election(context, before));
+    out.failure(quorum_of(context.common), election(context.facts, before));
 }
 
 /// The failure for one election, which counts toward a loop. The quorum has made progress if the previous leader,
 /// `before`, has led for at least `STALE`.
-fn election(context: &QuorumContext, before: Leader) -> Failure {
+fn election(facts: &Facts, before: Leader) -> Failure {
     let text = say!("The quorum keeps electing leaders, {often}", often = Extent::HowOften);
     let remedy = "Check the controllers for long pauses and slow disks, and the network between them for packet loss";
-    let has_lasted = context.now - before.began >= STALE;
-    let progress_at = if has_lasted { Some(context.now) } else { None };
-    Failure::new(&ELECTION_LOOP, context.pdu_ref())
+    let has_lasted = facts.now - before.began >= STALE;
+    let progress_at = if has_lasted { Some(facts.now) } else { None };
+    Failure::new(&ELECTION_LOOP, facts.pdu_ref())
         .saying(text, remedy)
         .looping(Repeat::new(progress_at))
         .fading()
@@ -313,14 +316,14 @@ fn metadata_lost(context: &QuorumContext, out: &mut Recorder) {
         let finding = METADATA_LOST
             .says(cause, remedy)
             .citing(node.last_pdu)
-            .of(quorum_of(context));
+            .of(quorum_of(context.common));
         out.report(finding);
     }
 }
 
 /// Reported once per epoch.
 fn leader_gave_up(context: &QuorumContext, out: &mut Recorder) {
-    let Some(Resignation { node, epoch, .. }) = resigned_leader(context, context.raft, context.state) else {
+    let Some(Resignation { node, epoch, .. }) = resigned_leader(context.facts, context.raft, context.state) else {
         return;
     };
     let led = context
@@ -348,7 +351,7 @@ fn two_leaders(context: &QuorumContext, out: &mut Recorder) {
         let finding = TWO_LEADERS
             .says(cause, remedy)
             .citing(known.pdu)
-            .of(quorum_of(context))
+            .of(quorum_of(context.common))
             .once_per(new.epoch);
         out.report(finding);
     }

@@ -17,16 +17,16 @@ rules! {
 /// Checks the address of the leader in a response.
 pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) {
     local_controller(context, out);
-    if [FETCHED.id, LOADED.id].contains(&context.kind.id) {
+    if [FETCHED.id, LOADED.id].contains(&context.facts.kind.id) {
         shared_address(context, out);
     }
 }
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
 fn unreachable_controller(context: &QuorumContext) -> Option<(i32, Endpoint, ByteRange)> {
-    let response: LogResponse = context.message.cast()?;
+    let response: LogResponse = context.facts.message.cast()?;
     // If all nodes run on the same machine, loopback addresses work.
-    if context.is_local {
+    if context.facts.is_local {
         return None;
     }
     response.node_endpoints().find_map(|endpoint| {
@@ -34,7 +34,7 @@ fn unreachable_controller(context: &QuorumContext) -> Option<(i32, Endpoint, Byt
         let port = endpoint.port()?.try_into().ok()?;
         let host = found.text().filter(|host| is_loopback(host))?;
         let machine = Endpoint {
-            host: context.name(NameKind::Host, host),
+            host: context.common.name(NameKind::Host, host),
             port,
         };
         Some((endpoint.node_id()?, machine, found.range()))
@@ -53,7 +53,7 @@ fn local_controller(context: &QuorumContext, out: &mut Recorder) {
     let remedy = "Check advertised.listeners on the controllers";
     let finding = LOCAL_CONTROLLER
         .at(place, cause, remedy)
-        .of(quorum_of(context))
+        .of(quorum_of(context.common))
         .once_per(node);
     out.report(finding);
 }
@@ -68,7 +68,7 @@ fn shared_address(context: &QuorumContext, out: &mut Recorder) {
         .state
         .endpoints
         .servers
-        .get(context.server)
+        .get(context.facts.server)
         .node
         .and_then(|number| context.state.cluster.quorum_nodes.get(number));
     let now = context.raft.leader.and_then(|claim| claim.node);
@@ -80,7 +80,7 @@ fn shared_address(context: &QuorumContext, out: &mut Recorder) {
         return;
     };
 
-    let server = context.server;
+    let server = context.facts.server;
     let one = known.min(now);
     let other = known.max(now);
     let cause = say!(
@@ -92,7 +92,7 @@ fn shared_address(context: &QuorumContext, out: &mut Recorder) {
     let remedy = "Is it a load balancer or a service? List each controller in controller.quorum.voters or controller.quorum.bootstrap.servers";
     let finding = SHARED_ADDRESS
         .says(cause, remedy)
-        .of(quorum_of(context))
-        .once_per(context.server);
+        .of(quorum_of(context.common))
+        .once_per(context.facts.server);
     out.report(finding);
 }

@@ -15,8 +15,8 @@ use super::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::context::has_lasted;
 use crate::checks::controller;
 use crate::{
-    Argument, Component, Detail, Extent, Failure, Finding, JoinStep, LIKELY, Persistence, Recorder, any_of, rules, say,
-    seconds,
+    Argument, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep, LIKELY, Persistence,
+    Recorder, any_of, rules, say, seconds,
 };
 
 rules! {
@@ -36,32 +36,34 @@ const KEEP_COPIES: &str = "Back up the brokers' metadata logs, and check when th
 
 /// Checks the response to a node that fetches the metadata log. Returns whether its error has got an expert item.
 pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) -> bool {
-    let node = context.request_info.quorum_request().and_then(|request| request.node);
-    let (Some(node), Some((error, range))) = (node, context.main_error()) else {
+    let facts = context.facts;
+    let node = facts.request_info.quorum_request().and_then(|request| request.node);
+    let (Some(node), Some((error, range))) = (node, facts.main_error()) else {
         return false;
     };
     let log = TopicPartition {
-        topic: context.name(NameKind::Topic, METADATA_TOPIC),
+        topic: context.common.name(NameKind::Topic, METADATA_TOPIC),
         partition: Some(0),
     };
     let reader = Component::Reader(ReaderId::Replica(node), log);
-    let fetcher = Component::Node(context.cluster().node(node));
+    let fetcher = Component::Node(context.common.cluster().node(node));
     // Another process with the same id may work.
     let process = Detail::Client(ClientKey {
-        host: context.client.host,
+        host: facts.client.host,
         id: None,
     });
     not_registered(context, node, error, out);
     if error == 0 {
         out.success(reader);
-        if context
-            .quorum
-            .is_none_or(|quorum| quorum.has_lasting_leader(context.now))
-        {
-            out.success(quorum_of(context));
+        if context.quorum.is_none_or(|quorum| quorum.has_lasting_leader(facts.now)) {
+            out.success(quorum_of(context.common));
         }
         out.recovery(reader, Detail::Whole, any_of(&[&LOG_FETCH_FAILS]));
-        out.recovery(quorum_of(context), Detail::Whole, any_of(&[&QUORUM_WITHOUT_LEADER]));
+        out.recovery(
+            quorum_of(context.common),
+            Detail::Whole,
+            any_of(&[&QUORUM_WITHOUT_LEADER]),
+        );
         out.recovery(fetcher, Detail::Whole, any_of(&[&CANDIDATE_REJECTED]));
         out.recovery(fetcher, process, |_| true);
         cut_in_own_epoch(context, node, out);
@@ -91,11 +93,11 @@ pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) -> bool {
     let remedy =
         "Compare its epoch and metadata log with the controllers' (kafka-metadata-quorum.sh describe --replication)";
 
-    let mut failure = Failure::new(&LOG_FETCH_FAILS, context.pdu_ref()).saying(text, remedy);
+    let mut failure = Failure::new(&LOG_FETCH_FAILS, facts.pdu_ref()).saying(text, remedy);
     failure.attributes.error = Some(error);
     out.failure(
         reader,
-        failure.in_cluster(context.cluster()).normal_for(MAX_NORMAL_WAIT),
+        failure.in_cluster(context.common.cluster()).normal_for(MAX_NORMAL_WAIT),
     )
     .explained_by(cause);
     cause.is_some()
@@ -105,24 +107,24 @@ fn named_as_leader(context: &QuorumContext, node: i32) -> Failure {
     let text = say!(
         "Node {node} at {host} has tried to fetch the metadata log, and was told that node {node} is the leader",
         node,
-        host = context.client.host
+        host = context.facts.client.host
     );
     let remedy = "See its log, and compare its node.id with the controller ids";
 
-    Failure::new(&FETCHER_NAMED_AS_LEADER, context.pdu_ref()).saying(text, remedy)
+    Failure::new(&FETCHER_NAMED_AS_LEADER, context.facts.pdu_ref()).saying(text, remedy)
 }
 
 /// Until a node registers, nothing says whether it is a broker or a controller.
 fn not_registered(context: &QuorumContext, node: i32, error: i64, out: &mut Recorder) {
-    let fetcher = context.cluster().node(node);
+    let fetcher = context.common.cluster().node(node);
     let Some(reader) = context.state.unidentified_log_reader(fetcher) else {
         return out.recovery(Component::Node(fetcher), Detail::Whole, any_of(&[&NODE_NOT_REGISTERED]));
     };
     let first_response = context.state.capture.pdus.frame_ref(reader.first);
-    if first_response.is_some_and(|since| !context.state.would_show(context.client.into(), since)) {
+    if first_response.is_some_and(|since| !context.state.would_show(context.facts.client.into(), since)) {
         return;
     }
-    let waited = context.now - reader.began;
+    let waited = context.facts.now - reader.began;
     // A node that does not get the log has another problem.
     if waited < MAX_NORMAL_WAIT || (error != 0 && waited >= REGISTRATION) {
         return;
@@ -138,7 +140,7 @@ fn not_registered(context: &QuorumContext, node: i32, error: i64, out: &mut Reco
     );
     let remedy = "Check its log for what it is waiting on";
 
-    let failure = Failure::new(&NODE_NOT_REGISTERED, context.pdu_ref())
+    let failure = Failure::new(&NODE_NOT_REGISTERED, context.facts.pdu_ref())
         .saying(text, remedy)
         .lasting(Persistence::Final)
         .normal_for(if waited < REGISTRATION {
@@ -150,7 +152,7 @@ fn not_registered(context: &QuorumContext, node: i32, error: i64, out: &mut Reco
 }
 
 /// Ends the episodes of the nodes that have registered after their last Fetch request.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Finalizer) {
     out.resolve(&[&NODE_NOT_REGISTERED], |episode, state| {
         episode
             .component
@@ -177,14 +179,14 @@ fn lost_log(context: &QuorumContext, out: &mut Recorder) -> Option<FindingId> {
     }
 
     let is_proven = has_registered_within_own_log(context, node, offset);
-    let failure = Failure::new(&CONTROLLERS_LOST_LOG, context.pdu_ref())
-        .of(context.api())
+    let failure = Failure::new(&CONTROLLERS_LOST_LOG, context.facts.pdu_ref())
+        .of(context.common.api())
         .separate_for((is_proven, leader.epoch));
-    let mut episode = out.failure(
-        Component::Node(context.cluster().node(node)),
+    let mut open = out.failure(
+        Component::Node(context.common.cluster().node(node)),
         failure.lasting(Persistence::Final).max_gap(EPISODE_GAP),
     );
-    if !is_proven && !has_lasted(&episode.seen()) {
+    if !is_proven && !has_lasted(&open.episode.failure.seen()) {
         return None;
     }
 
@@ -197,13 +199,13 @@ fn lost_log(context: &QuorumContext, out: &mut Recorder) -> Option<FindingId> {
     );
     let cause = if is_proven { cause } else { cause.likely() };
     let finding = CONTROLLERS_LOST_LOG.at(context.raft.range, cause, KEEP_COPIES);
-    episode.because(finding.once())
+    open.because(finding.once())
 }
 
 /// Reports a leader that makes a node truncate records of the leader's own epoch. The leader has written all of these
 /// itself, so no node should have more of them. Truncating an earlier epoch is normal (KIP-595).
 fn cut_in_own_epoch(context: &QuorumContext, node: i32, out: &mut Recorder) -> Option<FindingId> {
-    let partition = context.partitions.first()?;
+    let partition = context.facts.partitions.first()?;
     let end = partition.diverging_offset()?;
     let QuorumContent::FetchRequest { offset, epoch, .. } = context.asked()? else {
         return None;
@@ -224,12 +226,15 @@ fn cut_in_own_epoch(context: &QuorumContext, node: i32, out: &mut Recorder) -> O
         "The controllers have lost the metadata log of node {node}, or never had it",
         node
     );
-    let failure = Failure::new(&METADATA_LOST, context.pdu_ref())
+    let failure = Failure::new(&METADATA_LOST, context.facts.pdu_ref())
         .saying(seen, KEEP_COPIES)
         .separate_for(node)
         .lasting(Persistence::Damage);
-    out.failure(quorum_of(context), failure)
-        .because(CONTROLLERS_LOST_LOG.says(cause, KEEP_COPIES).citing(context.request))
+    out.failure(quorum_of(context.common), failure).because(
+        CONTROLLERS_LOST_LOG
+            .says(cause, KEEP_COPIES)
+            .citing(context.facts.request),
+    )
 }
 
 /// Whether the controllers have written the registration of a broker at an offset that the broker's own log already
@@ -255,13 +260,13 @@ fn node_named_as_leader(context: &QuorumContext) -> Option<i32> {
         return None;
     }
     // The rule `duplicate_controller_id` has proven this at the request.
-    if fetches_from_itself(context, context.cluster_id, node, context.state) {
+    if fetches_from_itself(context.facts, context.cluster_id, node, context.state) {
         return None;
     }
 
     // A voter may have won an election while its request was under way.
-    let request = context.request?;
-    let is_late = context.now - context.state.capture.pdus.frame_ref(request)?.time >= SAME_EVENT;
+    let request = context.facts.request?;
+    let is_late = context.facts.now - context.state.capture.pdus.frame_ref(request)?.time >= SAME_EVENT;
     let candidacy = context.node(node).and_then(|known| known.candidacy);
     if is_late || candidacy.is_some_and(|(_, vote)| vote > request) {
         return None;
@@ -272,7 +277,7 @@ fn node_named_as_leader(context: &QuorumContext) -> Option<i32> {
 /// The cause for a node that is told that it is the leader. It is only likely: the node may also be the real leader, if
 /// that has restarted with empty storage before the other voters noticed its absence.
 fn has_leader_id(context: &QuorumContext, node: i32, range: ByteRange) -> Finding {
-    let host = context.client.host;
+    let host = context.facts.client.host;
     let cause = say!(
         "The node at {host} {LIKELY}has the same node.id as the active controller, {node}",
         LIKELY,
@@ -282,6 +287,6 @@ fn has_leader_id(context: &QuorumContext, node: i32, range: ByteRange) -> Findin
     let remedy = "Give it an id that no controller has. If it is that controller, it has lost its storage";
     NODE_HAS_LEADER_ID
         .at(range, cause.likely(), remedy)
-        .citing(context.request)
+        .citing(context.facts.request)
         .once_per(host)
 }

@@ -11,7 +11,9 @@ use kraft_state::{NodeState, Quorum, Senders, SnapshotFetch, State};
 
 use super::context::{QuorumContext, node_of, quorum_of, quorum_state_of};
 use crate::checks::twins;
-use crate::{Argument, Circumstance, Component, Episode, Failure, JoinStep, Persistence, Recorder, rules, say};
+use crate::{
+    Argument, Circumstance, Component, Episode, Failure, Finalizer, JoinStep, Persistence, Recorder, rules, say,
+};
 
 rules! {
     problem DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
@@ -31,7 +33,7 @@ rules! {
 
 /// Checks the messages with which nodes fetch the log and its snapshots.
 pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
-    match context.kind.id {
+    match context.facts.kind.id {
         id if id == FETCH_REQUEST.id => {
             controller_id_twice(context, out);
             node_id_twice(context, out);
@@ -51,7 +53,7 @@ pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
 
 /// Ends the episodes of the nodes that make progress in the metadata log again, and adds the nodes that have
 /// disconnected without ever getting the log.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&REPLICA_STALLED, &FETCH_GAP], |episode, state| {
         node_of(episode, state).is_some_and(|node| {
             node.stalled_for(state.now)
@@ -111,14 +113,14 @@ fn node_id_twice(context: &QuorumContext, out: &mut Recorder) {
     let Some((replica, _, node, _)) = asking(context) else {
         return;
     };
-    let Some(rival) = log_fetch(context).and_then(|turn| node.fetches.newly_proven_duplicate(turn)) else {
+    let Some(rival) = log_fetch(context.facts).and_then(|turn| node.fetches.newly_proven_duplicate(turn)) else {
         return;
     };
     let rivals = context.state.connection(rival.connection);
     let other = rivals.client.map_or(Endpoint::UNKNOWN, |side| {
         Endpoint::host_only(rivals.endpoints[side as usize].host)
     });
-    let clients = [other, Endpoint::host_only(context.client.host)];
+    let clients = [other, Endpoint::host_only(context.facts.client.host)];
     let remedy = "Both fetch the metadata log. Give one of them another node.id";
     let cause = match twins::pair(clients).or_else(|| registered(context, replica)) {
         Some([one, other]) => say!(
@@ -134,6 +136,7 @@ fn node_id_twice(context: &QuorumContext, out: &mut Recorder) {
 
 /// Reports a node that fetches the metadata log from a controller with the same `node.id`.
 fn controller_id_twice(context: &QuorumContext, out: &mut Recorder) {
+    let facts = context.facts;
     let QuorumContent::FetchRequest {
         replica: Some(node), ..
     } = context.raft.content
@@ -141,11 +144,11 @@ fn controller_id_twice(context: &QuorumContext, out: &mut Recorder) {
         return;
     };
     let cluster = context.cluster_id;
-    if fetches_from_itself(context.facts, cluster, node, context.state)
-        && is_duplicate_node(context.facts, context.raft, cluster, node, context.state)
+    if fetches_from_itself(facts, cluster, node, context.state)
+        && is_duplicate_node(facts, context.raft, cluster, node, context.state)
     {
-        let server = context.server;
-        let client = context.client.host;
+        let server = facts.server;
+        let client = facts.client.host;
         let cause = say!(
             "Two nodes have node.id {node}: controller {server} and a node at {client}",
             node,
@@ -165,7 +168,7 @@ fn stops_at_leader(context: &QuorumContext, out: &mut Recorder) {
     if context.raft.error == 0 {
         return;
     }
-    let replica = context.session.replica;
+    let replica = context.common.session.replica;
     let leader = context.raft.leader.and_then(|claim| claim.node);
     let Some((node, leader)) = replica.zip(leader) else {
         return;
@@ -223,7 +226,7 @@ fn replica_stalled(context: &QuorumContext, out: &mut Recorder) {
     let Some((replica, offset, node, quorum)) = asking(context) else {
         return;
     };
-    let Some(stalled) = node.stalled_for(context.now) else {
+    let Some(stalled) = node.stalled_for(context.facts.now) else {
         return;
     };
     let Some(reading) = node.progress.filter(|reading| reading.offset == offset) else {
@@ -247,7 +250,7 @@ fn fetch_gap(context: &QuorumContext, out: &mut Recorder) {
     let Some((replica, _, node, quorum)) = asking(context) else {
         return;
     };
-    let is_known = context.session.replica == Some(replica);
+    let is_known = context.common.session.replica == Some(replica);
     let (Some(reading), true) = (node.progress, is_known) else {
         return;
     };
@@ -255,7 +258,7 @@ fn fetch_gap(context: &QuorumContext, out: &mut Recorder) {
         return;
     }
     let silent = context.state.silence_since(reading.last_at);
-    if silent >= LONG_FETCH_PAUSE && would_show_next_fetch(context.client.into(), reading.last, context.state) {
+    if silent >= LONG_FETCH_PAUSE && would_show_next_fetch(context.facts.client.into(), reading.last, context.state) {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
         let remedy = "Check its log and GC log for a pause at that time";
         out.report(FETCH_GAP.says(cause, remedy).citing(reading.last));
@@ -267,7 +270,7 @@ fn removed_voter_goes_on(context: &QuorumContext, out: &mut Recorder) {
     let Some((replica, _, node, _)) = asking(context) else {
         return;
     };
-    if let (Some((removed, _)), true) = (node.removed, node.is_running_after_removal(context.now)) {
+    if let (Some((removed, _)), true) = (node.removed, node.is_running_after_removal(context.facts.now)) {
         let cause = say!(
             "Node {replica} was removed from the voters but is still running, as an observer",
             replica
@@ -282,13 +285,14 @@ fn removed_voter_goes_on(context: &QuorumContext, out: &mut Recorder) {
 
 /// Reported once, until one of the voters fetches again.
 fn majority_silent(context: &QuorumContext, out: &mut Recorder) {
-    let silent = silent_voters(context.raft, context.cluster_id, context.now, context.state);
+    let state = context.state;
+    let silent = silent_voters(context.raft, context.cluster_id, context.facts.now, state);
     let Some((silent, last)) = silent else { return };
-    let nodes = Senders::Nodes(context.cluster());
+    let nodes = Senders::Nodes(context.common.cluster());
     // The voters may have changed in a gap of the capture.
     let listed_in = context.quorum.and_then(|quorum| quorum.voters().1);
-    let listed_at = listed_in.and_then(|pdu| context.state.capture.pdus.frame_ref(pdu));
-    if listed_at.is_some_and(|since| context.state.gap_after(nodes, since).is_some()) {
+    let listed_at = listed_in.and_then(|pdu| state.capture.pdus.frame_ref(pdu));
+    if listed_at.is_some_and(|since| state.gap_after(nodes, since).is_some()) {
         return;
     }
     let voters = Argument::nodes(silent.iter().copied());
@@ -297,9 +301,9 @@ fn majority_silent(context: &QuorumContext, out: &mut Recorder) {
     let finding = MAJORITY_NOT_FETCHING
         .says(cause, remedy)
         .citing(last.last)
-        .of(quorum_of(context))
+        .of(quorum_of(context.common))
         .once_per(last.last);
-    if would_show_next_fetch(nodes, last.last, context.state) {
+    if would_show_next_fetch(nodes, last.last, state) {
         out.report(finding);
     }
 }
@@ -315,7 +319,9 @@ fn snapshot_slow(context: &QuorumContext, out: &mut Recorder) {
     let QuorumContent::SnapshotResponse { read, size } = context.raft.content else {
         return;
     };
-    let Some(replica) = context.session.replica else { return };
+    let Some(replica) = context.common.session.replica else {
+        return;
+    };
     let Some(node) = context.node(replica) else {
         return;
     };
@@ -327,7 +333,7 @@ fn snapshot_slow(context: &QuorumContext, out: &mut Recorder) {
     else {
         return;
     };
-    let lasted = context.now - began;
+    let lasted = context.facts.now - began;
     if lasted >= SLOW_SNAPSHOT && context.raft.error == 0 && read < size {
         let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
         let remedy = "Its metadata is stale until the transfer completes";
@@ -357,8 +363,8 @@ fn has_majority(episode: &Episode, state: &State) -> bool {
             .quorums
             .node(cluster, **voter)
             .and_then(|node| node.progress)
-            .is_some_and(|reading| reading.last_at > episode.last.at.time)
+            .is_some_and(|reading| reading.last_at > episode.failure.last.at.time)
     };
-    leader.is_some_and(|leader| leader.began > episode.last.at.time)
+    leader.is_some_and(|leader| leader.began > episode.failure.last.at.time)
         || (voters.iter().filter(has_fetched).count() + 1) * 2 > voters.len()
 }

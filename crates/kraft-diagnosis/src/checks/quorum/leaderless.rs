@@ -15,8 +15,8 @@ use crate::checks::endpoint::step::CANNOT_CONNECT;
 use crate::checks::endpoint::unidentified::NAME_UNRESOLVED;
 use crate::checks::words::{NO_RESPONSE_OUTCOME, listed};
 use crate::{
-    Argument, Certainty, Component, Engine, Episode, Extent, Failure, Finding, JoinStep, LIKELY, Persistence, Recorder,
-    Sentence, rules, say,
+    Argument, Certainty, Component, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
+    LIKELY, Persistence, Recorder, Sentence, rules, say,
 };
 
 rules! {
@@ -29,34 +29,34 @@ pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
     let Some(period) = context.quorum.and_then(Quorum::leaderless) else {
         return;
     };
-    let lost = lost_leader(context, context.raft, context.cluster_id, context.state);
+    let lost = lost_leader(context.facts, context.raft, context.cluster_id, context.state);
     if lost.is_none() && !matches!(context.raft.content, QuorumContent::VoteRequest(_)) {
         return;
     }
 
-    let at = context.pdu_ref();
+    let at = context.facts.pdu_ref();
     let text = say!("The quorum had no leader {long}", long = Extent::HowLong);
     let remedy = "Check that a majority of the voters is running, and that they can reach each other";
 
     let mut failure = Failure::new(&QUORUM_WITHOUT_LEADER, at)
         .saying(text, remedy)
         .since(context.state.capture.pdus.pdu_ref(period.since).unwrap_or(at));
-    failure.attributes.cluster = Some(context.cluster());
+    failure.attributes.cluster = Some(context.common.cluster());
     if let Some(lost) = lost {
-        out.failure(quorum_of(context), failure.lasting(Persistence::Final))
+        out.failure(quorum_of(context.common), failure.lasting(Persistence::Final))
             .because(why_no_leader(context, &lost));
         return;
     }
     // The first controller of a new cluster has to wait for the others.
     let is_new = context.quorum.and_then(Quorum::leader).is_none();
     out.failure(
-        quorum_of(context),
+        quorum_of(context.common),
         failure.normal_for(if is_new { MAX_NORMAL_WAIT } else { MAX_FAILOVER_TIME }),
     );
 }
 
 /// Ends the episodes of the quorums that have a leader again, although no node has fetched from it yet.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // If a leader was elected in between, the reasons from before no longer hold.
     out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {
         let period = quorum_state_of(episode, state).and_then(|(_, quorum)| quorum.leaderless());
@@ -84,12 +84,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// Names the unreachable controllers in the text for a quorum without a leader, unless another cause is known. The
 /// entries about these controllers are then folded under the entry of the quorum.
-fn blame_unreachable_controllers(state: &State, out: &mut Recorder) {
-    let unreachable = unreachable_controllers(state, out);
+fn blame_unreachable_controllers(state: &State, out: &mut Finalizer) {
+    let unreachable = unreachable_controllers(state, out.engine());
     out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {
         let mut causes = episode.causes.iter().filter_map(|id| engine.log.get(*id));
-        let is_unexplained = episode.is_open() && causes.all(|cause| cause.certainty() == Certainty::Symptom);
-        let servers = episode.attributes.cluster.and_then(|cluster| unreachable.get(&cluster));
+        let is_unexplained = episode.is_open() && causes.all(|cause| cause.finding.certainty() == Certainty::Symptom);
+        let servers = episode.failure.attributes.cluster.and_then(|cluster| unreachable.get(&cluster));
         if let (true, Some(servers)) = (is_unexplained, servers) {
             let named: Vec<_> = servers.iter().map(|server| describe_unreachable(*server)).collect();
             let text = say!("{servers} cannot be reached, and the quorum had no leader {long}", servers = listed(&named), long = Extent::HowLong);
@@ -137,15 +137,16 @@ fn unreachable_controllers(state: &State, engine: &Engine) -> HashMap<ClusterKey
 
 /// The host and the server of an episode in which a node keeps failing to reach a controller.
 fn path_to_controller(episode: &Episode, state: &State) -> Option<(Name, Endpoint)> {
+    let failure = &episode.failure;
     let Component::Endpoint { client_host, server } = episode.component else {
         return None;
     };
-    let is_answered = episode.outcome != Some(NO_RESPONSE_OUTCOME);
+    let is_answered = failure.outcome != Some(NO_RESPONSE_OUTCOME);
     let is_unreachable =
-        *episode.symptom == CANNOT_CONNECT && is_like_node(client_host, server, is_answered, &episode.seen(), state);
+        *failure.symptom == CANNOT_CONNECT && is_like_node(client_host, server, is_answered, &failure.seen(), state);
     let is_unresolved =
-        *episode.symptom == NAME_UNRESOLVED && may_be_peer_name(client_host, &state.names.bytes(server.host), state);
-    let is_current = episode.is_open() && state.now - episode.last.at.time <= MAX_NORMAL_WAIT;
+        *failure.symptom == NAME_UNRESOLVED && may_be_peer_name(client_host, &state.names.bytes(server.host), state);
+    let is_current = episode.is_open() && state.now - failure.last.at.time <= MAX_NORMAL_WAIT;
     ((is_unreachable || is_unresolved) && is_current && state.seeks_leader(client_host))
         .then_some((client_host, server))
 }
@@ -162,7 +163,7 @@ fn why_no_leader(context: &QuorumContext, lost: &LostLeader) -> Finding {
         NO_LEADER_ELECTED
             .says(cause, remedy)
             .citing(evidence)
-            .of(quorum_of(context))
+            .of(quorum_of(context.common))
             .once_per(since)
     };
 
@@ -180,7 +181,7 @@ fn why_no_leader(context: &QuorumContext, lost: &LostLeader) -> Finding {
         return say(failed, cause, "See their logs. With an authorizer, check super.users");
     }
     let is_one_epoch = first_epoch == last_epoch.max(epoch_of(context));
-    if let (true, Some(node)) = (is_one_epoch, self_addressed_node(context)) {
+    if let (true, Some(node)) = (is_one_epoch, self_addressed_node(context.common)) {
         let cause = say!(
             "No leader, because controller {node} {LIKELY}knows no voters: it fetches from itself, and holds no election",
             LIKELY,
@@ -191,7 +192,7 @@ fn why_no_leader(context: &QuorumContext, lost: &LostLeader) -> Finding {
         return NO_LEADER_ELECTED
             .says(cause.likely(), remedy)
             .citing(since)
-            .of(quorum_of(context))
+            .of(quorum_of(context.common))
             .once_per((since, node));
     }
     let lacks_votes = context.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
@@ -213,27 +214,27 @@ fn why_no_leader(context: &QuorumContext, lost: &LostLeader) -> Finding {
 /// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
 /// seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
 fn why_nobody_asks_for_votes(context: &QuorumContext) -> Option<(&'static str, &'static str)> {
+    let state = context.state;
     // Controllers on different machines are clients of each other.
-    let is_up = |server: Endpoint| context.state.endpoints.servers.get(server).is_up;
-    let own_hosts = context.state.host_set(context.server.host);
+    let is_up = |server: Endpoint| state.endpoints.servers.get(server).is_up;
+    let own_hosts = state.host_set(context.facts.server.host);
     let is_of_peers = |client: Endpoint, server: Endpoint| {
         client.host != server.host
-            && context.state.host_set(server.host) == own_hosts
+            && state.host_set(server.host) == own_hosts
             && is_up(server)
             && is_up(Endpoint {
                 port: server.port,
                 ..client
             })
     };
-    let of_peers = context
-        .state
+    let of_peers = state
         .connections()
         .filter(|it| is_of_peers(it.endpoints[0], it.endpoints[1]) || is_of_peers(it.endpoints[1], it.endpoints[0]));
     let last_at = of_peers
         .map(|connection| connection.usage.activity.map(|work| work.last_request_at))
         .max()?;
     Some(
-        if last_at.is_some_and(|last_at| context.now - last_at >= VOTER_SILENCE) {
+        if last_at.is_some_and(|last_at| context.facts.now - last_at >= VOTER_SILENCE) {
             (
                 "No leader, because no Vote requests are sent: the voters' host names do not resolve",
                 "Check the names in --initial-controllers or controller.quorum.voters, and DNS",

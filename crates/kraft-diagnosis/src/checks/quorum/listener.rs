@@ -7,7 +7,7 @@ use kraft_state::facts::{MessageContent, raft_node_id};
 
 use super::context::node_of;
 use crate::checks::context::Context;
-use crate::{Episode, JoinStep, Recorder, rules, say};
+use crate::{Episode, Finalizer, JoinStep, Recorder, rules, say};
 
 rules! {
     problem RAFT_AT_BROKER = "raft_at_broker", Warn, Sequence,
@@ -15,25 +15,26 @@ rules! {
 }
 
 /// Ends the episodes of the nodes that have found a controller.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Finalizer) {
     out.resolve(&[&RAFT_AT_BROKER], has_read);
 }
 
 /// Checks an ApiVersions response.
 pub(super) fn raft_at_broker(context: &Context, out: &mut Recorder) {
-    let (Some(client), MessageContent::ApiVersions(offer)) = (context.client.id, context.content) else {
+    let facts = context.facts;
+    let (Some(client), MessageContent::ApiVersions(offer)) = (facts.client.id, facts.content) else {
         return;
     };
     if offer.supports(PRODUCE_REQUEST.key) && raft_node_id(&context.state.names.bytes(client)).is_some() {
         let name = client;
-        let server = context.server;
+        let server = facts.server;
         let cause = say!(
             "{name} is connected to a broker ({server}), not a controller",
             name,
             server
         );
         let remedy = "Use the port of the controller listener in controller.quorum.voters or controller.quorum.bootstrap.servers";
-        let finding = RAFT_AT_BROKER.says(cause, remedy).once_per((context.server, client));
+        let finding = RAFT_AT_BROKER.says(cause, remedy).once_per((facts.server, client));
         out.report(finding);
     }
 }
@@ -41,5 +42,7 @@ pub(super) fn raft_at_broker(context: &Context, out: &mut Recorder) {
 /// Whether the node has fetched the metadata log since the episode, which means that it has found a controller.
 fn has_read(episode: &Episode, state: &State) -> bool {
     let reading = node_of(episode, state).and_then(|node| node.progress);
-    reading.is_some_and(|reading| reading.last_at > episode.last.at.time && reading.offset > 0 && reading.responses > 0)
+    reading.is_some_and(|reading| {
+        reading.last_at > episode.failure.last.at.time && reading.offset > 0 && reading.responses > 0
+    })
 }

@@ -18,7 +18,7 @@ use kraft_state::State;
 use self::context::QuorumContext;
 use crate::checks::context::Context;
 use crate::checks::controller;
-use crate::{Recorder, Rule};
+use crate::{Finalizer, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -40,10 +40,10 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     let Some(context) = &QuorumContext::of(context) else {
         return;
     };
-    let is_explained = context.kind.id == FETCH_RESPONSE.id && fetch::on_response(context, out);
-    if controller::is_response(context) && !is_explained {
+    let is_explained = context.facts.kind.id == FETCH_RESPONSE.id && fetch::on_response(context, out);
+    if controller::is_response(context.facts) && !is_explained {
         controller::on_response(
-            context,
+            context.common,
             |context| rejections::cause(context).or_else(|| voter_errors::cause(context)),
             out,
         );
@@ -57,7 +57,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
 }
 
 /// Ends the episodes that the state shows to be over.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     leaderless::at_end(state, out);
     fetch::at_end(out);
     rejections::at_end(state, out);

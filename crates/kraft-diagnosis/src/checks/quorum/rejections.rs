@@ -23,7 +23,7 @@ use super::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::context::Context;
 use crate::checks::controller::WRONG_CLUSTER;
 use crate::checks::words::{listed, principal};
-use crate::{Argument, Component, Finding, JoinStep, LIKELY, Recorder, rules, say};
+use crate::{Argument, Component, FailureSink, Finalizer, Finding, JoinStep, LIKELY, rules, say};
 
 rules! {
     cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller", stuck_at(JoinStep::FindingLeader);
@@ -49,10 +49,10 @@ const INVALID_VOTER_KEY: i64 = error_codes::code("INVALID_VOTER_KEY");
 
 /// The reason why a request of the Raft protocol is rejected.
 pub(super) fn cause(context: &Context) -> Option<Finding> {
-    if ![FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id].contains(&context.kind.id) {
+    if ![FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id].contains(&context.facts.kind.id) {
         return None;
     }
-    let answer = answer(context)?;
+    let answer = answer(context.facts)?;
     Some(match answer.code {
         UNKNOWN_TOPIC_ID | UNKNOWN_TOPIC_OR_PARTITION => wrong_listener(context, answer),
         INCONSISTENT_VOTER_SET => voter_set(context, answer),
@@ -67,23 +67,24 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
 }
 
 /// Ends and explains the rejections by what else the capture shows.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // An authorizer is ready once there is a leader.
     out.resolve(&[&AUTHORIZER_NOT_READY], has_had_leader);
     different_cluster_ids(state, out);
 }
 
 /// Names all cluster ids in one sentence, if voters reject each other's.
-fn different_cluster_ids(state: &State, out: &mut Recorder) {
+fn different_cluster_ids(state: &State, out: &mut Finalizer) {
     let mut by_hosts: HashMap<HostSet, BTreeMap<NodeId, Vec<FindingId>>> = HashMap::default();
     let mut outsiders = HashSet::default();
     let causes = out
+        .engine()
         .episodes()
         .filter(|episode| episode.is_open())
         .flat_map(|episode| &episode.causes);
     for cause in causes
-        .filter_map(|id| out.log.get(*id))
-        .filter(|cause| *cause.rule == WRONG_CLUSTER)
+        .filter_map(|id| out.engine().log.get(*id))
+        .filter(|cause| *cause.finding.rule == WRONG_CLUSTER)
     {
         let (Some(node), Some(server)) = (cause.origin.component.node(), cause.origin.attributes.server) else {
             continue;
@@ -160,12 +161,12 @@ fn answer(facts: &Facts) -> Option<FetchOutcome> {
 
 /// Distinguishes causes by server and node.
 fn server_and_node(context: &Context, answer: &FetchOutcome) -> (Endpoint, Option<i32>) {
-    (context.server, answer.question.node)
+    (context.facts.server, answer.question.node)
 }
 
 fn wrong_listener(context: &Context, answer: FetchOutcome) -> Finding {
     let range = answer.range;
-    let server = context.server;
+    let server = context.facts.server;
     let proof = brokers_listener(context);
     let key = (server_and_node(context, &answer), proof.is_some());
     let remedy =
@@ -214,7 +215,7 @@ fn brokers_listener(context: &Context) -> Option<PduId> {
 fn voter_set(context: &Context, answer: FetchOutcome) -> Finding {
     let key = server_and_node(context, &answer);
     let range = answer.range;
-    let server = context.server;
+    let server = context.facts.server;
     let remedy = "controller.quorum.voters must be the same on all nodes";
     let cause = match answer.question.node {
         Some(node) => say!("Controller {server} does not know voter {node}", server, node),
@@ -228,7 +229,7 @@ const NO_DIRECTORY: [u8; 16] = [0; 16];
 fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
     let key = server_and_node(context, &answer);
     let range = answer.range;
-    let server = context.server;
+    let server = context.facts.server;
     if let (Some((voter, _)), Some(node)) = (answer.question.voter, self_addressed_node(context)) {
         let cause = say!(
             "Node {node} {LIKELY}reaches itself at {server} instead of voter {voter}",
@@ -247,7 +248,7 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
         .state
         .endpoints
         .servers
-        .get(context.server)
+        .get(context.facts.server)
         .voters
         .filter(|[lowest, highest]| lowest != highest)
     {
@@ -299,6 +300,7 @@ fn other_voter(server: Endpoint, answer: FetchOutcome) -> Finding {
 /// Whether the quorum has not had any leader yet.
 fn is_before_leader(context: &Context) -> bool {
     let quorum = context
+        .facts
         .quorum_message
         .and_then(|(_, cluster)| context.state.cluster.quorums.get(cluster));
     quorum.is_none_or(|quorum| quorum.leader().is_none())
@@ -319,13 +321,13 @@ fn authorizer_not_ready(context: &Context, answer: FetchOutcome) -> Finding {
     AUTHORIZER_NOT_READY
         .at(answer.range, cause, remedy)
         .of(quorum_of(context))
-        .once_per(context.server)
+        .once_per(context.facts.server)
 }
 
 fn unknown_epoch(context: &Context, answer: FetchOutcome) -> Finding {
     let cause = say!(
         "{server} is still in an older epoch than the requesting node",
-        server = context.server
+        server = context.facts.server
     );
     QUORUM_UNKNOWN_EPOCH
         .at(answer.range, cause, "This is normal if it is brief")
@@ -345,13 +347,13 @@ fn shutting_down(context: &Context, answer: FetchOutcome) -> Finding {
     let cause = say!(
         "Controller {server} is {LIKELY}shutting down",
         LIKELY,
-        server = context.server
+        server = context.facts.server
     )
     .likely();
     let remedy = "The node will look for the new leader";
     QUORUM_SHUTTING_DOWN
         .at(answer.range, cause, remedy)
-        .once_per(context.server)
+        .once_per(context.facts.server)
 }
 
 fn fenced_epoch(context: &Context, answer: FetchOutcome) -> Finding {
@@ -362,7 +364,7 @@ fn fenced_epoch(context: &Context, answer: FetchOutcome) -> Finding {
     };
     let cause = say!("The request has a stale epoch{then}", then);
     QUORUM_FENCED_EPOCH.at(answer.range, cause, "").once_per((
-        context.server,
+        context.facts.server,
         answer.question.epoch.and(answer.epoch).map(|_| answer.leader),
     ))
 }

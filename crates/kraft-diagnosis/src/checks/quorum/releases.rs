@@ -22,12 +22,14 @@ pub(super) fn old_node(context: &QuorumContext, out: &mut Recorder) {
     else {
         return;
     };
-    let known_node = context.node(node).zip(log_fetch(context));
+    let known_node = context.node(node).zip(log_fetch(context.facts));
     if !known_node.is_some_and(|(known, fetch)| known.fetches.is_restart(fetch)) {
         return;
     }
-    let Some(release) = context.session.release else { return };
-    let feature = context.name(NameKind::Keyword, METADATA_VERSION);
+    let Some(release) = context.common.session.release else {
+        return;
+    };
+    let feature = context.common.name(NameKind::Keyword, METADATA_VERSION);
     let known = context
         .state
         .log(context.cluster_id)

@@ -14,7 +14,7 @@ use kraft_state::{Senders, State};
 use super::context::quorum_state_of;
 use crate::checks::context::Context;
 use crate::checks::controller::CONTROLLER_ERROR;
-use crate::{Argument, Circumstance, Detail, Episode, Finding, Recorder, rules, say};
+use crate::{Argument, Circumstance, Detail, Episode, Finalizer, Finding, rules, say};
 
 rules! {
     cause VOTER_EXISTS = "duplicate_voter", Error, Response, "Voter is already in the voter set";
@@ -26,10 +26,10 @@ const VOTER_NOT_FOUND: i64 = error_codes::code("VOTER_NOT_FOUND");
 
 /// The reason why a change of the voters is rejected.
 pub(super) fn cause(context: &Context) -> Option<Finding> {
-    if ![ADDED.id, REMOVED.id, UPDATED.id].contains(&context.kind.id) {
+    if ![ADDED.id, REMOVED.id, UPDATED.id].contains(&context.facts.kind.id) {
         return None;
     }
-    match context.error_code()? {
+    match context.facts.error_code()? {
         DUPLICATE_VOTER => Some(duplicate_voter(context)),
         VOTER_NOT_FOUND => Some(voter_not_found(context)),
         _ => None,
@@ -38,11 +38,11 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
 
 /// Whether an episode is about a node that tries to update its entry in the voter set, and has none.
 fn is_missing_voter(episode: &Episode) -> bool {
-    episode.detail == Detail::Api(UPDATED.key) && episode.attributes.error == Some(VOTER_NOT_FOUND)
+    episode.failure.detail == Detail::Api(UPDATED.key) && episode.failure.attributes.error == Some(VOTER_NOT_FOUND)
 }
 
 /// Ends the errors of a node that was not in the voter set, if any node has since shown that it is.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     out.resolve(&[&CONTROLLER_ERROR], |episode, state| {
         if !is_missing_voter(episode) {
             return false;
@@ -52,14 +52,15 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         };
         let is_newly_elected = quorum
             .leader()
-            .is_some_and(|leader| leader.began > episode.last.at.time);
+            .is_some_and(|leader| leader.began > episode.failure.last.at.time);
         let (voters, listed_in) = quorum.voters();
-        (is_newly_elected && quorum.is_controller(node)) || (voters.contains(&node) && listed_in > episode.last.pdu)
+        (is_newly_elected && quorum.is_controller(node))
+            || (voters.contains(&node) && listed_in > episode.failure.last.pdu)
     });
 
     // A node that has stopped trying may have been added in a gap of the capture.
     out.qualify(&[&CONTROLLER_ERROR], Circumstance::CaptureGap, |episode, _| {
-        let last = episode.last.at;
+        let last = episode.failure.last.at;
         let has_gap = |cluster| state.gap_after(Senders::Nodes(cluster), last).is_some();
         let may_be_over = state.now - last.time > STALE && episode.cluster(state).is_some_and(has_gap);
         episode.is_open() && is_missing_voter(episode) && may_be_over
@@ -67,7 +68,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 }
 
 fn asked(context: &Context) -> PendingQuorumRequest {
-    context.request_info.quorum_request().copied().unwrap_or_default()
+    context.facts.request_info.quorum_request().copied().unwrap_or_default()
 }
 
 /// The voter that is changed.
@@ -77,7 +78,11 @@ fn voter(context: &Context) -> Option<i32> {
 
 /// Distinguishes causes by server, message and node.
 fn key(context: &Context) -> (Endpoint, i16, Option<i32>) {
-    (context.server, context.kind.key, voter(context).or(asked(context).node))
+    (
+        context.facts.server,
+        context.facts.kind.key,
+        voter(context).or(asked(context).node),
+    )
 }
 
 fn duplicate_voter(context: &Context) -> Finding {
@@ -85,12 +90,12 @@ fn duplicate_voter(context: &Context) -> Finding {
     let cause = say!("{who} is already in the voter set", who);
     let remedy = "If its storage was reformatted, remove it with its old directory id first";
     VOTER_EXISTS
-        .at(context.error_range(), cause, remedy)
+        .at(context.facts.error_range(), cause, remedy)
         .once_per(key(context))
 }
 
 fn voter_not_found(context: &Context) -> Finding {
-    let place = context.error_range();
+    let place = context.facts.error_range();
     let remedy = "Run kafka-metadata-quorum.sh describe --replication";
     match asked(context).voter {
         Some((voter, Some(directory))) => {

@@ -38,7 +38,7 @@ fn voter_changed(context: &QuorumContext, out: &mut Recorder) {
             VOTER_UPDATED.says(cause, "")
         }
     };
-    out.report(finding.citing(context.request));
+    out.report(finding.citing(context.facts.request));
 }
 
 /// Reported once, after enough failed attempts.
@@ -59,7 +59,10 @@ fn controller_unregistered(context: &QuorumContext, out: &mut Recorder) {
             Some(error) => {
                 let cause = say!("Controller {controller} cannot register", controller);
                 let remedy = say!("The last response was {error}", error);
-                out.report_for(context.api(), CONTROLLER_UNREGISTERED.says(cause, remedy).citing(first));
+                out.report_for(
+                    context.common.api(),
+                    CONTROLLER_UNREGISTERED.says(cause, remedy).citing(first),
+                );
             }
             None => {
                 let cause = say!(
@@ -67,7 +70,10 @@ fn controller_unregistered(context: &QuorumContext, out: &mut Recorder) {
                     controller
                 );
                 let remedy = "Check the quorum (kafka-metadata-quorum.sh describe --status)";
-                out.report_for(context.api(), CONTROLLER_UNREGISTERED.says(cause, remedy).citing(first));
+                out.report_for(
+                    context.common.api(),
+                    CONTROLLER_UNREGISTERED.says(cause, remedy).citing(first),
+                );
             }
         }
     }

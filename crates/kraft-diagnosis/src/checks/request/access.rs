@@ -76,7 +76,7 @@ pub(super) fn denied(context: &Context, error: &ResponseError) -> Option<Finding
     Some(match error.topic {
         Some(topic) => finding
             .about(TopicPartition::topic(topic))
-            .once_per((context.user, error.code)),
+            .once_per((context.facts.user, error.code)),
         None => finding.once(),
     })
 }
@@ -87,7 +87,7 @@ fn implied(context: &Context, rejection: &ResponseError) -> Option<Name> {
     match rejection.code {
         GROUP => context.group_or_transaction().or_else(|| client?.coordinator_group),
         TRANSACTION => context.transactional_id(),
-        CLUSTER if context.kind.key == INIT_PRODUCER_ID_REQUEST.key => client?.topic,
+        CLUSTER if context.facts.kind.key == INIT_PRODUCER_ID_REQUEST.key => client?.topic,
         _ => None,
     }
 }
@@ -100,7 +100,7 @@ fn right_for(key: i16, rights: &[(i16, &'static str)]) -> Option<&'static str> {
 
 /// Describes the missing permission, and returns the remedy with it.
 fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static str) {
-    let key = context.kind.key;
+    let key = context.facts.kind.key;
     let implied = implied(context, rejection);
     let lacks = |right: &'static str, kind: &'static str, name: Option<Name>| match name {
         Some(name) => say!("is not authorized for {right} on {kind} {name}", right, kind, name),
@@ -109,7 +109,7 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
     match rejection.code {
         // Kafka denies each partition to a follower that lacks ClusterAction on the cluster
         // (`KafkaApis.handleFetchRequest`).
-        TOPIC if context.state.role_of(context.client) == ClientRole::Follower => (
+        TOPIC if context.state.role_of(context.facts.client) == ClientRole::Follower => (
             say!("cannot replicate: it is not authorized for ClusterAction on the cluster"),
             "Grant ClusterAction on the cluster to the brokers' principal, or add it to super.users",
         ),

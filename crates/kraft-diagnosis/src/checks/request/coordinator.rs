@@ -36,7 +36,9 @@ const TOPICS: [(&str, &str); 2] = [
 /// The cause for a client that finds no coordinator because there are too few brokers for the internal topic. The error
 /// must have lasted: it is normal while the topic is being created on first use.
 pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurrences) -> Option<Finding> {
-    if context.kind.id != FIND_COORDINATOR_RESPONSE.id || error.code != const { code("COORDINATOR_NOT_AVAILABLE") } {
+    if context.facts.kind.id != FIND_COORDINATOR_RESPONSE.id
+        || error.code != const { code("COORDINATOR_NOT_AVAILABLE") }
+    {
         return None;
     }
     let name = context.group_or_transaction()?;
@@ -45,7 +47,7 @@ pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurre
     };
     let is_group = name.kind() == NameKind::Group;
     // If anybody has found a coordinator, the topic exists.
-    let cluster = context.state.endpoints.cluster_view(context.server);
+    let cluster = context.state.endpoints.cluster_view(context.facts.server);
     let has_coordinator = if is_group {
         cluster.has_group_coordinator
     } else {
@@ -58,7 +60,7 @@ pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurre
         return None;
     }
     let (topic, settings) = TOPICS[usize::from(!is_group)];
-    let who = the_client(context.client);
+    let who = the_client(context.facts.client);
     let brokers = if count == 1 { "broker" } else { "brokers" };
     let cause = say!(
         "{who} finds no coordinator: {topic} {LIKELY}cannot be created on {count} {brokers}",
@@ -103,7 +105,7 @@ pub(super) fn not_created(error: &ResponseError) -> Option<Finding> {
 
 /// The cause for a commit from outside of a group that has members.
 pub(super) fn no_member(context: &Context, error: &ResponseError) -> Option<Finding> {
-    let RequestInfo::Commit(commit) = context.request_info else {
+    let RequestInfo::Commit(commit) = context.facts.request_info else {
         return None;
     };
     let request = commit.member.as_ref()?;
@@ -117,14 +119,14 @@ pub(super) fn no_member(context: &Context, error: &ResponseError) -> Option<Find
     }
     let cause = say!(
         "{who} cannot commit offsets for group {group}: it is not a member, and the group has active members",
-        who = the_client(context.client),
+        who = the_client(context.facts.client),
         group = request.group
     );
     let remedy = "Stop the members first. A consumer with manually assigned partitions needs its own group id";
     Some(
         COMMIT_BY_NON_MEMBER
             .at(error.range, cause, remedy)
-            .citing(context.request)
+            .citing(context.facts.request)
             .once(),
     )
 }
@@ -134,13 +136,13 @@ pub(super) fn instance_id_twice(context: &Context, error: &ResponseError) -> Opt
     if !DUPLICATE_INSTANCE_ERRORS.contains(&error.code) {
         return None;
     }
-    let asked = context.request_info.group_request()?;
+    let asked = context.facts.request_info.group_request()?;
     let instance = asked.instance_id?;
     // The other one has just joined.
     let group = context.state.groups.all.get(&asked.group);
     let other = group.and_then(|group| group.members.static_member(instance, asked.member));
     let other = other.map(|(_, other)| other);
-    let both = match (context.client.id, other.and_then(|other| other.client.id)) {
+    let both = match (context.facts.client.id, other.and_then(|other| other.client.id)) {
         (Some(one), Some(other)) if one != other => {
             say!(
                 "{one} and {other}",
@@ -172,9 +174,9 @@ pub(super) fn no_common_assignor(context: &Context, error: &ResponseError) -> Op
     if error.code != const { code("INCONSISTENT_GROUP_PROTOCOL") } {
         return None;
     }
-    let asked = context.request_info.group_request()?;
+    let asked = context.facts.request_info.group_request()?;
     let assignors = asked.assignors?;
-    let who = consumer(context.client);
+    let who = consumer(context.facts.client);
     let group = asked.group;
     let own = assignors;
     let cause = say!(

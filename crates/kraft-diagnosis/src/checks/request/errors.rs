@@ -18,8 +18,8 @@ use super::{access, coordinator, irreversible, misdirected, records, sasl, topic
 use crate::checks::context::{Context, is_node};
 use crate::checks::giving_up::ClientSuccesses;
 use crate::{
-    Circumstance, Component, Detail, Engine, Episode, Failure, Finding, Location, OpenEpisode, PeerReaction,
-    Persistence, Recorder, any_of, rules,
+    Circumstance, Component, Detail, Engine, Episode, Failure, FailureSink, Finalizer, Finding, Location, OpenEpisode,
+    PeerReaction, Persistence, Recorder, any_of, rules,
 };
 
 rules! {
@@ -68,26 +68,27 @@ const FAILS_FOR_UNKNOWN_TOPICS: [i16; 6] = [
 
 /// Records the errors and the successes in a response. `timeout` is the reason why its group does not know the member.
 pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &mut Recorder) {
+    let facts = context.facts;
     on_successes(context, out);
-    if context.is_forwarded && out.open_count() > 0 {
+    if facts.is_forwarded && out.engine().open_count() > 0 {
         on_forwarded_successes(context, out);
     }
-    if context.errors.with_code(&[NOT_LEADER]).next().is_some() {
+    if facts.errors.with_code(&[NOT_LEADER]).next().is_some() {
         misdirected::on_redirects(context, out);
     }
 
     let mut retried = 0;
     let mut followed = 0;
     let mut code_of_member = None;
-    for mut error in context.errors.errors.iter().copied() {
-        if context.request_info.group_request().is_some() && !OF_TOPICS.contains(&error.code) {
+    for mut error in facts.errors.errors.iter().copied() {
+        if facts.request_info.group_request().is_some() && !OF_TOPICS.contains(&error.code) {
             if code_of_member.replace(error.code) == Some(error.code) {
                 continue;
             }
             error.topic = None;
             error.name = None;
         }
-        let reaction = client_reaction(context.kind.key, error.code);
+        let reaction = client_reaction(facts.kind.key, error.code);
         if reaction == ClientReaction::Retriable {
             retried += 1;
             if retried > MAX_RETRIED {
@@ -101,22 +102,22 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
         }
 
         let known_cause = irreversible::on_error(context, &error, out).or(timeout);
-        let violation = violation_behind(context, error.code, out);
+        let violation = violation_behind(context, error.code, out.engine());
         let failure = failure(context, &error, reaction);
         if failure.is_redirect() {
             // The success that would end an earlier error is now up to another broker.
             out.end_without_recovery(context.requests(), Some(failure.detail), &REQUESTS_REJECTED);
         }
-        let mut episode = out.failure(context.requests(), failure);
-        episode.explained_by(violation.into_iter().chain(known_cause));
+        let mut open = out.failure(context.requests(), failure);
+        open.explained_by(violation.into_iter().chain(known_cause));
         if known_cause.is_none() {
-            let cause = cause(context, &error, &episode);
-            episode.because(cause);
+            let cause = cause(context, &error, &open);
+            open.because(cause);
         }
         if error.code == NOT_LEADER {
-            episode.inherit(
+            open.inherit(
                 context.requests(),
-                episode.detail,
+                open.episode.failure.detail,
                 any_of(&[&misdirected::ADDRESS_OF_OTHER_BROKER]),
             );
         }
@@ -124,11 +125,11 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
 }
 
 /// The cause of the latest error of an episode. The checks that know more come first.
-fn cause(context: &Context, error: &ResponseError, episode: &OpenEpisode) -> Option<Finding> {
-    let streak = episode.streak;
+fn cause(context: &Context, error: &ResponseError, open: &OpenEpisode) -> Option<Finding> {
+    let streak = open.episode.streak;
     // The protocol checks know better why an invalid request fails.
     if context.exchange.is_some_and(|exchange| exchange.fact.is_invalid) {
-        return versions::rejected(context, error).or_else(|| unexplained::describe(context, error, episode));
+        return versions::rejected(context, error).or_else(|| unexplained::describe(context, error, open));
     }
     versions::rejected(context, error)
         .or_else(|| sasl::rejected(context, error))
@@ -141,21 +142,22 @@ fn cause(context: &Context, error: &ResponseError, episode: &OpenEpisode) -> Opt
         .or_else(|| coordinator::instance_id_twice(context, error))
         .or_else(|| coordinator::no_common_assignor(context, error))
         .or_else(|| records::rejected(context, error))
-        .or_else(|| unexplained::describe(context, error, episode))
+        .or_else(|| unexplained::describe(context, error, open))
 }
 
 /// The violation of the protocol in the request, if Kafka responds to it with this error code.
 fn violation_behind(context: &Context, code: i64, engine: &Engine) -> Option<FindingId> {
     let id = context.exchange?.fact.violation?;
-    match engine.log.get(id)?.rule.violation? {
+    match engine.log.get(id)?.finding.rule.violation? {
         PeerReaction::RespondsWith(codes) if codes.contains(&code) => Some(id),
         _ => None,
     }
 }
 
 fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -> Failure {
+    let facts = context.facts;
     let key = context.group_or_transaction();
-    let target = if key.is_some() || context.error_code() == Some(error.code) {
+    let target = if key.is_some() || facts.error_code() == Some(error.code) {
         None
     } else if access::is_denial(error) {
         error.topic.map(TopicPartition::topic)
@@ -169,10 +171,10 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
     if reaction == ClientReaction::Fatal {
         let mut failure = error_failure(&REQUESTS_REJECTED, context, error.code, target);
         // A success of another SASL user must not end this episode.
-        failure.user = context.user;
-        if !is_regular_api(context.kind.key) {
-            failure = failure.outcome("rejected").separate_for(context.server);
-            failure.attributes.server = Some(context.server);
+        failure.user = facts.user;
+        if !is_regular_api(facts.kind.key) {
+            failure = failure.outcome("rejected").separate_for(facts.server);
+            failure.attributes.server = Some(facts.server);
         }
         return failure.of(detail).lasting(Persistence::Final).setback();
     }
@@ -188,7 +190,7 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         return failure.given(Circumstance::ExpectedError);
     }
     // Brokers get retriable errors whenever a partition moves. They retry at once, and mostly succeed at another broker.
-    if is_node(context.client, context.state) {
+    if is_node(facts.client, context.state) {
         return failure.normal_for(MAX_FAILOVER_TIME).max_gap(STALE);
     }
     if PASSING_ERRORS.contains(&error.code) {
@@ -207,9 +209,13 @@ fn on_forwarded_successes(context: &Context, out: &mut Recorder) {
         let Some(ClientKey { host, .. }) = broker.client else {
             continue;
         };
-        let client = ClientKey { host, ..context.client };
-        let requests = Component::Client(client, Some(context.kind.key));
-        let has_failed = out.has_open_target(requests) || !out.open_episodes(requests, context.api()).is_empty();
+        let client = ClientKey {
+            host,
+            ..context.facts.client
+        };
+        let requests = Component::Client(client, Some(context.facts.kind.key));
+        let has_failed =
+            out.engine().has_open_target(requests) || !out.engine().open_episodes(requests, context.api()).is_empty();
         if has_failed && node.cluster == context.cluster() {
             let facts = &Facts {
                 client,
@@ -222,14 +228,15 @@ fn on_forwarded_successes(context: &Context, out: &mut Recorder) {
 
 /// Ends the episodes of the API, group, topics and partitions that have no error in a response.
 fn on_successes(context: &Context, out: &mut Recorder) {
-    let is_success = context.errors.errors.is_empty();
+    let facts = context.facts;
+    let is_success = facts.errors.errors.is_empty();
     if is_success {
         out.success(context.requests());
     }
-    if out.open_count() == 0 {
+    if out.engine().open_count() == 0 {
         return;
     }
-    if !context.is_complete {
+    if !facts.is_complete {
         // A truncated response may be a success, so the errors around it are not known to be consecutive.
         if is_success {
             out.end_without_recovery(context.requests(), None, &REQUESTS_RETRIED);
@@ -238,17 +245,17 @@ fn on_successes(context: &Context, out: &mut Recorder) {
     }
 
     // A node that logs in to itself uses one password for both ends, which says nothing about other servers.
-    let is_own_login = context.is_local && matches!(context.content, MessageContent::Sasl(_));
+    let is_own_login = facts.is_local && matches!(facts.content, MessageContent::Sasl(_));
     let is_elsewhere = |failure: &Failure| {
         failure
             .attributes
             .server
-            .is_some_and(|server| server.host != context.server.host)
+            .is_some_and(|server| server.host != facts.server.host)
     };
-    let is_over = |failure: &Failure| failure.may_be_of_user(context.user) && !(is_own_login && is_elsewhere(failure));
+    let is_over = |failure: &Failure| failure.may_be_of_user(facts.user) && !(is_own_login && is_elsewhere(failure));
     // After a SASL challenge, the authentication may still fail.
     let is_challenge = matches!(
-        context.content,
+        facts.content,
         MessageContent::Sasl(SaslStep::Response { is_challenge: true, .. })
     );
     if is_success && !is_challenge {
@@ -259,27 +266,27 @@ fn on_successes(context: &Context, out: &mut Recorder) {
     }
 
     // A tool that cannot describe a group as a classic one goes on to the consumer protocol (KIP-848).
-    if is_success && context.kind.key == CONSUMER_GROUP_DESCRIBE_REQUEST.key {
+    if is_success && facts.kind.key == CONSUMER_GROUP_DESCRIBE_REQUEST.key {
         let classic = DESCRIBE_GROUPS_REQUEST.key;
         out.recovery(
-            Component::Client(context.client, Some(classic)),
+            Component::Client(facts.client, Some(classic)),
             Detail::Api(classic),
             |failure| failure.attributes.error == Some(const { code("GROUP_ID_NOT_FOUND") }),
         );
     }
     // A client that can use a topic has also found it.
     let apis = [
-        context.kind.key,
+        facts.kind.key,
         METADATA_REQUEST.key,
         DESCRIBE_TOPIC_PARTITIONS_REQUEST.key,
     ];
-    let has_found_topics = FAILS_FOR_UNKNOWN_TOPICS.contains(&context.kind.key);
+    let has_found_topics = FAILS_FOR_UNKNOWN_TOPICS.contains(&facts.kind.key);
     for api in if has_found_topics { &apis[..] } else { &apis[..1] } {
-        let requests = Component::Client(context.client, Some(*api));
-        if out.has_open_target(requests) {
-            for target in context
+        let requests = Component::Client(facts.client, Some(*api));
+        if out.engine().has_open_target(requests) {
+            for target in facts
                 .errors
-                .successful_targets(context.kind, &context.message, &context.state.names)
+                .successful_targets(facts.kind, &facts.message, &context.state.names)
             {
                 out.recovery(requests, Detail::Target(target), is_over);
             }
@@ -288,35 +295,40 @@ fn on_successes(context: &Context, out: &mut Recorder) {
 }
 
 /// Judges retriable errors by what their clients have done since.
-pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Finalizer) {
     unexplained::add_words(
         &[&REQUESTS_REJECTED, &REQUESTS_RETRIED, &irreversible::IRREVERSIBLE_ERROR],
         state,
         out,
     );
-    let missing_topics = topics::missing_at_end(out);
+    let missing_topics = topics::missing_at_end(out.engine());
     out.revise(&[&REQUESTS_RETRIED], |episode, _| {
-        let (Some(client), Some(code)) = (episode.component.client(), episode.attributes.error) else {
+        let (Some(client), Some(code)) = (episode.component.client(), episode.failure.attributes.error) else {
             return true;
         };
         let missing = episode
+            .failure
             .attributes
             .target
             .and_then(|target| missing_topics.get(&target.topic));
         if let (UNKNOWN_TOPIC, Some(cause), true) = (code, missing, episode.is_open()) {
             episode.add_cause(*cause);
         }
-        if episode.grace() == TimeDelta::ZERO {
+        if episode.failure.grace() == TimeDelta::ZERO {
             // A consumer may go on asking for a topic that was retired, while it reads its other ones.
             let was_consumed = episode
+                .failure
                 .attributes
                 .target
                 .is_some_and(|target| state.partitions.consumed_topics.get(&target.topic).is_some());
-            if code == UNKNOWN_TOPIC && was_consumed && episode.is_open() && is_consuming(client, episode.first, state)
+            if code == UNKNOWN_TOPIC
+                && was_consumed
+                && episode.is_open()
+                && is_consuming(client, episode.failure.first, state)
             {
                 episode.add_circumstance(Circumstance::MakesProgress);
             }
-            if CREATION_ERRORS.contains(&code) && episode.seen().duration() < MIN_OUTAGE_TIME {
+            if CREATION_ERRORS.contains(&code) && episode.failure.seen().duration() < MIN_OUTAGE_TIME {
                 episode.add_circumstance(Circumstance::TopicCreation);
             }
         }
@@ -332,12 +344,14 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recor
 
 /// Drops the past episodes whose errors are all reported as `irreversible_error`, so that they do not also appear as
 /// resolved. This must run after the checks that use their causes.
-pub(in crate::checks) fn drop_resolved_damage(out: &mut Recorder) {
+pub(in crate::checks) fn drop_resolved_damage(out: &mut Finalizer) {
     out.revise(&[&REQUESTS_REJECTED, &REQUESTS_RETRIED], |episode, engine| {
         let Some(damage) = engine.current(episode.component, &irreversible::IRREVERSIBLE_ERROR) else {
             return true;
         };
-        episode.is_open() || episode.attributes.error != damage.attributes.error || !episode.is_part_of(damage)
+        episode.is_open()
+            || episode.failure.attributes.error != damage.failure.attributes.error
+            || !episode.is_part_of(damage)
     });
 }
 
@@ -347,11 +361,11 @@ fn has_group_moved_since(episode: &Episode, state: &State) -> bool {
     let Component::Client(_, Some(api)) = episode.component else {
         return false;
     };
-    let Detail::Key(group) = episode.detail else {
+    let Detail::Key(group) = episode.failure.detail else {
         return false;
     };
     let group = state.groups.all.get(&group);
-    is_member_api(api) && group.is_some_and(|group| group.has_moved_since(episode.last.at.time))
+    is_member_api(api) && group.is_some_and(|group| group.has_moved_since(episode.failure.last.at.time))
 }
 
 /// Whether a client has had a Fetch response without errors after `since`.

@@ -10,7 +10,7 @@ use kraft_state::thresholds::EPISODE_GAP;
 use super::unexplained::error_failure;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::topic;
-use crate::{Argument, Circumstance, Component, Finding, LIKELY, Persistence, Recorder, rules, say};
+use crate::{Argument, Circumstance, Component, FailureSink, Finding, LIKELY, Persistence, Recorder, rules, say};
 
 rules! {
     problem IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";
@@ -28,7 +28,7 @@ const ABORTED: i64 = code("INVALID_TXN_STATE");
 
 /// Checks an error. Returns its cause, which also explains that the request has failed.
 pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recorder) -> Option<FindingId> {
-    let is_aborted = context.kind.id == END_TXN_RESPONSE.id && error.code == ABORTED;
+    let is_aborted = context.facts.kind.id == END_TXN_RESPONSE.id && error.code == ABORTED;
     let cause = match error.code {
         OUT_OF_RANGE => Some(out_of_range(context, error)?),
         UNLOCKED => Some(lock_expired(context, error)),
@@ -44,23 +44,23 @@ pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recor
 
 /// Returns `None` if no records are missed: a new replica begins at offset 0, and so does a topic that was created anew.
 fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
-    let is_recreated =
-        context.now - context.state.endpoints.cluster_view(context.server).topic_deleted_at <= EPISODE_GAP;
-    if context.kind.id != FETCH_RESPONSE.id || is_recreated || is_node(context.client, context.state) {
+    let facts = context.facts;
+    let is_recreated = facts.now - context.state.endpoints.cluster_view(facts.server).topic_deleted_at <= EPISODE_GAP;
+    if facts.kind.id != FETCH_RESPONSE.id || is_recreated || is_node(facts.client, context.state) {
         return None;
     }
     let cause = say!(
         "Records of {topic} were {LIKELY}deleted before {client} consumed them: its offset is out of range",
         LIKELY,
         topic = topic(error.topic),
-        client = context.client
+        client = facts.client
     );
     let remedy =
         "Raise retention.ms on the topic, or consume sooner. `auto.offset.reset` decides where the consumer resumes";
     Some(
         OFFSET_OUT_OF_RANGE
             .at(error.range, cause.likely(), remedy)
-            .citing(context.request)
+            .citing(facts.request)
             .once(),
     )
 }
@@ -70,26 +70,26 @@ fn lock_expired(context: &Context, error: &ResponseError) -> Finding {
     let cause = say!(
         "{client} acknowledges records of {topic} too late: their lock has {LIKELY}expired",
         LIKELY,
-        client = context.client,
+        client = context.facts.client,
         topic = topic(error.topic)
     );
     let remedy =
         "Process records faster, or raise share.record.lock.duration.ms on the group. The records are delivered again";
     LOCK_EXPIRED
         .at(error.range, cause.likely(), remedy)
-        .citing(context.request)
+        .citing(context.facts.request)
         .once()
 }
 
 fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> {
     let id = context.transactional_id()?;
-    let client = context.client;
+    let client = context.facts.client;
     let producer = context.state.clients.producers.get(&id)?;
     let own = "Give each application instance its own transactional.id";
     // An application that initializes a new producer after a failure does so before that producer connects.
     let opened = context
         .state
-        .connection(context.connection)
+        .connection(context.facts.connection)
         .usage
         .first_regular_response;
     let is_newer = producer.is_repeated && Some(producer.response) > opened;

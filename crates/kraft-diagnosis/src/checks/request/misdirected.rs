@@ -10,7 +10,9 @@ use kraft_state::{Occurrences, State};
 
 use crate::checks::context::Context;
 use crate::checks::words::{describe_shared_address, the_client};
-use crate::{Argument, Component, Detail, Failure, Finding, LIKELY, Recorder, Sentence, rules, say};
+use crate::{
+    Argument, Component, Detail, Failure, FailureSink, Finalizer, Finding, LIKELY, Recorder, Sentence, rules, say,
+};
 
 rules! {
     cause WRONG_BROKER = "wrong_broker", Error, Response,
@@ -26,23 +28,26 @@ const MAX_PARTITIONS: usize = 100;
 /// A client that is told the leader goes there next (KIP-951). If it keeps coming back, it takes this server for that
 /// leader. A leader that has failed to load its partition names itself, too, so the cause is only likely.
 pub(super) fn on_redirects(context: &Context, out: &mut Recorder) {
+    let facts = context.facts;
     if has_shared_address(context) {
         return;
     }
-    let Some(response) = context.message.cast() else { return };
-    for redirect in redirects::read(response, &context.errors.errors).take(MAX_PARTITIONS) {
+    let Some(response) = facts.message.cast() else {
+        return;
+    };
+    for redirect in redirects::read(response, &facts.errors.errors).take(MAX_PARTITIONS) {
         let (Some(target), false) = (redirect.error.target(), is_ruled_out(context, redirect.leader)) else {
             continue;
         };
         // Only redirects to the same leader add up.
-        let failure = Failure::new(&ADDRESS_OF_OTHER_BROKER, context.pdu_ref())
+        let failure = Failure::new(&ADDRESS_OF_OTHER_BROKER, facts.pdu_ref())
             .of(Detail::Target(target))
-            .separate_for((context.server, redirect.leader, redirect.epoch));
-        let mut episode = out.failure(context.requests(), failure);
-        if episode.attempts >= REPEATED && episode.seen().duration() >= STALE {
+            .separate_for((facts.server, redirect.leader, redirect.epoch));
+        let mut open = out.failure(context.requests(), failure);
+        if open.episode.failure.attempts >= REPEATED && open.episode.failure.seen().duration() >= STALE {
             let remedy = "Check DNS, port mappings and advertised.listeners";
             let finding = ADDRESS_OF_OTHER_BROKER.at(redirect.error.range, cause(context, redirect.leader), remedy);
-            episode.because(finding.about(target).once_per(redirect.leader));
+            open.because(finding.about(target).once_per(redirect.leader));
         }
     }
 }
@@ -69,10 +74,11 @@ pub(super) fn shared_address(context: &Context, error: &ResponseError, streak: O
 
 /// Notes the clients that have two clusters in their list of brokers. A program that copies records reads in one
 /// cluster and writes in the other. Even producing to both may be intended, so this is only a note.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     let failing = out
+        .engine()
         .episodes()
-        .filter(|episode| episode.attributes.error.is_some() && episode.attempts >= REPEATED);
+        .filter(|episode| episode.failure.attributes.error.is_some() && episode.failure.attempts >= REPEATED);
     let rejected: HashSet<ClientKey> = failing.filter_map(|episode| episode.component.client()).collect();
     for (client, known) in state.clients.all.iter() {
         let (Some(own), Some(other)) = (known.cluster, &known.other_cluster) else {
@@ -100,14 +106,14 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 /// Whether the server is the leader after all, or is known to the client as another broker.
 fn is_ruled_out(context: &Context, leader: i32) -> bool {
     let state = context.state;
-    let advertised = state.endpoints.advertised.find(context.server, &state.names);
+    let advertised = state.endpoints.advertised.find(context.facts.server, &state.names);
     let advertiser = advertised.and_then(|advertised| advertised.broker);
     advertiser.is_some_and(|id| id != leader)
-        || state.endpoints.servers.only_node_on(context.server.host) == Some(leader)
+        || state.endpoints.servers.only_node_on(context.facts.server.host) == Some(leader)
 }
 
 fn cause(context: &Context, leader: i32) -> Sentence {
-    let server = context.server;
+    let server = context.facts.server;
     let follower = context.state.endpoints.servers.only_node_on(server.host);
     let cause = say!(
         "The address {server} {LIKELY}routes to a broker other than {leader}: it keeps redirecting to broker {leader}{evidence}",

@@ -19,7 +19,7 @@ use kraft_state::State;
 use crate::checks::context::Context;
 use crate::checks::controller;
 use crate::checks::giving_up::ClientSuccesses;
-use crate::{Recorder, Rule};
+use crate::{Finalizer, Recorder, Rule};
 
 /// The rules of each file.
 pub(super) static RULES: &[&[&Rule]] = &[
@@ -38,9 +38,9 @@ pub(super) static RULES: &[&[&Rule]] = &[
 
 /// Checks a message. `timeout` is the reason why a group does not know the member that gets a response.
 pub(super) fn on_message(context: &Context, timeout: Option<FindingId>, out: &mut Recorder) {
-    if context.direction == Direction::Request {
+    if context.facts.direction == Direction::Request {
         sasl::on_request(context, out);
-    } else if !controller::is_response(context) {
+    } else if !controller::is_response(context.facts) {
         errors::on_response(context, timeout, out);
         versions::on_response(context, out);
         quota::on_response(context, out);
@@ -48,7 +48,7 @@ pub(super) fn on_message(context: &Context, timeout: Option<FindingId>, out: &mu
 }
 
 /// Judges the errors by what their clients have done since, and adds the notes about clients.
-pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Finalizer) {
     sasl::at_end(state, out);
     topics::at_end(out);
     errors::at_end(state, successes, out);

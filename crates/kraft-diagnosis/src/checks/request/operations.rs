@@ -81,7 +81,7 @@ const OTHERS: [(i16, &str, &str); 27] = [
 
 /// The purpose of the request. `rejection` has a topic only if the error is about that.
 pub(super) fn purpose(context: &Context, rejection: &ResponseError) -> Sentence {
-    let key = context.kind.key;
+    let key = context.facts.kind.key;
     let verb = |all: &[(i16, &'static str)]| all.iter().find(|(of, _)| *of == key).map(|(_, does)| *does);
     let target = rejection.target().map(|target| match target.partition {
         Some(_) => say!("partition {target}", target),

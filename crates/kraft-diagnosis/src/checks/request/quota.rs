@@ -6,7 +6,9 @@ use kraft_state::is_fetch_api;
 use kraft_state::thresholds::SAME_EVENT;
 
 use crate::checks::context::Context;
-use crate::{Argument, Circumstance, Component, Detail, Extent, Failure, Recorder, any_of, api_name, rules, say};
+use crate::{
+    Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Recorder, any_of, api_name, rules, say,
+};
 
 rules! {
     problem THROTTLED = "throttled", "Broker throttles the client";
@@ -22,12 +24,13 @@ const MUTATIONS: [i16; 3] = [
 
 /// Checks whether a response has a throttle time.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
-    let Some((ms @ 1.., place)) = context.errors.throttle else {
+    let facts = context.facts;
+    let Some((ms @ 1.., place)) = facts.errors.throttle else {
         return out.recovery(context.requests(), Detail::Whole, any_of(&[&THROTTLED]));
     };
 
     // The request quota applies to these, too. The response only has the longer of the two times (`KafkaApis`).
-    let quota = match context.kind.key {
+    let quota = match facts.kind.key {
         key if key == PRODUCE_REQUEST.key => "producer_byte_rate or request_percentage",
         key if is_fetch_api(key) => "consumer_byte_rate or request_percentage",
         key if MUTATIONS.contains(&key) => "controller_mutation_rate or request_percentage",
@@ -35,7 +38,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     };
     let cause = say!(
         "{client} exceeds its quota ({quota}) and is throttled",
-        client = context.client,
+        client = facts.client,
         quota
     );
     let remedy = say!(
@@ -44,10 +47,10 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     );
     let cause = QUOTA_EXCEEDED
         .at(place, cause, remedy)
-        .of(Component::Client(context.client, None))
+        .of(Component::Client(facts.client, None))
         .once();
 
-    if !out.depth.prepares_report() {
+    if !out.engine().depth.prepares_report() {
         out.report(cause);
         return;
     }
@@ -55,15 +58,15 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     let pause = TimeDelta::from_millis(ms);
     let text = say!(
         "{api} responses throttled {client} ({often}, {last_for} {pause})",
-        api = api_name(context.kind.key),
-        client = context.client,
+        api = api_name(facts.kind.key),
+        client = facts.client,
         often = Extent::HowOften,
         last_for = Extent::LastFor,
         pause = Argument::Time(pause)
     );
     let remedy = "Check its quotas (kafka-configs.sh)";
 
-    let failure = Failure::new(&THROTTLED, context.pdu_ref())
+    let failure = Failure::new(&THROTTLED, facts.pdu_ref())
         .saying(text, remedy)
         .given(Circumstance::MayBeIntended);
     // A client that is throttled for long gets few responses, so each of them counts.

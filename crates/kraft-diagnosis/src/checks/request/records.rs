@@ -38,19 +38,20 @@ const SEARCHED: usize = 1000;
 
 /// The cause of an error in a Produce response.
 pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Finding> {
-    let request = context.request_info.produce()?;
+    let facts = context.facts;
+    let request = facts.request_info.produce()?;
     if TOO_FEW.contains(&error.code) && !is_unverified_transaction(error) {
         let target = error.target()?;
         let cause = say!(
             "{client} cannot produce to {target}: it has too few in-sync replicas (ISR)",
-            client = context.client,
+            client = facts.client,
             target
         );
         let remedy = "Start the brokers that are down. If none is, min.insync.replicas may exceed the replication factor. Lowering it risks data loss";
         return Some(
             NOT_ENOUGH_REPLICAS
                 .at(error.range, cause, remedy)
-                .citing(context.request)
+                .citing(facts.request)
                 .about(target)
                 .once(),
         );
@@ -58,7 +59,7 @@ pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Findi
 
     // Kafka's own producer splits a batch of several records that is too large, and sends the parts.
     let has_several = request.largest_batch.is_some_and(|batch| batch.records > 1);
-    let is_split = error.code == TOO_LARGE && has_several && context.state.library_of(context.client) == Library::Java;
+    let is_split = error.code == TOO_LARGE && has_several && context.state.library_of(facts.client) == Library::Java;
     if is_split || !CODES.contains(&error.code) {
         return None;
     }
@@ -66,7 +67,7 @@ pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Findi
     Some(
         RECORDS_REJECTED
             .at(error.range, cause, remedy)
-            .citing(context.request)
+            .citing(facts.request)
             .once_per((error.code, error.topic)),
     )
 }
@@ -82,11 +83,11 @@ pub(super) fn is_unverified_transaction(error: &ResponseError) -> bool {
 /// The cause, and what to do.
 fn cause_and_remedy(context: &Context, rejection: &ResponseError) -> (Sentence, Sentence) {
     let topic = topic(rejection.topic);
-    let client = context.client;
+    let client = context.facts.client;
     let (cause, remedy) = match rejection.code {
         TOO_LARGE | TOO_MANY => {
             // Of several batches, the rejected one need not be the largest: each topic has its own limit.
-            let request = context.request_info.produce();
+            let request = context.facts.request_info.produce();
             let batch = request.and_then(|request| request.largest_batch.filter(|it| it.records == request.records));
             let size = batch.map_or(say!("A batch"), |batch| {
                 say!(
@@ -132,10 +133,11 @@ fn cause_and_remedy(context: &Context, rejection: &ResponseError) -> (Sentence, 
 /// no violation: older releases and some topics accept any timestamp.
 fn is_in_future(context: &Context) -> bool {
     let first = context
+        .facts
         .request_info
         .produce()
         .and_then(|request| request.first_timestamp);
-    first.is_some_and(|timestamp| timestamp - context.now > MAX_TIMESTAMP_LEAD)
+    first.is_some_and(|timestamp| timestamp - context.facts.now > MAX_TIMESTAMP_LEAD)
 }
 
 /// The server's message for the first invalid record, or else for the error. Often there is none.
@@ -145,6 +147,7 @@ fn error_message(context: &Context, rejection: &ResponseError) -> Option<Sentenc
         "Responses.Response.PartitionResponses.PartitionResponse.RecordErrors.RecordError.BatchIndexErrorMessage",
     );
     let behind = context
+        .facts
         .message
         .all_values()
         .take(SEARCHED)

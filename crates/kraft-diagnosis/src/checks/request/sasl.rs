@@ -11,13 +11,15 @@ use kraft_protocol::schema::messages::{
 use kraft_protocol::util::text::truncate_utf8;
 use kraft_protocol::util::{FindingId, Name, NameKind, TimeDelta};
 use kraft_protocol::views::{AnyMessage, SaslHandshakeResponse, View};
-use kraft_state::facts::{MessageContent, ResponseError};
+use kraft_state::facts::{Facts, MessageContent, ResponseError};
 use kraft_state::thresholds::LATE_RESPONSE;
 use kraft_state::{Connection, Session, State};
 
 use crate::checks::context::Context;
 use crate::checks::words;
-use crate::{Argument, Certainty, Finding, JoinStep, LIKELY, Recorder, Rule, Sentence, rules, say};
+use crate::{
+    Argument, Certainty, FailureSink, Finalizer, Finding, JoinStep, LIKELY, Recorder, Rule, Sentence, rules, say,
+};
 
 rules! {
     cause SASL_MECHANISM = "sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server", stuck_at(JoinStep::Sasl);
@@ -49,8 +51,8 @@ const OF_NODES: [u16; 5] = [
 pub(super) fn on_request(context: &Context, out: &mut Recorder) {
     token_expired(context, out);
     if context.session.expires.is_some()
-        && OF_NODES.contains(&context.kind.id)
-        && context.state.connection(context.connection).is_complete()
+        && OF_NODES.contains(&context.facts.kind.id)
+        && context.connection().is_complete()
     {
         session_expired(context, out);
     }
@@ -59,9 +61,9 @@ pub(super) fn on_request(context: &Context, out: &mut Recorder) {
 /// The cause of an error during an authentication.
 pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Finding> {
     match error.code {
-        UNSUPPORTED_SASL_MECHANISM if context.kind.id == SHAKEN.id => Some(mechanism_refused(context)),
-        ILLEGAL_SASL_STATE if context.kind.id == SHAKEN.id => Some(listener_without_sasl(context)),
-        SASL_AUTHENTICATION_FAILED if context.kind.id == AUTHENTICATED.id => Some(login_refused(context)),
+        UNSUPPORTED_SASL_MECHANISM if context.facts.kind.id == SHAKEN.id => Some(mechanism_refused(context)),
+        ILLEGAL_SASL_STATE if context.facts.kind.id == SHAKEN.id => Some(listener_without_sasl(context.facts)),
+        SASL_AUTHENTICATION_FAILED if context.facts.kind.id == AUTHENTICATED.id => Some(login_refused(context)),
         _ => None,
     }
 }
@@ -69,9 +71,12 @@ pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Findi
 fn mechanism_refused(context: &Context) -> Finding {
     let asked = context.session.mechanism;
     let enabled = enabled(context);
-    let key = (context.server, asked, enabled);
-    let find =
-        |cause: Sentence, remedy: &'static str| SASL_MECHANISM.at(context.error_range(), cause, remedy).once_per(key);
+    let key = (context.facts.server, asked, enabled);
+    let find = |cause: Sentence, remedy: &'static str| {
+        SASL_MECHANISM
+            .at(context.facts.error_range(), cause, remedy)
+            .once_per(key)
+    };
     let compare = "Compare sasl.enabled.mechanisms and `sasl.mechanism`";
     match (asked, enabled) {
         (Some(asked), Some(only)) => find(
@@ -97,18 +102,18 @@ fn mechanism_refused(context: &Context) -> Finding {
     }
 }
 
-fn listener_without_sasl(context: &Context) -> Finding {
-    let server = context.server;
+fn listener_without_sasl(facts: &Facts) -> Finding {
+    let server = facts.server;
     let cause = say!("{server} does not use SASL, but a client tries to authenticate", server);
     let remedy = "Check `security.protocol` on the client: this listener needs PLAINTEXT or SSL";
     SASL_NOT_USED
-        .at(context.error_range(), cause, remedy)
-        .once_per(context.server)
+        .at(facts.error_range(), cause, remedy)
+        .once_per(facts.server)
 }
 
 /// The enabled mechanisms of the server, as one text.
 fn enabled(context: &Context) -> Option<Name> {
-    let response: SaslHandshakeResponse = context.message.cast()?;
+    let response: SaslHandshakeResponse = context.facts.message.cast()?;
     let mechanisms = response.mechanisms().fields().take(MOST_MECHANISMS);
     let mut all = Vec::new();
     for mechanism in mechanisms.filter_map(|found| found.text()) {
@@ -138,16 +143,17 @@ fn needs_log(session: &Session, state: &State) -> bool {
 
 /// Explains the SCRAM authentications that fail between two controllers in both directions. One direction alone may have a
 /// wrong password: a node that cannot authenticate never learns whether there is a leader.
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     let logins = state
         .connections()
         .filter(|connection| needs_log(&connection.session, state));
     let with_scram: HashSet<_> = logins.filter_map(Connection::server).collect();
     let mut by_hosts: HashMap<[Name; 2], Vec<FindingId>> = HashMap::default();
     for cause in out
+        .engine()
         .log
         .findings()
-        .filter(|cause| *cause.rule == SASL_FAILED && cause.certainty() == Certainty::Proven)
+        .filter(|cause| *cause.finding.rule == SASL_FAILED && cause.finding.certainty() == Certainty::Proven)
     {
         let (Some(client), Some(server)) = (cause.origin.affected().client(), cause.origin.attributes.server) else {
             continue;
@@ -179,19 +185,20 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 fn is_quorum_silent(context: &Context) -> bool {
     context
         .state
-        .host_facts(context.server.host)
+        .host_facts(context.facts.server.host)
         .last_quorum_response_at
-        .is_some_and(|heard_at| context.now - heard_at >= LATE_RESPONSE)
+        .is_some_and(|heard_at| context.facts.now - heard_at >= LATE_RESPONSE)
 }
 
 fn login_refused(context: &Context) -> Finding {
-    let said = AnyMessage::from(context.message)
+    let facts = context.facts;
+    let said = AnyMessage::from(facts.message)
         .error_message()
         .filter(|said| !said.is_empty());
 
     let user = context.session.user;
-    let key = (context.server, user, said);
-    let place = context.error_range();
+    let key = (facts.server, user, said);
+    let place = facts.error_range();
     if let Some(late) = context.session.token_expired_for {
         return expired_token(&SASL_FAILED, late, place, context);
     }
@@ -199,7 +206,7 @@ fn login_refused(context: &Context) -> Finding {
         let (cause, remedy) = repeated_nonce(context);
         return SASL_FAILED.at(place, cause, remedy).once_per((key, "nonce"));
     }
-    let is_known = user.is_some_and(|user| context.state.clients.users.get(&(user, context.is_local)).is_some());
+    let is_known = user.is_some_and(|user| context.state.clients.users.get(&(user, facts.is_local)).is_some());
     if is_known && needs_log(context.session, context.state) && is_quorum_silent(context) {
         let cause = say!(
             "SCRAM authentication worked earlier but now fails: the passwords are in the metadata log, and there is {LIKELY}no leader", LIKELY
@@ -256,10 +263,10 @@ fn repeated_nonce(context: &Context) -> (Sentence, &'static str) {
 }
 
 fn token_expired(context: &Context, out: &mut Recorder) {
-    let MessageContent::Sasl(step) = context.content else {
+    let MessageContent::Sasl(step) = context.facts.content else {
         return;
     };
-    if let Some((late, place)) = step.expired_for(context.now) {
+    if let Some((late, place)) = step.expired_for(context.facts.now) {
         let finding = expired_token(&SASL_TOKEN_EXPIRED, late, place, context);
         out.report_for(context.api(), finding.of(context.requests()));
     }
@@ -279,13 +286,13 @@ fn expired_token(rule: &'static Rule, late: TimeDelta, place: ByteRange, context
         unit
     );
     let remedy = "Check the client's clock, and whether it refreshes its token in time";
-    rule.at(place, cause, remedy).once_per(context.server)
+    rule.at(place, cause, remedy).once_per(context.facts.server)
 }
 
 /// A server checks the expiry time when it receives a request. Only re-authentication keeps the connection alive.
 fn session_expired(context: &Context, out: &mut Recorder) {
     let session = context.session;
-    let Some((_, seen)) = session.expires.filter(|(ends_at, _)| context.now > *ends_at) else {
+    let Some((_, seen)) = session.expires.filter(|(ends_at, _)| context.facts.now > *ends_at) else {
         return;
     };
     let whose = session.user.map(|user| say!(" of {user}", user));
@@ -297,7 +304,7 @@ fn session_expired(context: &Context, out: &mut Recorder) {
     let finding = SASL_EXPIRED
         .says(cause, remedy)
         .citing(seen)
-        .once_per((context.server, session.user));
+        .once_per((context.facts.server, session.user));
     out.report(finding);
 }
 

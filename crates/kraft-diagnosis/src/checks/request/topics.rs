@@ -9,7 +9,7 @@ use kraft_state::thresholds::{MAX_FAILOVER_TIME, MIN_OUTAGE_TIME};
 use kraft_state::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, State, UNKNOWN_TOPIC};
 
 use crate::checks::context::Context;
-use crate::{Component, Engine, Finding, Recorder, rules, say};
+use crate::{Component, Engine, Finalizer, Finding, rules, say};
 
 rules! {
     note TOPIC_MISSING = "topic_missing", Warn, Response, "Client requests a topic that does not exist", can_end;
@@ -19,7 +19,8 @@ rules! {
 
 /// The cause of an error that a topic has had for a while, according to Metadata responses.
 pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Finding> {
-    if context.kind.id != METADATA_RESPONSE.id {
+    let facts = context.facts;
+    if facts.kind.id != METADATA_RESPONSE.id {
         return None;
     }
     let topic = error.topic?;
@@ -29,14 +30,14 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
         .iter()
         .any(|end| context.state.names.bytes(topic).ends_with(end));
     let is_created_by_user = !is_of_streams && !is_internal(topic, context.state);
-    let finding = if error.code == UNKNOWN_TOPIC && context.now - began >= MIN_OUTAGE_TIME && is_created_by_user {
+    let finding = if error.code == UNKNOWN_TOPIC && facts.now - began >= MIN_OUTAGE_TIME && is_created_by_user {
         let cause = say!(
             "Topic {topic} does not exist, but {client} keeps requesting it",
             topic,
-            client = context.client
+            client = facts.client
         );
         TOPIC_MISSING.at(error.range, cause, "Check the name, or create the topic")
-    } else if error.code == LEADER_NOT_AVAILABLE && context.now - began >= MAX_FAILOVER_TIME {
+    } else if error.code == LEADER_NOT_AVAILABLE && facts.now - began >= MAX_FAILOVER_TIME {
         let cause = say!(
             "Topic {topic} has partitions without a leader: clients cannot produce to or consume from them",
             topic
@@ -50,7 +51,7 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
         finding
             .citing(first_response)
             .about(TopicPartition::topic(topic))
-            .of(Component::Client(context.client, None))
+            .of(Component::Client(facts.client, None))
             .once(),
     )
 }
@@ -61,18 +62,18 @@ pub(super) fn is_internal(topic: Name, state: &State) -> bool {
 }
 
 /// Ends the notes about topics that a later response to any client has shown to exist and to have leaders.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(out: &mut Finalizer) {
     out.resolve(&[&TOPIC_MISSING, &NO_PARTITION_LEADER], |episode, state| {
         let failing = |error: &i64| {
             state
                 .partitions
                 .failing_topics
-                .get(&(episode.attributes.target?.topic, *error))
+                .get(&(episode.failure.attributes.target?.topic, *error))
         };
         PERSISTENT_ERRORS
             .iter()
             .filter_map(failing)
-            .all(|(began, _)| *began > episode.last.at.time)
+            .all(|(began, _)| *began > episode.failure.last.at.time)
     });
 }
 
@@ -80,8 +81,11 @@ pub(super) fn at_end(out: &mut Recorder) {
 /// the errors of any client and API.
 pub(super) fn missing_at_end(engine: &Engine) -> HashMap<Name, FindingId> {
     let mut missing = HashMap::default();
-    for episode in engine.episodes().filter(|episode| *episode.symptom == TOPIC_MISSING) {
-        if let (Some(target), Some(&finding)) = (episode.attributes.target, episode.causes.first()) {
+    for episode in engine
+        .episodes()
+        .filter(|episode| *episode.failure.symptom == TOPIC_MISSING)
+    {
+        if let (Some(target), Some(&finding)) = (episode.failure.attributes.target, episode.causes.first()) {
             let first = missing.entry(target.topic).or_insert(finding);
             *first = finding.min(*first);
         }

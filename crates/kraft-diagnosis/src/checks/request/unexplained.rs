@@ -16,7 +16,7 @@ use super::topics::is_internal;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::{error_message, said, sender, sender_with_user};
 use crate::{
-    Argument, Component, Extent, Failure, Finding, OpenEpisode, Recorder, Rule, Sentence, api_name, rules, say,
+    Argument, Component, Extent, Failure, Finalizer, Finding, OpenEpisode, Rule, Sentence, api_name, rules, say,
 };
 
 rules! {
@@ -36,16 +36,18 @@ pub(super) fn error_failure(
     code: i64,
     target: Option<TopicPartition>,
 ) -> Failure {
-    let mut failure = Failure::new(symptom, context.pdu_ref());
+    let mut failure = Failure::new(symptom, context.facts.pdu_ref());
     failure.attributes.error = Some(code);
     failure.attributes.target = target;
     failure
 }
 
 /// Gives the episodes of these symptoms the words for their latest error.
-pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
+pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Finalizer) {
     out.revise(symptoms, |episode, _| {
-        if let (Component::Client(client, Some(api)), Some(code)) = (episode.component, episode.attributes.error) {
+        if let (Component::Client(client, Some(api)), Some(code)) =
+            (episode.component, episode.failure.attributes.error)
+        {
             let error = Argument::Error(code);
             let (errors, last) = if episode.has_mixed_failures {
                 (say!("different errors"), Some(say!(", most recently {error}", error)))
@@ -58,10 +60,17 @@ pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
                 errors,
                 last,
                 api = api_name(api),
-                about = episode.attributes.target.map(|target| say!(" for {target}", target)),
+                about = episode
+                    .failure
+                    .attributes
+                    .target
+                    .map(|target| say!(" for {target}", target)),
                 often = Extent::HowOften
             );
-            episode.failure.words = Some(Box::new((text, advice(api, code, episode.attributes.target, state))));
+            episode.failure.words = Some(Box::new((
+                text,
+                advice(api, code, episode.failure.attributes.target, state),
+            )));
         }
         true
     });
@@ -69,13 +78,14 @@ pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
 
 /// The words for an error whose cause is unknown. Returns `None` if it is not worth any.
 pub(super) fn describe(context: &Context, error: &ResponseError, episode: &OpenEpisode) -> Option<Finding> {
-    let reaction = client_reaction(context.kind.key, error.code);
+    let facts = context.facts;
+    let reaction = client_reaction(facts.kind.key, error.code);
     let is_retriable = reaction == ClientReaction::Retriable;
     let rule = match reaction {
         ClientReaction::Fatal => &REQUEST_FAILED,
         ClientReaction::Expected | ClientReaction::Routine => &EXPECTED_ERROR,
         // Brokers get such errors whenever a partition moves, which is normal.
-        ClientReaction::Retriable if is_node(context.client, context.state) => return None,
+        ClientReaction::Retriable if is_node(facts.client, context.state) => return None,
         ClientReaction::Retriable => &RETRIABLE_ERROR,
     };
     let finding = rule.at(error.range, "", "").about(error.target());
@@ -84,10 +94,10 @@ pub(super) fn describe(context: &Context, error: &ResponseError, episode: &OpenE
     } else {
         // The broker that forwards a request gets the same response as the administrator.
         finding.once_per((
-            context.server,
+            facts.server,
             error.code,
             error.name,
-            error_message(context.kind.key, error),
+            error_message(facts.kind.key, error),
         ))
     };
     if !episode.knows(&finding) {
@@ -104,7 +114,7 @@ fn known(code: i64) -> &'static ErrorCode {
 /// `Client shop cannot produce to partition orders-0: the partition has no leader`. The server's error message is
 /// preferred to the generic meaning of the error code.
 fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
-    let words = error_message(context.kind.key, rejection);
+    let words = error_message(context.facts.kind.key, rejection);
     let why = match words {
         Some(words) => said(context, words).into(),
         None => meaning(context, rejection.code),
@@ -121,13 +131,18 @@ fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
 
 /// The meaning of an error code. A coordinator that cannot replicate a write calls itself unavailable, too.
 fn meaning(context: &Context, error: i64) -> Argument {
-    if error != COORDINATOR_NOT_AVAILABLE || context.kind.key == FIND_COORDINATOR_REQUEST.key {
+    if error != COORDINATOR_NOT_AVAILABLE || context.facts.kind.key == FIND_COORDINATOR_REQUEST.key {
         return Argument::Term(known(error).meaning);
     }
-    let latency = context.exchange.map(|exchange| context.now - exchange.sent_at);
+    let latency = context.exchange.map(|exchange| context.facts.now - exchange.sent_at);
     let long_latency = latency.filter(|latency| *latency >= LATE_RESPONSE);
     let after = long_latency.map(|latency| say!(" after {latency}", latency = Argument::Time(latency)));
-    say!("a request failed at {server}{after}", server = context.server, after).into()
+    say!(
+        "a request failed at {server}{after}",
+        server = context.facts.server,
+        after
+    )
+    .into()
 }
 
 /// A broker that is shutting down or gone, if the error is about a replication factor.
@@ -147,7 +162,12 @@ fn absent_broker(context: &Context, rejection: &ResponseError) -> Option<i32> {
 fn remedy(context: &Context, rejection: &ResponseError, is_retriable: bool) -> Sentence {
     let advice = match absent_broker(context, rejection) {
         Some(_) => "Try again when that broker is back, or choose a replication factor that the others can meet",
-        None => advice(context.kind.key, rejection.code, rejection.target(), context.state),
+        None => advice(
+            context.facts.kind.key,
+            rejection.code,
+            rejection.target(),
+            context.state,
+        ),
     };
     if advice.is_empty() || is_unverified_transaction(rejection) {
         return say!("The error is {error}", error = Argument::Error(rejection.code));

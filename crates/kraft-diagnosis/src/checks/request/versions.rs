@@ -9,7 +9,7 @@ use kraft_state::facts::ResponseError;
 
 use crate::checks::context::Context;
 use crate::checks::words::the_client;
-use crate::{Argument, Component, Finding, Recorder, Sentence, api_name, rules, say};
+use crate::{Argument, Component, Finalizer, Finding, Recorder, Sentence, api_name, rules, say};
 
 rules! {
     note API_VERSIONS_UNSUPPORTED = "api_versions_unsupported", Note, Response,
@@ -22,18 +22,17 @@ rules! {
 
 /// Notes an ApiVersions response that asks for an older version.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {
-    if context.kind.id == API_VERSIONS_RESPONSE.id
-        && context.error_code() == Some(const { code("UNSUPPORTED_VERSION") })
-    {
+    let facts = context.facts;
+    if facts.kind.id == API_VERSIONS_RESPONSE.id && facts.error_code() == Some(const { code("UNSUPPORTED_VERSION") }) {
         let text = "The server does not support this version of ApiVersions; the client has to retry with a supported version (KIP-511)";
-        let finding = API_VERSIONS_UNSUPPORTED.at(context.error_range(), text, "");
-        out.report_for(context.api(), finding.of(context.requests()).once_per(context.server));
+        let finding = API_VERSIONS_UNSUPPORTED.at(facts.error_range(), text, "");
+        out.report_for(context.api(), finding.of(context.requests()).once_per(facts.server));
     }
 }
 
 /// The words for any other error in an ApiVersions response.
 pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Finding> {
-    if context.kind.id != API_VERSIONS_RESPONSE.id {
+    if context.facts.kind.id != API_VERSIONS_RESPONSE.id {
         return None;
     }
     let text = say!(
@@ -43,12 +42,12 @@ pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Findi
     Some(
         API_VERSIONS_FAILED
             .at(error.range, text, "")
-            .once_per((context.server, error.code)),
+            .once_per((context.facts.server, error.code)),
     )
 }
 
 /// Notes the clients that work today, but would not after an upgrade of the brokers to Kafka 4 (KIP-896).
-pub(super) fn at_end(state: &State, out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     for (client, outdated) in state.clients.outdated.iter() {
         let mut lowest = Vec::new();
         for &(key, version) in &outdated.apis {

@@ -45,9 +45,9 @@ fn every_rule_has_a_unique_name_and_fires_in_a_test_case() {
 
     for subject in SUBJECTS {
         for rule in subject.rules() {
-            let has_example = examples().any(|example| example.rule == rule.name);
-            if !has_example && !fires_in_a_pair(rule.name) {
-                failures.push(how_to_add_a_case(rule.name, subject.name));
+            let has_example = examples().any(|example| example.rule == rule.info.name);
+            if !has_example && !fires_in_a_pair(rule.info.name) {
+                failures.push(how_to_add_a_case(rule.info.name, subject.name));
             }
         }
     }
@@ -63,9 +63,10 @@ fn every_rule_has_a_unique_name_and_fires_in_a_test_case() {
 #[test]
 fn every_expert_item_of_a_message_has_a_pair() {
     // Connections, violations and other protocols have tests of their own.
-    let of_messages = expert_rules().filter(|rule| !rule.is_about_connection && rule.group != ExpertGroup::Protocol);
-    let without_pair = of_messages.filter(|rule| pairs().all(|pair| pair.rule != rule.name));
-    assert_no_failures(without_pair.map(|rule| format!("{} needs a Pair", rule.name)));
+    let of_messages =
+        expert_rules().filter(|rule| !rule.is_about_connection && rule.info.group != ExpertGroup::Protocol);
+    let without_pair = of_messages.filter(|rule| pairs().all(|pair| pair.rule != rule.info.name));
+    assert_no_failures(without_pair.map(|rule| format!("{} needs a Pair", rule.info.name)));
 }
 
 fn fires_in_a_pair(rule: &str) -> bool {
@@ -88,7 +89,7 @@ fn how_to_add_a_case(rule: &str, subject: &str) -> String {
 fn no_symptom_that_can_be_a_warning_guesses() {
     let symptoms =
         expert_rules().filter(|rule| matches!(rule.role, RuleRole::Symptom(Status::Problem | Status::Warning)));
-    let symptoms: BTreeSet<&str> = symptoms.map(|rule| rule.name).collect();
+    let symptoms: BTreeSet<&str> = symptoms.map(|rule| rule.info.name).collect();
     let of_symptoms: Vec<&Pair> = pairs().filter(|pair| symptoms.contains(pair.rule)).collect();
     assert!(of_symptoms.len() > 20, "{}", of_symptoms.len());
     let guesses = of_symptoms.iter().filter(|pair| pair.text.contains("likely"));
@@ -150,7 +151,7 @@ fn no_text_is_longer_than_wireshark_shows() {
 }
 
 fn rule_name(finding: &ExpertItem) -> &'static str {
-    finding.rule.name
+    finding.rule.info.name
 }
 
 /// Whether `event` is a tree item that covers exactly `place`.
@@ -165,6 +166,6 @@ fn is_item(event: &TapeEvent, place: ByteRange) -> bool {
 #[test]
 fn a_rule_only_restates_one_that_exists() {
     for name in all_rules().filter_map(|rule| rule.restated) {
-        assert!(all_rules().any(|rule| rule.name == name), "{name}");
+        assert!(all_rules().any(|rule| rule.info.name == name), "{name}");
     }
 }
