@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Formatter};
 
 use kraft_analysis::Analysis;
-use kraft_diagnosis::{Evidence, ExpertItem as LoggedItem, PduOrFrame, Rule};
+use kraft_diagnosis::{Evidence, ExpertItem as LoggedItem, ExpertTarget, PduOrFrame, Rule};
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, ExpertInfo, FAULT_EXPERT_INFOS, Severity};
 use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
 use kraft_protocol::util::PduId;
@@ -53,7 +53,7 @@ pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
 pub fn connection_rules() -> impl Iterator<Item = &'static Rule> {
     const ALSO_OVER_TLS: [&str; 2] = ["sasl_failed", "advertised_name"];
     kraft_diagnosis::checks::expert_rules()
-        .filter(|rule| rule.is_about_connection || ALSO_OVER_TLS.contains(&rule.info.name))
+        .filter(|rule| rule.expert_item == Some(ExpertTarget::Connection) || ALSO_OVER_TLS.contains(&rule.info.name))
 }
 
 fn expert_item(analysis: &Analysis, finding: &LoggedItem) -> ExpertItem {

@@ -33,7 +33,7 @@ impl Analysis {
             let Some(logged) = self.engine.log.get(id) else {
                 continue;
             };
-            if logged.finding.rule.has_expert_item {
+            if logged.finding.rule.expert_item.is_some() {
                 findings.push(logged);
             }
         }

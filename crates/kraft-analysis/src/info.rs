@@ -1,6 +1,6 @@
 //! Writes the text of Wireshark's Info column.
 
-use kraft_diagnosis::ExpertItem;
+use kraft_diagnosis::{Claim, ExpertItem};
 use kraft_net::PduKind;
 use kraft_protocol::bytes::{Fault, Severity, StructView, Tape};
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
@@ -64,7 +64,7 @@ fn main_finding<'a>(dissection: &Dissection, analysis: &'a Analysis) -> Option<&
     }
     findings
         .iter()
-        .find(|finding| finding.rule.info.severity == Severity::Error && !finding.rule.repeats_error)
+        .find(|finding| finding.rule.info.severity == Severity::Error && finding.rule.claim != Claim::ErrorCode)
 }
 
 /// For a Produce response: the appends of its request, if that was captured.

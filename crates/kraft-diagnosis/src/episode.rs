@@ -21,7 +21,7 @@ use super::frames::FrameSet;
 use super::joining::JoinStep;
 use super::period::Period;
 use super::repeat::Repeat;
-use super::rule::Rule;
+use super::rule::{Blame, Rule};
 use super::sentence::Sentence;
 
 /// The maximum number of causes of an episode.
@@ -516,7 +516,7 @@ impl Failure {
     /// Whether the failure holds between its attempts and beyond them, as a state, an outage, slowness or a loop does.
     pub(crate) fn is_continuous(&self) -> bool {
         self.symptom.is_state
-            || self.symptom.is_outage
+            || self.symptom.blame == Blame::Outage
             || self.is_slowness()
             || self.repeat.is_some()
             || self.persistence == Persistence::Held

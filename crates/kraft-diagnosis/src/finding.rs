@@ -12,7 +12,7 @@ use smallvec::{SmallVec, smallvec};
 use super::component::{Attributes, Component};
 use super::frames::FrameSet;
 use super::period::Period;
-use super::rule::Rule;
+use super::rule::{Claim, Rule};
 use super::sentence::{Certainty, Sentence};
 use super::settings::Audience;
 
@@ -184,7 +184,10 @@ impl Finding {
 
     /// How sure the finding is.
     pub fn certainty(&self) -> Certainty {
-        self.rule.certainty.max(self.text.certainty())
+        match self.rule.claim {
+            Claim::Explanation => self.text.certainty(),
+            Claim::Observation | Claim::ErrorCode => Certainty::Symptom,
+        }
     }
 
     /// Writes the text and the remedy.

@@ -11,6 +11,7 @@ use super::component::ComponentKind;
 use super::finding::LoggedFinding;
 use super::period::{EntryState, Period};
 use super::problems::JudgedEpisode;
+use super::rule::Blame;
 use super::sentence::Certainty;
 
 /// The problems that make one entry of the report.
@@ -150,7 +151,7 @@ pub(crate) fn group_by_cause<'a>(problems: impl IntoIterator<Item = &'a JudgedEp
 /// The position of a problem in the report: the culprit before its victims, and a cause before a symptom.
 pub(crate) fn order(problem: &JudgedEpisode) -> impl Ord + use<> {
     let headline = &problem.headline;
-    let kind = if headline.finding.rule.blames_endpoint {
+    let kind = if headline.finding.rule.blame == Blame::Endpoint {
         ComponentKind::Endpoint
     } else if problem.is_outage() {
         problem.component.kind().min(ComponentKind::Endpoint)

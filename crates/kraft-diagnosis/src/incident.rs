@@ -15,6 +15,7 @@ use super::group::{EntryGroup, group_by_cause, order};
 use super::links::{Entity, Links, holds_up_node};
 use super::period::Period;
 use super::problems::JudgedEpisode;
+use super::rule::Blame;
 use super::sentence::Certainty;
 
 /// The maximum number of incidents with the same entity and time that are tried as the culprit of another one.
@@ -196,7 +197,7 @@ impl<'a> Incident<'a> {
         let outlasts =
             !own.is_over && culprit.is_over && !still_fails && own.period.last.time > other.reach.last.time + STALE;
         // No outage or slowness explains a wrong password.
-        let is_delay = culprit.is_outage() || culprit.episode.failure.symptom.is_consequence;
+        let is_delay = culprit.is_outage() || culprit.episode.failure.symptom.blame == Blame::Consequence;
         let is_proven_rejection = own.is_rejection() && own.headline.finding.certainty() == Certainty::Proven;
         // A rejected client cannot cause an outage. It only explains slow responses to itself or, if it is a follower,
         // at its leader.

@@ -65,7 +65,7 @@ pub use log::{ExpertItem, ExpertLog, PduOrFrame};
 pub use period::{EntryState, Period};
 pub use problems::{ComponentCounts, FailedConnections, JudgedCapture, JudgedEpisode};
 pub use recorder::Recorder;
-pub use rule::{Evidence, PeerReaction, Rule, RuleRole};
+pub use rule::{Claim, Evidence, ExpertTarget, PeerReaction, Rule, RuleRole};
 pub use sentence::{Argument, Certainty, Sentence, Template, seconds};
 
 pub(crate) use component::Attributes;

@@ -9,7 +9,7 @@ use kraft_protocol::bytes::{ByteRange, ExpertGroup, Severity};
 use kraft_protocol::util::{FindingId, NameTable, PduId, SearchCursor};
 
 use super::finding::{Finding, FindingKey, FindingOrigin, Location, LoggedFinding};
-use super::rule::Rule;
+use super::rule::{Claim, Rule};
 
 /// Where a finding is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +81,7 @@ impl ExpertItem {
     /// note without evidence.
     pub fn is_reason(&self) -> bool {
         let counts = self.rule.info.severity > Severity::Note || self.has_evidence;
-        self.rule.info.group == ExpertGroup::Response && counts && !self.rule.repeats_error
+        self.rule.info.group == ExpertGroup::Response && counts && self.rule.claim != Claim::ErrorCode
     }
 }
 

@@ -21,7 +21,7 @@ use super::finding::{Citation, EventLabel, Finding, FindingOrigin, Location, Log
 use super::frames::FrameSet;
 use super::log::ExpertLog;
 use super::period::{EntryState, Period};
-use super::rule::RuleRole;
+use super::rule::{Blame, Claim, RuleRole};
 use super::sentence::Certainty;
 use super::status::{Judgment, judge};
 use super::store::EpisodeStore;
@@ -91,7 +91,7 @@ impl JudgedEpisode {
         else {
             return false;
         };
-        if !self.headline.finding.rule.repeats_error || self.status <= Status::Warning {
+        if self.headline.finding.rule.claim != Claim::ErrorCode || self.status <= Status::Warning {
             return false;
         }
         if self.status == Status::Resolved && error == UNKNOWN_TOPIC {
@@ -117,14 +117,14 @@ impl JudgedEpisode {
 
     /// Whether the problem has no cause of its own, and a symptom that [follows from other faults](super::rule::Rule::consequence).
     pub(crate) fn is_consequence(&self) -> bool {
-        self.episode.failure.symptom.is_consequence
+        self.episode.failure.symptom.blame == Blame::Consequence
             && self.headline.finding.certainty() == Certainty::Symptom
             && !self.is_outage()
     }
 
     /// Whether the problem shows that a node is down or cannot be reached.
     pub fn is_outage(&self) -> bool {
-        self.episode.failure.symptom.is_outage || self.headline.finding.rule.is_outage
+        self.episode.failure.symptom.blame == Blame::Outage || self.headline.finding.rule.blame == Blame::Outage
     }
 
     /// Whether a server is late, silent or unavailable, and the capture shows no cause of that.
@@ -391,7 +391,7 @@ impl<'a> JudgedCapture<'a> {
         let mut parts: Vec<_> = sum.parts.iter().map(|part| self.judge_part(part, whole)).collect();
         // A server that keeps going away is one fault, even if only some of its outages are long. A failure that still
         // recurs at the end of the capture is one fault, too.
-        let flaps = (sum.failure.symptom.is_outage || whole.is_ongoing)
+        let flaps = (sum.failure.symptom.blame == Blame::Outage || whole.is_ongoing)
             && sum.past.as_ref().is_some_and(|past| past.recurring_for.is_some());
         let is_as_serious = |part: &Judgment| part.status.section() <= whole.status.section() && part.is_notable();
         if !sum.is_open() && !flaps && parts.iter().any(is_as_serious) {
@@ -453,7 +453,7 @@ impl<'a> JudgedCapture<'a> {
         let silence = self.state.now - episode.failure.last.at.time;
         let is_repeated = !is_one_event && silence <= STALE.max(episode.failure.seen().mean_interval() * 2);
         let goes_on = if episode.is_open() {
-            episode.failure.is_continuous() || headline.rule.is_outage || is_repeated
+            episode.failure.is_continuous() || headline.rule.blame == Blame::Outage || is_repeated
         } else {
             judgment.status != Status::Resolved
         };
@@ -485,7 +485,7 @@ impl<'a> JudgedCapture<'a> {
             || (self.engine.log.evictions > 0 && episode.causes.iter().any(|id| self.engine.log.get(*id).is_none()));
         let mut period = episode.extent();
         let is_held = episode.failure.persistence() == Persistence::Held
-            || (episode.failure.symptom.is_state && episode.failure.symptom.is_outage);
+            || (episode.failure.symptom.is_state && episode.failure.symptom.blame == Blame::Outage);
         if is_held && judgment.is_ongoing && episode.recovered_at().is_none() {
             period = Period::between(period.first, self.state.latest_frame());
         }

@@ -134,7 +134,7 @@ impl<'a> Recorder<'a> {
 
         let rule = finding.rule;
         let counts_repetitions = finding.once_per.is_some() || origin.event.is_some();
-        let is_due = rule.has_expert_item && (known.is_none() || !counts_repetitions);
+        let is_due = rule.expert_item.is_some() && (known.is_none() || !counts_repetitions);
         if is_due && (self.shown.len() < MAX_ITEMS || !self.shown.contains(&rule)) {
             self.shown.push(rule);
             let item = ExpertItem::new(id, &finding, origin.location, counts_repetitions);

@@ -1,35 +1,30 @@
-//! The declaration of a rule: its name, its expert item, and its role in the report.
+//! The declaration of a rule: its name, its role in the report, and its expert item.
+//!
+//! A rule is only data. The check in the same file decides when it fires, and writes its text.
 
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
 
 use super::component::Status;
 use super::joining::JoinStep;
-use super::sentence::Certainty;
-
-/// The relation between a message and the earlier one that a finding cites.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Evidence {
-    /// The cause (`kraft.evidence`).
-    Cause,
-    /// The previous attempt to register (`kraft.retry_of`).
-    RetryOf,
-    /// The last accepted registration with the same broker id (`kraft.previous_registration`).
-    PreviousRegistration,
-}
 
 /// Declares the rules of a file as statics, and lists them in `RULES`:
 ///
 /// ```text
+/// /// Fires when ... This may be harmless if ...
 /// ROLE STATIC = "name", Severity, ExpertGroup, "Summary", option, option(argument);
 /// ```
 ///
-/// The roles and the options are the methods of [`Rule`]. A rule without severity and group has no expert item.
+/// The doc comment is the [condition](Rule::condition). The roles and the options are methods of [`Rule`]. The role decides
+/// where the report lists a finding, and the severity how Wireshark colors its packet: a `note` can be an `Error` there.
+/// A rule without severity and group has no expert item.
 macro_rules! rules {
-    ($($role:ident $rule:ident = $name:literal, $($severity:ident, $group:ident,)? $summary:literal
+    ($($(#[doc = $condition:literal])*
+        $role:ident $rule:ident = $name:literal, $($severity:ident, $group:ident,)? $summary:literal
         $(, $option:ident $(($($argument:expr),*))?)*;)*) => {
         $(
-            #[doc = $summary]
-            pub static $rule: $crate::rule::Rule = $crate::rule::Rule::new($name, $summary)
+            #[doc = concat!($summary, "." $(, $condition)*)]
+            #[allow(unreachable_pub, reason = "the crate exports only a few of its rules")]
+            pub static $rule: $crate::rule::Rule = $crate::rule::Rule::new($name, $summary, concat!($($condition),*))
                 $(.expert_item(kraft_protocol::bytes::Severity::$severity, kraft_protocol::bytes::ExpertGroup::$group))?
                 .$role()
                 $(.$option($($($argument),*)?))*;
@@ -38,6 +33,41 @@ macro_rules! rules {
     };
 }
 pub(crate) use rules;
+
+/// A symptom, a cause or a lint. `rules!` declares them.
+#[derive(Debug)]
+pub struct Rule {
+    /// The name, severity, group and summary.
+    pub info: ExpertInfo,
+    /// When the rule fires, and when that may be harmless, as Markdown for `docs/rules.md`. Only a lint may have none.
+    pub condition: &'static str,
+    /// The role in the report.
+    pub role: RuleRole,
+    /// How much the texts claim to know.
+    pub claim: Claim,
+    /// What the expert items are about. `None` if the rule has none.
+    pub expert_item: Option<ExpertTarget>,
+    /// The relation to the message that a finding cites.
+    pub evidence: Evidence,
+    /// Whether the timeline lists the findings.
+    pub is_event: bool,
+    /// For a violation of the protocol: the reaction of a real peer, whose symptoms the violation explains.
+    pub violation: Option<PeerReaction>,
+    /// Whether a violation is a problem only if the peer reacts to it.
+    pub needs_reaction: bool,
+    /// The name of a rule that describes the same fault better.
+    pub restated: Option<&'static str>,
+    /// Whether the proof needs several exchanges in a row, because no single message shows the symptom.
+    pub is_pattern: bool,
+    /// Whether the symptom is a state that lasts, and not a series of failed attempts.
+    pub(super) is_state: bool,
+    /// Whether a recovery ends the episode of a finding.
+    pub(super) can_end: bool,
+    /// The relation to other faults at the same time.
+    pub(super) blame: Blame,
+    /// The step of joining its cluster that an affected node does not get past.
+    pub(super) step: Option<JoinStep>,
+}
 
 /// The role of a rule in the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +78,53 @@ pub enum RuleRole {
     Cause,
     /// Only an expert item.
     Lint,
+}
+
+/// How much the texts of a rule claim to know.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Claim {
+    /// A text may name a cause, and says itself how certain that is.
+    Explanation,
+    /// The texts only describe what can be seen.
+    Observation,
+    /// The texts only repeat the error of a response, which the Info column shows anyway.
+    ErrorCode,
+}
+
+/// What the expert items of a rule are about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExpertTarget {
+    /// A Kafka message. The rule may also fire for an event of a connection.
+    Message,
+    /// A record of the metadata log, and not the node that reads it.
+    LogRecord,
+    /// An event of TCP, TLS or DNS, and never a message.
+    Connection,
+}
+
+/// Whose fault a symptom is. The report orders its entries by this, and folds consequences under their cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Blame {
+    /// The fault is that of the component that has the symptom.
+    Own,
+    /// The fault is the endpoint's, although only the requests of clients show it.
+    Endpoint,
+    /// A node is down or cannot be reached. The waits and timeouts at that node are folded under it.
+    Outage,
+    /// The symptom follows from most other faults of its client or server, as slowness does. Without a cause of its own, it
+    /// is folded under such a fault.
+    Consequence,
+}
+
+/// The relation between a message and the earlier one that a finding cites.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Evidence {
+    /// The cause (`kraft.evidence`).
+    Cause,
+    /// The previous attempt to register (`kraft.retry_of`).
+    RetryOf,
+    /// The last accepted registration with the same broker id (`kraft.previous_registration`).
+    PreviousRegistration,
 }
 
 /// The reaction of Kafka, or of its Java client, to a violation of the protocol.
@@ -61,43 +138,6 @@ pub enum PeerReaction {
     Stalls,
 }
 
-/// A symptom, a cause or a lint. `rules!` declares them.
-#[derive(Debug)]
-pub struct Rule {
-    /// The name, severity, group and summary.
-    pub info: ExpertInfo,
-    /// The role in the report.
-    pub role: RuleRole,
-    /// Whether the findings are expert items. Otherwise, only a report has them.
-    pub has_expert_item: bool,
-    /// Whether those items are only on frames with an event of TCP, TLS or DNS, and never on a message.
-    pub is_about_connection: bool,
-    /// The relation to the message that a finding cites.
-    pub evidence: Evidence,
-    /// For a violation of the protocol: the reaction of a real peer, whose symptoms the violation explains.
-    pub violation: Option<PeerReaction>,
-    /// The highest certainty that a finding can have.
-    pub(crate) certainty: Certainty,
-    /// Whether the list of events has the findings.
-    pub is_event: bool,
-    /// Whether the texts only repeat the error of a response.
-    pub repeats_error: bool,
-    /// Whether the findings are about a record of the metadata log, and not about the node that reads it.
-    pub is_about_log: bool,
-    /// Whether a violation is a problem only if the peer reacts to it.
-    pub needs_reaction: bool,
-    /// The name of a rule that describes the same fault better.
-    pub restated: Option<&'static str>,
-    /// Whether the proof needs several exchanges in a row, because no single message shows the symptom.
-    pub is_pattern: bool,
-    pub(super) step: Option<JoinStep>,
-    pub(super) is_state: bool,
-    pub(super) can_end: bool,
-    pub(super) blames_endpoint: bool,
-    pub(super) is_consequence: bool,
-    pub(super) is_outage: bool,
-}
-
 impl PartialEq for Rule {
     fn eq(&self, other: &Rule) -> bool {
         self.info.name == other.info.name
@@ -106,38 +146,47 @@ impl PartialEq for Rule {
 
 impl Rule {
     /// Creates a rule without an expert item.
-    pub(crate) const fn new(name: &'static str, summary: &'static str) -> Rule {
+    pub(crate) const fn new(name: &'static str, summary: &'static str, condition: &'static str) -> Rule {
         Rule {
             info: ExpertInfo::new(name, Severity::Warn, ExpertGroup::Sequence, summary),
+            condition: condition.trim_ascii(),
             role: RuleRole::Lint,
-            has_expert_item: false,
-            is_about_connection: false,
+            claim: Claim::Explanation,
+            expert_item: None,
             evidence: Evidence::Cause,
-            violation: None,
-            certainty: Certainty::Proven,
             is_event: true,
-            repeats_error: false,
-            is_about_log: false,
+            violation: None,
             needs_reaction: false,
             restated: None,
             is_pattern: false,
-            step: None,
             is_state: false,
             can_end: false,
-            blames_endpoint: false,
-            is_consequence: false,
-            is_outage: false,
+            blame: Blame::Own,
+            step: None,
         }
     }
 
     /// Makes the findings expert items.
     pub(crate) const fn expert_item(mut self, severity: Severity, group: ExpertGroup) -> Rule {
-        self.has_expert_item = true;
+        self.expert_item = Some(ExpertTarget::Message);
         self.info.severity = severity;
         self.info.group = group;
         self
     }
 
+    /// Whether no packet shows the findings. For a violation without an expert item, the decoder marks the bytes.
+    pub const fn is_only_in_report(&self) -> bool {
+        self.expert_item.is_none() && self.violation.is_none()
+    }
+
+    /// Whether the rule is a symptom that is only a note.
+    pub fn is_note(&self) -> bool {
+        self.role == RuleRole::Symptom(Status::Note)
+    }
+}
+
+/// The roles in `rules!`.
+impl Rule {
     /// The role of a symptom that can be a problem. Its words state what the capture shows, and never guess.
     pub(crate) const fn problem(mut self) -> Rule {
         self.role = RuleRole::Symptom(Status::Problem);
@@ -162,7 +211,7 @@ impl Rule {
         self
     }
 
-    /// The role of a lint that is also in the list of events.
+    /// The role of a lint that is also in the timeline.
     pub(crate) const fn event(mut self) -> Rule {
         self.role = RuleRole::Lint;
         self
@@ -174,8 +223,53 @@ impl Rule {
         self.is_event = false;
         self
     }
+}
 
-    /// Keeps the findings out of the list of events, because healthy clients have them all the time.
+/// The options in `rules!`. Those that set the same enum exclude each other.
+impl Rule {
+    /// Sets [`Claim::Observation`].
+    pub(crate) const fn observation(mut self) -> Rule {
+        self.claim = Claim::Observation;
+        self
+    }
+
+    /// Sets [`Claim::ErrorCode`].
+    pub(crate) const fn repeats_error(mut self) -> Rule {
+        self.claim = Claim::ErrorCode;
+        self
+    }
+
+    /// Sets [`ExpertTarget::LogRecord`].
+    pub(crate) const fn of_log(mut self) -> Rule {
+        self.expert_item = Some(ExpertTarget::LogRecord);
+        self
+    }
+
+    /// Sets [`ExpertTarget::Connection`].
+    pub(crate) const fn of_connection(mut self) -> Rule {
+        self.expert_item = Some(ExpertTarget::Connection);
+        self
+    }
+
+    /// Sets [`Blame::Endpoint`].
+    pub(crate) const fn blames_endpoint(mut self) -> Rule {
+        self.blame = Blame::Endpoint;
+        self
+    }
+
+    /// Sets [`Blame::Outage`].
+    pub(crate) const fn outage(mut self) -> Rule {
+        self.blame = Blame::Outage;
+        self
+    }
+
+    /// Sets [`Blame::Consequence`].
+    pub(crate) const fn consequence(mut self) -> Rule {
+        self.blame = Blame::Consequence;
+        self
+    }
+
+    /// Keeps the findings out of the timeline, because healthy clients have them all the time.
     pub(crate) const fn no_event(mut self) -> Rule {
         self.is_event = false;
         self
@@ -184,19 +278,6 @@ impl Rule {
     /// Sets the severity of a rule without an expert item.
     pub(crate) const fn severity(mut self, severity: Severity) -> Rule {
         self.info.severity = severity;
-        self
-    }
-
-    /// Says that the findings only describe what can be seen, and name no cause.
-    pub(crate) const fn observation(mut self) -> Rule {
-        self.certainty = Certainty::Symptom;
-        self
-    }
-
-    /// Says that the texts only repeat the error of a response, which the Info column shows anyway.
-    pub(crate) const fn repeats_error(mut self) -> Rule {
-        self.repeats_error = true;
-        self.certainty = Certainty::Symptom;
         self
     }
 
@@ -215,37 +296,6 @@ impl Rule {
     /// Sets what the evidence is.
     pub(crate) const fn evidence(mut self, evidence: Evidence) -> Rule {
         self.evidence = evidence;
-        self
-    }
-
-    /// Says that a finding is about a record of the metadata log, and not about the node that reads the record.
-    pub(crate) const fn of_log(mut self) -> Rule {
-        self.is_about_log = true;
-        self
-    }
-
-    /// Says that the expert items are never on a message.
-    pub(crate) const fn of_connection(mut self) -> Rule {
-        self.is_about_connection = true;
-        self
-    }
-
-    /// Says that the fault is the endpoint's, although only the requests of clients show it.
-    pub(crate) const fn blames_endpoint(mut self) -> Rule {
-        self.blames_endpoint = true;
-        self
-    }
-
-    /// Says that a symptom follows from most other faults of its client or server, as slowness does. Without a cause of its
-    /// own, it is folded under such a fault.
-    pub(crate) const fn consequence(mut self) -> Rule {
-        self.is_consequence = true;
-        self
-    }
-
-    /// Says that a node is down or cannot be reached. The waits and timeouts at that node are folded under it.
-    pub(crate) const fn outage(mut self) -> Rule {
-        self.is_outage = true;
         self
     }
 
@@ -280,15 +330,5 @@ impl Rule {
     pub(crate) const fn if_peer_reacts(mut self) -> Rule {
         self.needs_reaction = true;
         self
-    }
-
-    /// Whether no packet shows the findings. For a violation without an expert item, the decoder marks the bytes.
-    pub const fn is_only_in_report(&self) -> bool {
-        !self.has_expert_item && self.violation.is_none()
-    }
-
-    /// Whether the rule is a symptom that is only a note.
-    pub fn is_note(&self) -> bool {
-        self.role == RuleRole::Symptom(Status::Note)
     }
 }

@@ -213,7 +213,7 @@ mod tests {
     use crate::recorder::Recorder;
     use crate::rule::Rule;
 
-    static SYMPTOM: Rule = Rule::new("symptom", "").problem();
+    static SYMPTOM: Rule = Rule::new("symptom", "", "").problem();
     const GROUP: Component = Component::Group(Name::MIN);
 
     fn at(seconds: i64) -> Location {

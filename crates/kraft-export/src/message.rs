@@ -7,6 +7,7 @@ use std::ops::Index;
 use std::sync::Arc;
 
 use kraft_analysis::{Analysis, AnnotatedPdu, Dissection, FieldSink, Pdu, Visibility};
+use kraft_diagnosis::ExpertTarget;
 use kraft_diagnosis::checks::expert_rules;
 use kraft_protocol::bytes::{ExpertInfo, FAULT_EXPERT_INFOS, LocatedFault, Tape, TapeNode, TapeNodes};
 use kraft_protocol::decode::avro::AVRO_EXPERT_INFOS;
@@ -403,7 +404,7 @@ fn assert_is_filter_name(name: &str) {
     );
     let is_known = FILTER_NAMES.contains(&name)
         || FAULT_EXPERT_INFOS.iter().any(is_expert)
-        || expert_rules().any(|rule| is_expert(&rule.info) && !rule.is_about_connection);
+        || expert_rules().any(|rule| is_expert(&rule.info) && rule.expert_item != Some(ExpertTarget::Connection));
     if is_known {
         return;
     }

@@ -5,8 +5,8 @@ use std::fmt::Write;
 
 use foldhash::{HashMap, HashSet};
 use kraft_diagnosis::{
-    Argument, Certainty, Circumstance, Component, ComponentKind, EntryGroup, EntryState, FrameSet, JudgedEpisode,
-    LoggedFinding, Sentence, Status, say,
+    Argument, Certainty, Circumstance, Component, ComponentKind, EntryGroup, EntryState, ExpertTarget, FrameSet,
+    JudgedEpisode, LoggedFinding, Sentence, Status, say,
 };
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::util::{FrameRef, Name, NameKind, NameTable, RedactableText, Timestamp};
@@ -510,15 +510,16 @@ pub(crate) fn build_text(write: impl FnOnce(&mut RedactableText)) -> RedactableT
 
 /// Returns `Broker 3: ` or `Node 3: `, spelled as in the second argument. Returns `None` if the finding affects no
 /// node, or if the finding already names that node or is about the metadata log.
-pub(crate) fn label(finding: &LoggedFinding, [broker, node]: [&str; 2]) -> Option<String> {
-    let affected = finding.origin.affected();
+pub(crate) fn label(logged: &LoggedFinding, [broker, node]: [&str; 2]) -> Option<String> {
+    let affected = logged.origin.affected();
     let id = affected.node_id()?;
     let kind = if affected.kind() == ComponentKind::Broker {
         broker
     } else {
         node
     };
-    (!finding.finding.rule.is_about_log && !finding.finding.text.names_node(id)).then(|| format!("{kind} {id}: "))
+    (logged.finding.rule.expert_item != Some(ExpertTarget::LogRecord) && !logged.finding.text.names_node(id))
+        .then(|| format!("{kind} {id}: "))
 }
 
 /// Writes the name of a party: `broker 1`, or `shop (10.0.0.7)`.

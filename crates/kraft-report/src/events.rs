@@ -7,8 +7,8 @@ use hashlink::LinkedHashSet;
 use kraft_analysis::Analysis;
 use kraft_diagnosis::checks::{BROKER_FENCED, BROKER_UNREGISTERED};
 use kraft_diagnosis::{
-    Component, ComponentKind, Diagnosis, EntryGroup, Evidence, ExpertItem, ExpertLog, LoggedFinding, Sentence, hash_of,
-    say,
+    Claim, Component, ComponentKind, Diagnosis, EntryGroup, Evidence, ExpertItem, ExpertLog, ExpertTarget,
+    LoggedFinding, Sentence, hash_of, say,
 };
 use kraft_protocol::bytes::Severity;
 use kraft_protocol::util::{Cache, FindingId, FrameRef, OrderBy, PduId, RedactableText, Timestamp};
@@ -281,7 +281,8 @@ fn importance_of_finding(logged: &LoggedFinding) -> Importance {
     let is_redirect = origin.attributes.error.is_some_and(|code| REDIRECTS.contains(&code));
     if [&BROKER_FENCED, &BROKER_UNREGISTERED].contains(&logged.finding.rule) {
         Importance::Fencing
-    } else if logged.finding.rule.repeats_error && (is_redirect || logged.finding.rule.info.severity <= Severity::Note)
+    } else if logged.finding.rule.claim == Claim::ErrorCode
+        && (is_redirect || logged.finding.rule.info.severity <= Severity::Note)
     {
         Importance::Routine
     } else if origin.component.kind() <= ComponentKind::Partition {
@@ -464,7 +465,7 @@ impl EventLog {
         }
 
         // Each metadata record is different, so its findings are never merged.
-        let key = if rule.is_about_log {
+        let key = if rule.expert_item == Some(ExpertTarget::LogRecord) {
             self.unique_key()
         } else {
             self.key_for_user(logged, log)
@@ -625,7 +626,9 @@ fn finding_of_record(change: Change, findings: &[ExpertItem], listed: &[usize], 
         return None;
     };
     let broker_of = |item: &ExpertItem| log.get(item.finding)?.origin.component.node_id();
-    let is_about_broker = |finding: &ExpertItem| finding.rule.is_about_log && broker_of(finding) == Some(broker);
+    let is_about_broker = |finding: &ExpertItem| {
+        finding.rule.expert_item == Some(ExpertTarget::LogRecord) && broker_of(finding) == Some(broker)
+    };
     (0..findings.len()).find(|index| is_about_broker(&findings[*index]) && !listed.contains(index))
 }
 

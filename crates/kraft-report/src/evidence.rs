@@ -154,7 +154,7 @@ impl EvidenceLog {
         if citations.is_empty() {
             citations.push(self.first_and_last(problem));
         }
-        if headline.finding.rule.has_expert_item {
+        if headline.finding.rule.expert_item.is_some() {
             citations.push(Citation::new(headline.origin.location, summary_of(&headline.finding)));
         }
         citations.extend(advertisement(origin_of(problem), state));
@@ -173,7 +173,7 @@ impl EvidenceLog {
             citations.extend(other.map(|message| Citation::new(message.location(), reason)));
         };
 
-        let needs_evidence = headline.finding.rule.has_expert_item || problem.citations().next().is_none();
+        let needs_evidence = headline.finding.rule.expert_item.is_some() || problem.citations().next().is_none();
         let evidence = match headline.finding.evidence {
             Some(pdu) if needs_evidence => self.get(pdu),
             _ => None,

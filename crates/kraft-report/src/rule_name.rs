@@ -6,6 +6,7 @@ use std::io;
 use std::ops::Deref;
 use std::str::FromStr;
 
+use kraft_diagnosis::ExpertTarget;
 use kraft_diagnosis::checks::all_rules;
 use kraft_protocol::bytes::FAULT_EXPERT_INFOS;
 use kraft_protocol::schema::error_codes::ERROR_CODES;
@@ -68,8 +69,9 @@ fn is_entry_name(name: &str) -> bool {
 }
 
 fn is_diagnostic_name(name: &str) -> bool {
-    all_rules().any(|rule| rule.violation.is_some() && !rule.is_about_connection && rule.info.name == name)
-        || FAULT_EXPERT_INFOS.iter().any(|fault| fault.name == name)
+    all_rules().any(|rule| {
+        rule.violation.is_some() && rule.expert_item != Some(ExpertTarget::Connection) && rule.info.name == name
+    }) || FAULT_EXPERT_INFOS.iter().any(|fault| fault.name == name)
         || DECODER_CHECKS.contains(&name)
 }
 

@@ -115,22 +115,22 @@ impl Labels {
     }
 
     /// The labels of a finding about a component: those of the component, and those of each client that it affects.
-    pub(crate) fn of_finding(finding: &LoggedFinding, component: Component, state: &State) -> SmallVec<[Labels; 2]> {
+    pub(crate) fn of_finding(logged: &LoggedFinding, component: Component, state: &State) -> SmallVec<[Labels; 2]> {
         let mut own = Labels::of_component(component, state);
         if is_of_cluster(component) {
             return smallvec![own];
         }
-        let target = finding.origin.attributes.target.or(finding.finding.text.target());
+        let target = logged.origin.attributes.target.or(logged.finding.text.target());
         if let (None, Some(target)) = (own.topic, target) {
             own = own.with_topic(target.topic, state);
         }
-        for (_, argument) in finding.finding.text.values() {
+        for (_, argument) in logged.finding.text.values() {
             match *argument {
                 Argument::Name(name) if name.kind() == NameKind::Group => own.group = own.group.or(Some(name)),
                 _ => {}
             }
         }
-        let affected = finding.affected().filter_map(Component::client);
+        let affected = logged.affected().filter_map(Component::client);
         affected.map(|client| own.with_client(client)).chain([own]).collect()
     }
 

@@ -25,11 +25,22 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a registration, a broker heartbeat, a request of the Raft protocol or a change of the voters gets an
+    /// error. Normally transient errors, such as NOT_CONTROLLER, count only if they persist; for Fetch and
+    /// BrokerRegistration, they are left to `log_fetch_fails` and `cannot_register`.
     problem CONTROLLER_ERROR = "controller_error", "Controller responds with an error";
+    /// Fires when a controller responds with INCONSISTENT_CLUSTER_ID to another node's request, such as
+    /// BrokerRegistration, Fetch or Vote, or to a change of the voters. The error does not say which side is
+    /// misconfigured.
     cause WRONG_CLUSTER = "wrong_cluster", Error, Response, "Controller belongs to another cluster";
     event NOT_ACTIVE = "not_controller", Note, Response, "Node is not the active controller";
     lint QUORUM_NOT_LEADER = "quorum_not_leader", Chat, Response, "Node is not the leader of the quorum";
+    /// Fires when a controller responds with REQUEST_TIMED_OUT to a BrokerRegistration, BrokerHeartbeat, AddRaftVoter,
+    /// RemoveRaftVoter or UpdateRaftVoter request. The request may still take effect, or succeed when it is retried.
     cause TIMED_OUT = "timed_out", Warn, Response, "Controller did not process the request in time", observation;
+    /// Fires when a controller rejects a registration, a broker heartbeat, a request of the Raft protocol or a change
+    /// of the voters with an error that no more specific rule explains. REQUEST_TIMED_OUT does not count, nor does
+    /// INVALID_REQUEST in a Vote response that names a leader.
     cause CONTROLLER_REJECTED = "controller_rejected", Error, Response,
         "Controller rejected the request", repeats_error;
 }

@@ -76,7 +76,7 @@ pub fn all_rules() -> impl Iterator<Item = &'static Rule> {
 
 /// The rules whose findings are expert items.
 pub fn expert_rules() -> impl Iterator<Item = &'static Rule> {
-    all_rules().filter(|rule| rule.has_expert_item)
+    all_rules().filter(|rule| rule.expert_item.is_some())
 }
 
 /// Checks a message, before it changes the state.

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::{env, fs, iter};
 
 use kraft_analysis::RuleWords;
-use kraft_diagnosis::checks::{SUBJECTS, Subject};
+use kraft_diagnosis::checks::{SUBJECTS, Subject, all_rules};
 use kraft_diagnosis::{Rule, RuleRole};
 use kraft_protocol::bytes::Severity;
 use kraft_report::{Entry, RuleName};
@@ -46,6 +46,18 @@ fn the_reference_has_the_words_of_each_rule() {
         page == regenerated,
         "{PAGE} is out of date. Run UPDATE_EXPECT=1 cargo test -p kraft-diagnosis docs. The first difference: {difference:#?}"
     );
+}
+
+/// A cause or a note can give a problem its name, so only lints are exempt.
+#[test]
+fn each_rule_that_a_report_can_name_says_when_it_fires() {
+    for rule in all_rules().filter(|rule| rule.role != RuleRole::Lint) {
+        assert!(
+            rule.condition.starts_with("Fires when "),
+            "{} needs a doc comment in rules! that begins with \"Fires when\"",
+            rule.info.name
+        );
+    }
 }
 
 fn write_contents(out: &mut String) {
@@ -92,6 +104,9 @@ fn write_subject(subject: &Subject, out: &mut String) {
 fn write_rule(rule: &Rule, out: &mut String) {
     let _ = writeln!(out, "\n### `{}`\n", rule.info.name);
     let _ = writeln!(out, "{}", sentence(rule.info.summary));
+    if !rule.condition.is_empty() {
+        let _ = writeln!(out, "\n{}", rule.condition);
+    }
 
     let example = examples().find(|example| example.rule == rule.info.name);
     let Some(words) = words_of(rule, example) else {
@@ -109,7 +124,7 @@ fn write_rule(rule: &Rule, out: &mut String) {
     if rule.role == RuleRole::Lint {
         details.push("This is never a problem or a warning.".to_owned());
     }
-    if rule.has_expert_item {
+    if rule.expert_item.is_some() {
         details.push(format!("Filter: `{}`.", filter(&rule.info)));
     }
     if let Some(ExampleSource::Capture(path)) = example.map(|example| &example.source) {

@@ -12,9 +12,15 @@ use crate::checks::context::Context;
 use crate::{Argument, Recorder, Sentence, rules, say};
 
 rules! {
+    /// Fires when a BrokerRegistration request lists a feature whose minimum supported version is greater than its
+    /// maximum.
     note FEATURE_RANGE_INVERTED = "feature_range_inverted", Error, Request,
         "Feature's minimum version is above its maximum", can_end;
+    /// Fires when a BrokerRegistration request lists the same feature name more than once, whether or not the version
+    /// ranges agree.
     note DUPLICATE_FEATURE = "duplicate_feature", Warn, Request, "Feature is listed twice";
+    /// Fires when the feature list of a BrokerRegistration request does not include `metadata.version`. Brokers on
+    /// Kafka 3.2 or older do not send it.
     note NO_METADATA_VERSION = "no_metadata_version", Warn, Request, "No metadata.version in the registration", can_end;
 }
 

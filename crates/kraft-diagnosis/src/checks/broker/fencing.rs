@@ -19,11 +19,27 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a broker's heartbeats stop or pause until the metadata log fences it or, if the capture lacks the
+    /// current log, for longer than the assumed or inferred session timeout. A crash, a process pause and a network
+    /// partition can all look like this.
     problem HEARTBEATS_STOPPED = "heartbeats_stopped", "Broker has stopped sending heartbeats", state, outage;
+    /// Fires when a heartbeat response or the metadata log shows that a running broker was fenced outside a controlled
+    /// shutdown. Also fires when a broker's heartbeat connection closes without a shutdown request, and a new process
+    /// with its id is later unfenced.
     problem BROKER_WAS_FENCED = "broker_was_fenced", "Running broker was fenced, or has crashed", state, outage;
+    /// Fires when a registered broker stays fenced for a sustained period, and the capture does not show it running
+    /// just before. A broker with many partitions may need that long for log recovery.
     problem BROKER_NOT_UNFENCED = "broker_not_unfenced", "Broker has registered but is not unfenced", state, stuck_at(JoinStep::Unfencing);
+    /// Fires when a broker's heartbeats resume, with the same broker epoch, after the metadata log has fenced it or, if
+    /// the capture lacks the current log, after more than the assumed or inferred session timeout. In the second case,
+    /// the real `broker.session.timeout.ms` may be longer.
     note HEARTBEAT_GAP = "heartbeat_gap", Warn, Sequence, "No heartbeat for longer than the session timeout", can_end;
+    /// Fires when BrokerHeartbeat responses keep reporting a broker as fenced for a sustained period, in one broker
+    /// epoch and without a shutdown request. A starting broker asks to stay fenced until it has caught up and recovered
+    /// its logs, which can take that long.
     note STILL_FENCED = "still_fenced", Warn, Sequence, "Broker stays fenced", can_end;
+    /// Fires when a broker's latest heartbeats are evenly spaced, and it is repeatedly unfenced after one heartbeat and
+    /// fenced by the metadata log before the next, all in the same broker epoch.
     note HEARTBEAT_INTERVAL_TOO_LONG = "heartbeat_interval_too_long",
         "Broker's heartbeat interval exceeds the session timeout", severity(Severity::Error);
 }

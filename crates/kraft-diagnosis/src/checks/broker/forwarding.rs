@@ -9,6 +9,8 @@ use crate::checks::context::{Context, broker_of};
 use crate::{Episode, Finalizer, Recorder, rules, say};
 
 rules! {
+    /// Fires when a request that a broker forwarded in an Envelope gets NOT_CONTROLLER, no forwarded request gets a
+    /// different response for a sustained period, and the broker then sends a heartbeat to another controller.
     problem FORWARDING_STUCK = "forwarding_stuck", Warn, Sequence,
         "Broker does not forward requests to the new leader", can_end;
 }

@@ -10,8 +10,14 @@ use crate::checks::controller;
 use crate::{Argument, Finding, LIKELY, Recorder, rules, say};
 
 rules! {
+    /// Fires when the broker epoch in a BrokerHeartbeat request differs from the one in that broker's last accepted
+    /// registration in the capture. It is harmless if the capture has missed a later registration.
     note STALE_EPOCH = "stale_epoch", Warn, Sequence, "Heartbeat with an outdated broker epoch", can_end;
+    /// Fires when a BrokerHeartbeat request lists a log directory as offline that the broker's previous heartbeat, if
+    /// any, did not. The directory may have failed before the capture began.
     problem LOG_DIR_OFFLINE = "log_dir_offline", Warn, Request, "Log directory has failed";
+    /// Fires when a controller rejects a BrokerHeartbeat request with STALE_BROKER_EPOCH, whether or not the broker's
+    /// registration was captured.
     cause EPOCH_UNKNOWN = "stale_broker_epoch", Error, Response, "Broker epoch is unknown to the controller";
 }
 

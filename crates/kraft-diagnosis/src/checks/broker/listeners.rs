@@ -10,11 +10,22 @@ use crate::checks::context::Context;
 use crate::{Detail, Recorder, Sentence, any_of, rules, say};
 
 rules! {
+    /// Fires when a listener in a BrokerRegistration request has a security protocol id other than those of PLAINTEXT,
+    /// SSL, SASL_PLAINTEXT and SASL_SSL.
     note UNKNOWN_SECURITY_PROTOCOL = "unknown_security_protocol", Error, Request,
         "Security protocol does not exist", can_end;
+    /// Fires when a listener in a BrokerRegistration request has an empty or wildcard host, or has a loopback host
+    /// while the broker registers from an address other than the controller's and has no remotely usable listener.
+    /// Loopback still works for local clients, and through port forwarding.
     problem UNUSABLE_HOST = "unusable_host", Warn, Request, "Listener address that other machines cannot reach", state, can_end;
+    /// Fires when a broker registers from an address other than the controller's, and lists a loopback listener as well
+    /// as one that other machines can use. This is often intended, as with a container port that is published on
+    /// localhost.
     note LOCAL_LISTENER = "local_listener", Note, Request, "Listener for clients on the broker's own machine";
+    /// Fires when a BrokerRegistration request advertises a listener with port 0, whatever the controller responds.
     problem PORT_ZERO = "port_zero", Warn, Request, "Listener with port 0";
+    /// Fires when a BrokerRegistration request lists more than one listener with the same name, whatever their hosts
+    /// and ports.
     problem DUPLICATE_LISTENER = "duplicate_listener", Warn, Request, "Listener name is used twice";
 }
 

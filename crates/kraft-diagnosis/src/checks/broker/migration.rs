@@ -7,6 +7,9 @@ use crate::checks::context::Context;
 use crate::{Episode, Finalizer, Recorder, rules};
 
 rules! {
+    /// Fires when a broker sends a heartbeat after the metadata log has shown the cluster in the pre-migration state
+    /// for a sustained period. This is expected while the ZooKeeper brokers are still being restarted with migration
+    /// enabled.
     problem MIGRATION_PENDING = "migration_pending", Warn, Sequence, "Migration from ZooKeeper does not start", can_end;
 }
 

@@ -14,10 +14,17 @@ rules! {
     event RESTART = "restart", Note, Sequence, "Broker has restarted", evidence(Evidence::PreviousRegistration);
     event ANOTHER_PROCESS = "another_process", Note, Sequence,
         "Broker id is registered by another process", evidence(Evidence::PreviousRegistration);
+    /// Fires when a BrokerRegistration request has a different incarnation id than the process registered with that
+    /// broker id, and the registered process has sent a heartbeat since another one began trying to register.
     problem SECOND_PROCESS = "second_process", Warn, Sequence,
         "Broker id is in use by another running process", evidence(Evidence::PreviousRegistration);
     event UNCLEAN_SHUTDOWN = "unclean_shutdown", Note, Sequence, "Broker was not shut down cleanly";
+    /// Fires when BrokerRegistration requests for one broker id alternate between two incarnation ids: one process
+    /// tries to register, then another, and then the first again.
     problem TWO_PROCESSES = "two_processes", Error, Sequence, "Broker id is used by two processes";
+    /// Fires when a BrokerRegistration request has a different incarnation id and source host than that broker's
+    /// accepted registration, and the broker's last heartbeat is within the session timeout. A broker that quickly
+    /// restarts with a new IP address, such as a rescheduled pod, looks the same.
     note TWO_ADDRESSES = "two_addresses", Warn, Sequence, "Broker id is used from two addresses";
 }
 

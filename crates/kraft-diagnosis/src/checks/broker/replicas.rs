@@ -13,10 +13,22 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a change in the metadata log leaves a partition without a leader for more than a brief period.
+    /// Changes between the start of a controlled shutdown and the next unfencing of any broker do not count.
     problem PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
+    /// Fires when a partition change in the metadata log sets the leader recovery state to RECOVERING, which marks a
+    /// leader elected from outside the ISR. No records are lost if that replica had them all.
     problem UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader", restates("lost_in_unclean_election");
+    /// Fires when the metadata log or AlterPartition responses show the same broker joining the ISR of a partition
+    /// repeatedly within minutes. Several intended restarts of that broker look the same.
     problem ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";
+    /// Fires when Metadata responses, AlterPartition responses or the metadata log show a replica outside the ISR,
+    /// either for a sustained period or when last seen, and its broker has announced no shutdown. The replica may just
+    /// be catching up after a restart or a reassignment.
     problem REPLICA_OUT_OF_SYNC = "replica_out_of_sync", "Broker is outside the in-sync replicas", state, outage;
+    /// Fires when an AlterPartition response or the metadata log shrinks a partition's ISR, the ISR does not grow again
+    /// soon, and the missing replicas are not identified. Reassignments do not count, nor do the controller's own
+    /// changes if a broker was last seen stopped or fenced.
     warning ISR_SHRUNK = "isr_shrunk", "Partition's ISR has shrunk and has not recovered", state, consequence;
 }
 

@@ -16,17 +16,38 @@ use crate::checks::context::Context;
 use crate::{Argument, Evidence, LIKELY, Recorder, Sentence, rules, say};
 
 rules! {
+    /// Fires when a BrokerRegistration request has an empty list of log directories, or has a version too old to list
+    /// them although the finalized `metadata.version` is 3.7-IV2 or later. Below that level, controllers accept an
+    /// empty list.
     note NO_LOG_DIRS = "no_log_dirs", Warn, Request, "No log directories in the registration", can_end;
+    /// Fires when a BrokerRegistration request lists a log directory id from the range that Kafka reserves for special
+    /// values. Controllers only check this from `metadata.version` 3.7-IV2 on.
     note RESERVED_LOG_DIR = "reserved_log_dir", Warn, Request,
         "Reserved directory id among the log directories", can_end;
+    /// Fires when a BrokerRegistration request lists the same log directory id more than once. Controllers only check
+    /// this from `metadata.version` 3.7-IV2 on.
     note DUPLICATE_LOG_DIR = "duplicate_log_dir", Warn, Request, "Log directory is listed twice", can_end;
+    /// Fires when a BrokerRegistration request lists a log directory id that another broker of the same cluster has
+    /// successfully registered earlier in the capture. It is harmless if that broker has been unregistered since.
     note FOREIGN_LOG_DIR = "foreign_log_dir", Warn, Request, "Log directory is registered by another broker", can_end;
+    /// Fires when a BrokerRegistration request lists more than one log directory, and the controller's ApiVersions
+    /// response or the metadata log shows a finalized `metadata.version` below 3.7-IV2.
     note MANY_LOG_DIRS = "many_log_dirs", Note, Request, "Several log directories below metadata.version 3.7-IV2";
+    /// Fires when the feature ranges in a BrokerRegistration request do not cover a nonzero finalized level, as shown
+    /// by the ApiVersions response on that connection or by the metadata log. This includes finalized features that the
+    /// request omits.
     note LEVEL_NOT_SUPPORTED = "level_not_supported", Warn, Request,
         "Finalized feature level outside the broker's range", can_end;
+    /// Fires when the cluster id in a BrokerRegistration request is empty, or is not a UUID in the URL-safe base64 form
+    /// that Kafka's tools generate. A hand-picked id is harmless if all nodes have exactly the same one.
     note NONSTANDARD_CLUSTER_ID = "nonstandard_cluster_id", Note, Request,
         "Cluster id is not in Kafka's UUID format";
+    /// Fires when a BrokerRegistration request has the flag that marks its sender as a migrating ZooKeeper broker. This
+    /// is expected during a migration from ZooKeeper to KRaft.
     note ZK_MIGRATION = "zk_migration", Note, Request, "Broker is migrating from ZooKeeper";
+    /// Fires when a BrokerRegistration request has a null or empty rack, and another broker of the cluster has
+    /// successfully registered with a rack earlier in the capture. This can happen while `broker.rack` is being rolled
+    /// out.
     note RACK_MISSING = "rack_missing", Note, Request, "Broker has no rack, but others do";
     event RETRY = "retry", Note, Sequence, "Repeated attempt to register", evidence(Evidence::RetryOf);
     lint AMENDED = "amended", Chat, Sequence,

@@ -28,18 +28,37 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a broker's BrokerRegistration requests get no response, NOT_CONTROLLER or REQUEST_TIMED_OUT, for a
+    /// sustained period or without an acceptance by the end of the capture. If the broker has stopped retrying, a
+    /// controller outside the capture may have accepted it.
     problem CANNOT_REGISTER = "cannot_register", "Broker tries to register but is not accepted", state, stuck_at(JoinStep::Registering);
+    /// Fires when a controller rejects a BrokerRegistration request with UNSUPPORTED_VERSION. The feature is named only
+    /// if the capture shows an inverted version range, or a finalized level that the request does not cover.
     cause UNSUPPORTED_FEATURE = "unsupported_feature", Error, Response,
         "Broker does not support a finalized feature level";
+    /// Fires when a controller rejects a BrokerRegistration request with DUPLICATE_BROKER_REGISTRATION, unless the
+    /// capture shows both the registration and the completed controlled shutdown of the previous process. A broker that
+    /// restarts after a crash gets this error until its old session expires.
     cause DUPLICATE_REGISTRATION = "duplicate_registration", Error, Response, "Broker id is in use by another process";
     event SESSION_NOT_EXPIRED = "session_not_expired", Note, Response,
         "Stopped broker's session has not expired yet";
+    /// Fires when a controller rejects a BrokerRegistration request with BROKER_ID_NOT_REGISTERED, whether or not the
+    /// request marks its sender as a migrating ZooKeeper broker.
     cause ID_NOT_REGISTERED = "id_not_registered", Error, Response, "Controller does not accept this kind of broker";
+    /// Fires when a controller rejects a BrokerRegistration request with INVALID_REGISTRATION. The response gives no
+    /// reason, so the reason is inferred from the request and from other brokers' registrations.
     cause REGISTRATION_INVALID = "invalid_registration", Error, Response,
         "Registration is invalid, likely its log directories";
+    /// Fires when a controller responds to a BrokerRegistration request with UNKNOWN_SERVER_ERROR. A reason is named
+    /// only if the request has a listener with an unknown security protocol.
     cause CONTROLLER_FAILED = "controller_failed", Error, Response,
         "Controller failed while processing the registration";
+    /// Fires when a successful BrokerRegistration response gives a different broker epoch to a process that was already
+    /// accepted with the same incarnation id. It is harmless if the broker has retried its registration and goes on
+    /// with the last epoch.
     problem EPOCH_CHANGED = "epoch_changed", Warn, Sequence, "Broker epoch of a running process has changed", can_end;
+    /// Fires when a BrokerRegistration response has a throttle time greater than zero. The registration may have
+    /// succeeded all the same.
     note THROTTLED = "registration_throttled", Note, Response, "Request was throttled by a quota";
 }
 

@@ -12,8 +12,14 @@ use crate::{
 };
 
 rules! {
+    /// Fires when BrokerRegistration responses or the metadata log show one broker id being registered with a new
+    /// incarnation id repeatedly within minutes. Several intended restarts in quick succession count, too.
     problem BROKER_RESTARTS = "broker_restarts", "Broker keeps restarting";
+    /// Fires when a newly registered broker begins a controlled shutdown immediately after it is first unfenced. A
+    /// single occurrence may be intended: a broker that is told to stop during startup completes its startup first.
     problem BROKER_STOPS_AFTER_START = "broker_stops_after_start", "Broker shuts down right after startup";
+    /// Fires when several successive processes of one broker register, and none of them is seen to run for long or to
+    /// end in a regular controlled shutdown. A single restart counts only if neither process was last seen running.
     note BROKER_RESTART_LOOP = "broker_restart_loop", "Broker is in a restart loop", severity(Severity::Error);
 }
 

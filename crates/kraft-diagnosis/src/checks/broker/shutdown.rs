@@ -11,8 +11,14 @@ use crate::checks::context::{Context, broker_of};
 use crate::{Component, Episode, Extent, Failure, FailureSink, Finalizer, Recorder, rules, say};
 
 rules! {
+    /// Fires when a broker has been in controlled shutdown for a sustained period at the end of the capture, and no
+    /// heartbeat response has allowed it to stop. A broker that leads many partitions may need that long.
     problem SHUTDOWN_PENDING = "shutdown_pending", "Broker waits for permission to shut down", state;
+    /// Fires when a BrokerHeartbeat response still does not allow a broker to shut down, a sustained period after it
+    /// first requested a controlled shutdown. A broker that leads many partitions may need that long.
     note SHUTDOWN_TAKES_LONG = "shutdown_takes_long", Note, Sequence, "Controlled shutdown is slow", can_end;
+    /// Fires when a BrokerHeartbeat response has allowed a broker to shut down, and the broker has not come back by the
+    /// end of the capture. This is expected for a planned stop, or if the capture ends during a restart.
     note BROKER_SHUT_DOWN = "broker_shut_down", "Broker has shut down", severity(Severity::Note);
 }
 

@@ -15,13 +15,30 @@ use crate::{
 };
 
 rules! {
+    /// Fires when OffsetFetch returns no committed offset for a partition, and the consumer then starts below the
+    /// position that its group had reached in an earlier run in the capture. This is intended in applications that read
+    /// a topic from the beginning on every start.
     problem READ_AGAIN = "read_again", "Group without committed offsets has consumed records again";
+    /// Fires when a consumer resumes at a committed offset that points to the last record its group had already
+    /// received, and the group has repeatedly committed such offsets, never the one after. An application that holds
+    /// each record back until the next one arrives looks the same.
     problem LAST_RECORD_READ_AGAIN = "last_record_read_again",
         "New consumer starts at the last record that its group had received";
+    /// Fires when a group without a committed offset starts at the end of a partition that has records, and then
+    /// fetches for a sustained period without receiving a record from any partition. This is normal with
+    /// `auto.offset.reset=latest` on a quiet topic.
     problem WAITS_AT_END = "waits_at_end", "New group has skipped the existing records, and receives none";
+    /// Fires when a group reads records again because it has no committed offset, as in `read_again`, and the capture
+    /// has no commit attempt by that group. The earlier consumer may also have stopped before its first commit was due.
     cause NEVER_COMMITS = "never_commits", "Group never commits offsets";
+    /// Fires when a group repeatedly commits the offset of the last record it received, never the one after, and then
+    /// stays at that record or reads it again. An application that holds each record back until the next one arrives
+    /// looks the same.
     cause COMMITS_ONE_SHORT = "commits_one_short", "Group's commits are off by one";
     event CONSUMER_LAG_GROWING = "consumer_lag_growing", Note, Sequence, "Consumer lag is growing", observation;
+    /// Fires when OffsetFetch returns no committed offset for a partition, and the consumer asks ListOffsets for the
+    /// latest offset and starts fetching above the log start offset. This is the intended behavior of
+    /// `auto.offset.reset=latest`.
     note STARTS_AT_LATEST = "starts_at_latest", Note, Sequence,
         "Group without an offset starts at the end of a partition";
 }

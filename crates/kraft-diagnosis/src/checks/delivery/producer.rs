@@ -13,17 +13,35 @@ use super::reader::damage;
 use crate::checks::context::Context;
 use crate::checks::words::{counted, the_client};
 use crate::{
-    Argument, Component, Detail, Failure, FailureSink, Finalizer, LIKELY, LoggedFinding, Persistence, Recorder, rules,
-    say,
+    Argument, Claim, Component, Detail, Failure, FailureSink, Finalizer, LIKELY, LoggedFinding, Persistence, Recorder,
+    rules, say,
 };
 
 rules! {
+    /// Fires when a producer resends a batch without a producer id, recognized by its record timestamps, although the
+    /// first attempt reached the server and was not seen to be rejected. This is harmless if consumers tolerate
+    /// duplicates.
     problem RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";
+    /// Fires when a batch is rejected with a non-retriable error other than OUT_OF_ORDER_SEQUENCE_NUMBER or
+    /// UNKNOWN_PRODUCER_ID, is not seen again, and the producer has later records for that partition acknowledged. The
+    /// application may have handled the error, for example with a dead letter topic.
     problem RECORDS_DROPPED = "records_dropped", "Producer has dropped rejected records";
+    /// Fires when a producer's first successful Produce request for a partition begins with a batch whose timestamps
+    /// are older than the default `retention.ms`, and the log start offset moves past the offset it was given during
+    /// the capture. DeleteRecords or `retention.bytes` can have the same effect.
     problem RECORDS_EXPIRED = "records_expired", "Records were deleted soon after they were produced";
+    /// Fires when a producer resends a batch that has no producer id, although the first attempt reached the server and
+    /// was not seen to be rejected, as in `records_duplicated`. This is harmless if consumers tolerate duplicates.
     cause RETRY_WITHOUT_IDEMPOTENCE = "retry_without_idempotence", "Producer retries without idempotence";
+    /// Fires when a producer's first successful Produce request for a partition begins with a batch older than the
+    /// default `retention.ms`, and either its timestamp looks like seconds instead of milliseconds, or the records are
+    /// deleted during the capture. Topics with unlimited retention or `message.timestamp.type=LogAppendTime` do not
+    /// expire records by these timestamps.
     note OLD_TIMESTAMPS = "old_timestamps",
         "Records have timestamps older than the retention", severity(Severity::Note);
+    /// Fires when a consumer without a committed offset starts at the log start offset, and that offset is already
+    /// beyond records that were produced during the capture. This may be intended with a short retention or
+    /// DeleteRecords.
     note RECORDS_MISSED = "records_missed", "Records were deleted before a consumer started", severity(Severity::Note);
 }
 
@@ -115,7 +133,8 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
                 .causes_of(requests, Detail::Target(TopicPartition::topic(target.topic))),
         );
         let explains = |cause: &LoggedFinding| {
-            let is_of_error = cause.origin.attributes.error == Some(code) && !cause.finding.rule.repeats_error;
+            let is_of_error =
+                cause.origin.attributes.error == Some(code) && cause.finding.rule.claim != Claim::ErrorCode;
             is_of_error || cause.finding.rule.violation.is_some()
         };
         causes.retain(|id| out.engine().log.get(*id).is_some_and(|cause| explains(cause)));

@@ -16,12 +16,28 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a consumer or follower keeps fetching at the same offset for a sustained period although the
+    /// responses show that the partition ends later. For a consumer, this only applies while it receives no complete
+    /// batch. A throttled follower can look the same.
     problem FETCH_STALLED = "fetch_stalled", "Fetch offset does not advance although the log has more records", state;
+    /// Fires when a consumer keeps going back to varying earlier offsets of a partition on the same connection, and
+    /// most of the records it receives are repeats. An application that often seeks or pauses on purpose can look the
+    /// same.
     warning RECORDS_REFETCHED = "records_refetched", "Consumer advances, but keeps refetching records", state;
+    /// Fires when a consumer's next Fetch on the same connection promptly jumps past the end of the records it has
+    /// received, with no OffsetFetch, error or capture gap in between. An application that seeks forward on purpose
+    /// looks the same.
     problem OFFSETS_SKIPPED = "offsets_skipped", "Consumer has skipped offsets";
+    /// Fires when a consumer goes back to the same offset and receives its records many times, or a ShareFetch response
+    /// shows a delivery count equal to the default delivery limit. An error handler that retries a record on purpose
+    /// looks the same.
     problem REDELIVERED = "redelivered", "Records were delivered many times";
+    /// Fires when a consumer that does not fetch with `read_committed` receives transactional records, followed by an
+    /// abort marker for the same producer id. This is harmless if the application tolerates aborted records.
     problem ABORTED_RECORDS_DELIVERED = "aborted_records_delivered",
         "Consumer has received records from aborted transactions";
+    /// Fires when a consumer that fetches with `read_uncommitted` receives the records of a transaction and then its
+    /// abort marker, as in `aborted_records_delivered`. This is harmless if the application tolerates aborted records.
     cause READS_UNCOMMITTED = "reads_uncommitted", "Consumer reads transactions with read_uncommitted";
 }
 

@@ -19,6 +19,9 @@ use super::reader::offset_in;
 use crate::{Circumstance, Extent, Failure, Persistence, Sentence, measured, rules, say};
 
 rules! {
+    /// Fires when commits or OffsetFetch responses show the same committed offset of a stable group for a sustained
+    /// period, well beyond its usual commit delay, while the partition's log keeps growing. A consumer that commits
+    /// rarely, or has paused the partition, can look the same.
     problem OFFSET_STANDSTILL = "offset_standstill", "Group's committed offset does not advance while the log grows", state,
         consequence, restates("backlog_growing");
 }

@@ -23,15 +23,38 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a consumer repeatedly commits the same offset of a partition for a sustained period, although its
+    /// Fetch responses show records at or beyond that offset. A consumer that has paused the partition, or takes long
+    /// for one record, looks the same.
     problem GROUP_STUCK = "group_stuck", "Group keeps committing the same offset despite its lag", state,
         restates("backlog_growing");
+    /// Fires when an active member that has fetched records beyond the committed offset goes on fetching, but its
+    /// group, which has committed before, does not advance that offset for much longer than usual. An application that
+    /// commits rarely or irregularly looks the same.
     problem COMMITS_STOPPED = "commits_stopped", "Group gets records but no longer commits", state, consequence;
+    /// Fires when consumers of a group repeatedly look up their position with OffsetFetch, start at the same offset and
+    /// receive records, but commit nothing beyond it. A job that rereads the same records on each run without
+    /// committing looks the same.
     problem CONSUMER_RESTART_LOOP = "consumer_restart_loop", "Consumers keep restarting at the same offset", state;
+    /// Fires when a consumer repeatedly goes back to the same offset and receives the same records for a sustained
+    /// period, and is still doing so around its last captured Fetch. An error handler that retries a record on purpose
+    /// looks the same.
     problem REFETCH_LOOP = "refetch_loop", "Consumer keeps fetching the same records", state;
+    /// Fires when a member of a stable group stops fetching one of its partitions for a sustained period, without a new
+    /// assignment, error or redirect, while it goes on sending Fetch requests. A partition that is paused on purpose
+    /// looks the same.
     problem PARTITION_NOT_FETCHED = "partition_not_fetched", "Consumer owns a partition but does not fetch it", state;
+    /// Fires when a group successfully commits a lower offset for a partition than in its previous commit at the same
+    /// coordinator. A deliberate offset reset, or a seek to reprocess records, looks the same.
     problem OFFSET_REWIND = "offset_rewind", "Group's committed offset moves backward";
+    /// Fires when a consumer is stalled or looping at, or shortly before, a record whose value lacks the Schema
+    /// Registry prefix, while another value that it fetched from the partition has one. In a topic that mixes formats
+    /// on purpose, the record may be unrelated to the stall.
     cause MISSING_SCHEMA_PREFIX = "stuck_at_unknown_magic_byte",
         "Consumer is stuck at a record without the Schema Registry prefix";
+    /// Fires when a consumer is stalled or looping at the offset where it started or rewound, the batch there is
+    /// compressed with Snappy, LZ4 or Zstandard, and the client is not recognized as Java or librdkafka. Any other
+    /// failure on that batch looks the same.
     cause UNKNOWN_CODEC = "stuck_at_compressed_batch", "Consumer is stuck at a batch whose codec its library may lack";
 }
 

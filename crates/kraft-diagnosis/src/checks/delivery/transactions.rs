@@ -15,6 +15,9 @@ use crate::{
 };
 
 rules! {
+    /// Fires when Fetch responses to a consumer show the same last stable offset, below the high watermark, for a
+    /// sustained period and much longer than is usual for the partition. A producer that commits rarely by design, such
+    /// as at checkpoints, can look the same.
     problem TRANSACTION_OPEN = "transaction_open", "Open transaction blocks read_committed consumers", state;
 }
 

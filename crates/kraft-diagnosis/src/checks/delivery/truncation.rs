@@ -12,7 +12,12 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a Fetch response shows a partition ending below offsets the consumer had already received, or Produce
+    /// responses reuse acknowledged offsets after a leader change. It also fires when a follower that may have been in
+    /// sync is told to truncate after an unclean election. An uncaptured topic re-creation can look the same.
     problem LOG_TRUNCATED = "log_truncated", "Partition has lost records at the end of its log";
+    /// Fires when the capture shows an unclean leader election for a partition, and under that leader the log ends
+    /// below an offset it had reached, or a follower that may have been in the ISR is told to truncate.
     cause LOST_IN_UNCLEAN_ELECTION = "lost_in_unclean_election", "Records were lost in an unclean election";
 }
 

@@ -24,10 +24,21 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a client gets broker addresses from Metadata or FindCoordinator but sends only bootstrap requests,
+    /// and either keeps asking or is given a loopback address by a remote broker. A capture that misses its traffic to
+    /// the other brokers looks the same.
     problem NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
+    /// Fires when a client that is not a broker or controller gets an ApiVersions response from a controller listener,
+    /// and gets no further than ApiVersions and SASL on any connection. An admin client with `bootstrap.controllers`
+    /// connects there on purpose.
     problem CLIENT_AT_CONTROLLER = "client_at_controller", "Client is connected to a controller, not a broker";
+    /// Fires when DNS lookups of an advertised host name get an error or no address, or a client keeps asking for
+    /// broker addresses without being seen to use them. With undecrypted TLS, it fires when a name first looked up
+    /// right after a server's response keeps failing to resolve.
     cause ADVERTISED_NAME = "advertised_name", Warn, Response,
         "Client cannot resolve, or does not connect to, the address that a broker advertises";
+    /// Fires when a Metadata response lists two or more brokers with the same host and port. This is harmless if a
+    /// Kafka-aware proxy at that address routes each request to the right broker.
     note BROKERS_SHARE_ADDRESS = "brokers_share_address", Note, Sequence, "Several brokers advertise the same address";
 }
 

@@ -21,18 +21,42 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a server closes a connection that is past its setup while a client's request is outstanding, while a
+    /// very large request is still being sent, or right after a Produce request with `acks=0`. A broker that shuts down
+    /// does this, too.
     problem DISCONNECTED = "disconnected", "Server closes the connection instead of responding";
+    /// Fires when a connection to a known Kafka server or a usual Kafka port, or with a Kafka request, begins with a
+    /// PROXY protocol header, and the server closes it without sending anything. It does not fire if that server has
+    /// accepted such a header before.
     cause PROXY_HEADER_REJECTED = "proxy_header_rejected", Error, Protocol,
         "Server closes connections that begin with a PROXY protocol header", of_connection;
+    /// Fires when a server closes the connection on a request whose version Kafka 4 has removed. Either an ApiVersions
+    /// response identifies the server as Kafka 4, or the client has never sent ApiVersions and has had at most
+    /// bootstrap requests served on that connection.
     cause CLIENT_TOO_OLD = "client_too_old", Error, Sequence,
         "Client uses a version that Kafka 4 has dropped", of_connection;
+    /// Fires when a broker repeatedly closes connections from one host on a large Produce request, or while a very
+    /// large request is still arriving, having served at most bootstrap requests on them, and keeps accepting new
+    /// connections. A proxy with a size limit looks the same.
     note REQUEST_TOO_LARGE = "request_too_large", Error, Sequence,
         "Broker closes connections on large requests", of_connection;
+    /// Fires when a server repeatedly closes connections without SASL at their first regular request, either after
+    /// responding to the client's ApiVersions or after the short delay typical of a failed authentication. With
+    /// undecrypted TLS, it fires when the server repeatedly closes new connections promptly on one of their first
+    /// requests.
     cause SASL_REQUIRED = "sasl_required", Error, Sequence, "Listener likely requires SASL", of_connection, stuck_at(JoinStep::Sasl);
+    /// Fires when a server closes a connection without responding to the TLS ClientHello, and either has been seen
+    /// speaking plaintext Kafka, or does so repeatedly and appears to be Kafka by its traffic or port. In the second
+    /// case, a proxy without a working backend looks the same.
     cause TLS_TO_PLAINTEXT_LISTENER = "tls_to_plaintext_listener", Error, Sequence,
         "TLS client on a plaintext listener", of_connection;
+    /// Fires when a server closes a new connection that appears to be for Kafka before any response, right after
+    /// ApiVersions, or during SASL authentication, and no more specific cause is found. A server that is shutting down,
+    /// or a proxy without a backend, can do this.
     cause CLOSED_WITHOUT_RESPONSE = "closed_without_response", Note, Sequence,
         "Server closed a new connection without a response", of_connection, observation;
+    /// Fires when connections from one host to a server are closed by the client more than once at a point in SASL
+    /// authentication where the client has to send the next token.
     cause SASL_INCOMPLETE = "sasl_incomplete", Warn, Sequence,
         "SASL authentication was not completed", of_connection, observation;
 }

@@ -6,8 +6,12 @@ use kraft_protocol::util::Endpoint;
 use crate::{Finding, JoinStep, rules, say};
 
 rules! {
+    /// Fires when a client speaks plaintext on a connection that is decoded as Kafka, and the server sends a TLS
+    /// record, typically an alert, in place of a Kafka response.
     cause PLAINTEXT_TO_TLS_LISTENER = "plaintext_to_tls_listener", Error, Protocol,
         "Plaintext client on a TLS listener", stuck_at(JoinStep::Tls);
+    /// Fires when the server on a connection that is decoded as Kafka sends an HTTP response in place of a Kafka
+    /// response.
     cause HTTP_RESPONSE = "http_response", Error, Protocol, "Kafka client is connected to a web server";
 }
 

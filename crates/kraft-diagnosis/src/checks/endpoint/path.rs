@@ -15,13 +15,28 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a request on a previously idle connection gets a reset, or gets no ACK until the client closes the
+    /// connection or opens a new one, and the server is not seen to be down. A single reset may also come from a host
+    /// that has rebooted.
     problem IDLE_CONNECTION_LOST = "idle_connection_lost", "Request is lost on a connection that was idle";
+    /// Fires when connections repeatedly end while a large TCP segment is still being retransmitted, or are closed by a
+    /// client that has waited and received only the first bytes of a large response.
     problem TRANSFER_INCOMPLETE = "transfer_incomplete", "Connections are closed in the middle of a large message";
+    /// Fires when a client keeps retransmitting TCP data to a server for a sustained period, and gets no response. It
+    /// covers partly sent requests and undecrypted TLS, but not complete, readable requests or producers with `acks=0`.
     problem DATA_UNACKNOWLEDGED = "data_unacknowledged", "TCP retransmits data without getting an ACK", outage;
+    /// Fires when a request on a previously idle connection gets a reset or no ACK, and the server is not seen to be
+    /// down, as in `idle_connection_lost`. A reboot of the broker's host during the idle time looks the same.
     cause IDLE_CONNECTION_DROPPED = "idle_connection_dropped", Warn, Sequence,
         "Idle connection was dropped between client and broker", of_connection;
+    /// Fires when a server still accepts new connections, while a large segment of a request on a busy connection is
+    /// retransmitted for a sustained period, or more than one connection ends in the middle of a large message. Heavy
+    /// packet loss can look the same.
     note MTU_BLACK_HOLE = "mtu_black_hole", Warn, Sequence,
         "Large packets are lost, but small ones arrive", of_connection, can_end;
+    /// Fires when a request, its first segment, or a TLS ClientHello has waited for a sustained period while TCP
+    /// retransmits without getting an ACK. A host that is down, a broken path, and a firewall that drops the connection
+    /// all look the same.
     note REQUEST_LOST = "request_lost", Warn, Sequence,
         "Request is retransmitted without getting an ACK", of_connection, can_end, observation, outage, restates("idle_connection_dropped");
 }

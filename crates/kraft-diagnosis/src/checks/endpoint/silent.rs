@@ -12,6 +12,9 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a client keeps a connection open for a sustained period after the ApiVersions response or the last
+    /// SASL response, and has got no further on any captured connection. It may be working with brokers that the
+    /// capture does not cover.
     warning CLIENT_SILENT = "client_silent", "Client sends no request after ApiVersions or its authentication", state;
 }
 

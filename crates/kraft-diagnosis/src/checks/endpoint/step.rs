@@ -8,13 +8,33 @@ use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::{Argument, Component, Extent, Failure, Finalizer, JoinStep, Rule, Sentence, api_name, rules, say};
 
 rules! {
+    /// Fires when DNS lookups of an advertised host name fail or go unanswered, or, with undecrypted TLS, a name first
+    /// looked up right after a server's response keeps failing to resolve. Kubernetes and Docker can remove a broker's
+    /// name while it is down.
     problem UNKNOWN_HOST = "unknown_host", "Broker's host name does not resolve";
+    /// Fires when a SYN to a server that is or may be Kafka gets a reset, or is retransmitted because nothing responds.
+    /// This is expected while a server starts or restarts, and may be harmless for a spare address in
+    /// `bootstrap.servers`.
     problem CANNOT_CONNECT = "cannot_connect", "Connection attempts fail", outage;
+    /// Fires when a client repeats its SYN although the capture shows the server's SYN-ACK, instead of completing the
+    /// TCP handshake. A single lost SYN-ACK does this, too, and only delays the connection.
     problem HANDSHAKE_INCOMPLETE = "handshake_incomplete", "Client does not complete the TCP handshake", outage;
+    /// Fires when either side ends a TLS handshake with an alert, or closes the connection partway through it, at a
+    /// server that is or may be Kafka. A client that exits during the handshake, or a TLS scanner, can look the same.
     problem HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
+    /// Fires when clients on one host repeatedly close new connections to a server during SASL authentication, at a
+    /// point where it is their turn to send the next token.
     problem SASL_ABANDONED = "sasl_abandoned", "Client keeps abandoning SASL authentication";
+    /// Fires when the server on a connection that is decoded as Kafka sends a TLS record or an HTTP response in place
+    /// of a Kafka response.
     problem FOREIGN_RESPONSE = "foreign_response", "Server responds in another protocol";
+    /// Fires when a server closes a new connection during SASL authentication, or instead of responding to the TLS
+    /// ClientHello, ApiVersions, the first bootstrap or controller request, or other first bytes. With undecrypted TLS,
+    /// a prompt close within the first few exchanges counts. A server that is shutting down does this, too.
     problem CLOSED_EARLY = "closed_early", "Server closes new connections during setup or at their first request";
+    /// Fires when a client closes a new connection after waiting too long for the server during the TLS handshake,
+    /// ApiVersions, SASL authentication, or its first regular request. It also fires when a TLS ClientHello has long
+    /// been unanswered at the end of the capture.
     problem NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response", outage;
 }
 

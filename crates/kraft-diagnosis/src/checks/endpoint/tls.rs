@@ -10,6 +10,8 @@ use crate::checks::context::{EventContext, NetworkEvent};
 use crate::{Argument, Component, Finding, Recorder, Sentence, rules, say};
 
 rules! {
+    /// Fires when either side aborts a TLS handshake with an alert or by closing the connection. A client that just
+    /// closes, without an alert, does not count if it was kept waiting or its host has completed another handshake.
     cause TLS_HANDSHAKE_FAILED = "tls_handshake_failed", Warn, Sequence, "TLS handshake failed", of_connection;
     event TLS_UNREADABLE = "tls_unreadable", Note, Undecoded,
         "Encrypted connections cannot be read without their secrets", of_connection;

@@ -22,16 +22,40 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a client closes a previously working connection while a response is late, not counting the long poll
+    /// that the request allows or the wait for a rebalance. BrokerHeartbeat also counts on a new connection. A client
+    /// that exits during a slow request looks the same.
     problem REQUEST_TIMEOUT = "request_timeout", "Client gives up on a request whose response is late", consequence;
+    /// Fires when the oldest request on an open connection is long overdue at the end of the capture, beyond any long
+    /// poll that it allows. Requests that wait for a rebalance, and connections on which the capture may have missed
+    /// the response, do not count.
     problem NO_RESPONSE = "no_response", "Request has no response at the end of the capture", outage;
+    /// Fires when a client on an undecrypted TLS connection gives up waiting for its first response, gets a very late
+    /// ServerHello, or sends again or reconnects after a request has long gone unanswered. Requests and responses are
+    /// inferred from the sizes and timing of TLS records.
     problem ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response", outage;
+    /// Fires when a client, over a sustained period, keeps closing working connections with a request outstanding that
+    /// the broker has had for a while, but that is not known to be late, such as a long poll or JoinGroup. Short-lived
+    /// consumers that exit during a long poll can look the same.
     problem CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
+    /// Fires when a client closes its connection with a long overdue request that TCP has acknowledged, or a TLS
+    /// ClientHello or encrypted request goes unanswered for long or repeatedly. A network failure after the ACK, or a
+    /// proxy with a dead backend, looks the same.
     note BROKER_HANGS = "broker_hangs", Warn, Sequence,
         "Broker receives requests but does not respond", of_connection, can_end, observation, outage;
+    /// Fires when a controller, or a server on the controller port, repeatedly accepts connections over a sustained
+    /// period but sends nothing in response to their first data before the client closes them. A proxy with an
+    /// unreachable backend can look the same.
     cause CONTROLLER_UNRESPONSIVE = "controller_unresponsive", Warn, Sequence,
         "Controller accepts connections but does not respond", of_connection, observation;
+    /// Fires when a client closes its connection while the response to a request that TCP has acknowledged is late, or
+    /// more than once while it waits for the server during SASL authentication. A client that exits at that moment
+    /// looks the same.
     cause REQUEST_ABANDONED = "request_abandoned", Note, Sequence,
         "Client abandoned a request that got no response", of_connection, observation;
+    /// Fires when a client repeatedly, over a sustained period, closes its connection while the broker holds a request
+    /// whose response is not yet late, such as a long poll or JoinGroup. Short-lived clients that exit while they wait
+    /// look the same.
     cause TIMEOUT_TOO_SHORT = "request_timeout_too_short", Warn, Sequence,
         "Client times out before the broker can respond", of_connection, observation;
 }

@@ -19,16 +19,39 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a consumer leaves its group citing a poll timeout, or is removed after a silence longer than its
+    /// session timeout. It also fires when a member older than its `max.poll.interval.ms` leaves without a reason, and
+    /// then has a commit rejected or keeps leaving and rejoining.
     problem MEMBER_TIMED_OUT = "member_timed_out", "Consumer drops out of its group";
+    /// Fires when members that have sent no LeaveGroup request repeatedly disappear from the member list in the group
+    /// leader's JoinGroup response. Static members and Kafka Streams applications stop without LeaveGroup by design, so
+    /// scaling them down can look the same.
     problem MEMBERS_DROPPED = "members_dropped", "Group keeps losing members that have not left";
+    /// Fires when consumers of a group repeatedly join it again, either as established members that no response has
+    /// told to rejoin, or on the connection on which they have left it. An application that changes its subscription on
+    /// purpose looks the same.
     problem UNPROMPTED_REJOIN = "unprompted_rejoin", "Consumer keeps rejoining its group unprompted", restates("member_timed_out");
+    /// Fires when a consumer's LeaveGroup request gives a poll timeout as its reason, as the Java consumer does when
+    /// the application has not called `poll()` within `max.poll.interval.ms`.
     note MAX_POLL_INTERVAL_EXCEEDED = "max_poll_interval_exceeded", Warn, Sequence,
         "Consumer left its group because it did not call poll() in time", can_end;
+    /// Fires when a consumer repeatedly leaves its group without giving a reason, each time after being a member for at
+    /// least its `max.poll.interval.ms`, and rejoins on the same connection. An application that unsubscribes and
+    /// subscribes again looks the same.
     note REJOIN_LOOP = "rejoin_loop", Warn, Sequence, "Consumer has to rejoin its group because it polls too late", can_end;
+    /// Fires when a member has sent nothing to its group for longer than its session timeout, and then gets
+    /// UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH, or is missing from the group leader's JoinGroup response without
+    /// having closed its connection.
     note MEMBER_SESSION_EXPIRED = "member_session_expired", Warn, Response,
         "Group has removed a consumer that sent no heartbeat", can_end;
+    /// Fires when a consumer that has been a member for at least its `max.poll.interval.ms` leaves without giving a
+    /// reason, and its offset commit then fails with UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH. An application that
+    /// commits after unsubscribing looks the same.
     note COMMIT_AFTER_LEAVE = "commit_after_leave", Warn, Response,
         "Consumer commits after it has left its group", can_end;
+    /// Fires when a member has closed its connection to the coordinator without leaving the group, and is missing from
+    /// the group leader's JoinGroup response after its session timeout. Static members and Kafka Streams applications
+    /// shut down this way by design.
     note MEMBER_EXITED = "member_exited", Note, Sequence, "Consumer exited without leaving its group";
 }
 

@@ -16,9 +16,19 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a JoinGroup request waits a long time for a successful response, or a group has been rebalancing for
+    /// a sustained period without a successful SyncGroup when the capture ends. The coordinator may just be waiting for
+    /// a busy member, for up to its `max.poll.interval.ms`.
     problem REBALANCE_STUCK = "rebalance_stuck", "Group does not finish its rebalance", state;
+    /// Fires when a group's rebalance has lasted for a sustained period and is unfinished at the end of the capture,
+    /// and the joining client's last JoinGroup response has an error other than MEMBER_ID_REQUIRED,
+    /// REBALANCE_IN_PROGRESS or UNKNOWN_MEMBER_ID.
     problem JOIN_REJECTED = "join_rejected", "JoinGroup requests of a member keep failing", state;
+    /// Fires when a group rebalances many times in close succession over a sustained period, not counting rebalances in
+    /// which the capture shows only first joins. A rolling deployment of its consumers can look the same.
     problem REBALANCE_STORM = "rebalance_storm", "Group keeps rebalancing", state, consequence;
+    /// Fires when consumers keep leaving a group soon after they have joined it, with new joins between the leaves.
+    /// Leaves that are attributed to a poll timeout do not count. Short-lived jobs that share a group id look the same.
     problem MEMBER_CHURN = "member_churn", "Consumers keep leaving their group soon after they have joined", restates("member_timed_out");
 }
 

@@ -13,7 +13,13 @@ use crate::{
 };
 
 rules! {
+    /// Fires when all captured members of a group have disconnected without leaving it by the end of the capture, and
+    /// records that they fetched are still uncommitted. They may have been stopped on purpose, or may store their
+    /// offsets outside Kafka.
     problem MEMBERS_GONE = "members_gone", "All consumers have disconnected without leaving or committing", consequence;
+    /// Fires when a member keeps its connection to the coordinator open but sends no group request for longer than its
+    /// session timeout, or for a sustained period after REBALANCE_IN_PROGRESS. A host that was removed without closing
+    /// its connections looks the same.
     problem MEMBER_SILENT = "member_silent", "Consumer stays connected, but neither sends heartbeats nor rejoins", state;
 }
 

@@ -13,7 +13,13 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a partition of a subscribed topic is missing from the group leader's assignment, or was added after
+    /// the last rebalance, and stays so for a sustained period. New partitions normally wait for the leader's next
+    /// metadata refresh, and a custom assignor may omit partitions on purpose.
     problem PARTITION_UNASSIGNED = "partition_unassigned", "Partition is assigned to no member of a group", state;
+    /// Fires when the last captured member of a group has closed its coordinator connection without leaving, no live
+    /// member remains, and much later another host still produces to a partition that the group consumed. A batch job
+    /// between its runs can look the same.
     problem GROUP_ABANDONED = "group_abandoned", "Group has lost its last consumer", state;
 }
 

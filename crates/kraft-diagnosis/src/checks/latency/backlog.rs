@@ -21,9 +21,18 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a consumer's lag in a partition, measured from its fetch or committed offsets, has grown and is not
+    /// shrinking, and records wait for seconds to be consumed. It may be harmless during a burst of records that the
+    /// consumer later catches up with.
     problem BACKLOG_GROWING = "backlog_growing", "Consumer processes records more slowly than they are produced", state,
         consequence;
+    /// Fires when a consumer's lag grows in a partition that gets most of the new records in its topic's captured
+    /// partitions, far above an even share. The consumer must also spend most of its time between fetches, or lag only
+    /// in its commits. Partitions outside the capture may be just as busy.
     cause HOT_PARTITION = "hot_partition", "One partition gets most records";
+    /// Fires when a consumer spends most of its time with a broker pausing between Fetch requests despite having
+    /// records to handle, and either its lag grows or most responses leave records waiting. A consumer that is catching
+    /// up, or limits its rate on purpose, looks the same.
     note CONSUMER_SLOW = "consumer_slow", "Consumer is the bottleneck";
 }
 

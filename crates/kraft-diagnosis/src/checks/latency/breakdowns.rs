@@ -15,6 +15,9 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a client spends a significant share of its time on one thing: TCP retransmissions, its own zero
+    /// window, transferring large messages, waiting for the broker to handle Produce requests, round trips that carry
+    /// few records, or holding records back. Large transfers, small requests and lingering may be intended.
     problem HELD_UP = "held_up", "Client spends much of its time on one bottleneck", state, consequence, pattern;
 }
 

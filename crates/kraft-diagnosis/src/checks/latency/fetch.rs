@@ -9,9 +9,20 @@ use crate::checks::words::consumer;
 use crate::{Argument, Finalizer, Finding, measured, rules, say};
 
 rules! {
+    /// Fires when a client's other requests repeatedly wait for a noticeable time behind one of its fetches on the same
+    /// connection. It is harmless if the application does not depend on the latency of those requests.
     note BEHIND_LONG_POLL = "behind_long_poll", "Requests wait behind a long poll";
+    /// Fires when a broker repeatedly holds a consumer's Fetch request for most of a long `fetch.max.wait.ms`, and then
+    /// returns some records, but less than `fetch.min.bytes`. This may be an intended trade of latency for larger
+    /// fetches.
     note FETCH_MIN_BYTES_DELAY = "fetch_min_bytes_delay", "Broker delays records until fetch.min.bytes is reached";
+    /// Fires when a consumer gets many Fetch responses per second with neither records nor errors from one broker,
+    /// averaged over the captured time of its connections. A very low `fetch.max.wait.ms` has this effect on an idle
+    /// topic.
     note BUSY_POLLING = "busy_polling", "Consumer gets many empty Fetch responses per second";
+    /// Fires when nearly all Fetch responses leave a consumer behind, it spends most of its time waiting for the
+    /// network and the broker, and the responses are small but fill much of a low `max.partition.fetch.bytes` or
+    /// `fetch.max.bytes`. The limit may be intended to save memory.
     note FETCHES_TOO_SMALL = "fetches_too_small", "Consumer's fetches are small although it is behind";
 }
 

@@ -11,9 +11,20 @@ use crate::checks::words::the_client;
 use crate::{Argument, Citation, Component, FailureSink, Finalizer, Finding, LIKELY, Sentence, rules, say};
 
 rules! {
+    /// Fires when TCP retransmissions between a client and a server are a significant share of the segments, and
+    /// waiting for them takes a significant share of the connections' time. TLS connections that look like Kafka count
+    /// even if they cannot be decrypted.
     note PACKET_LOSS = "packet_loss", "Network loses packets";
+    /// Fires when a client advertises a TCP zero window to a broker for a substantial share of their connections' time.
+    /// A client that stops reading on purpose, to apply backpressure, looks the same.
     note ZERO_WINDOW = "zero_window", "Client advertises a zero window: it does not read its socket";
+    /// Fires when a producer or consumer with a long round-trip time spends most of its time transferring large
+    /// messages, without significant packet loss. In addition, the data per round trip approaches the receive window or
+    /// the limit without window scaling, or the sender keeps pausing for ACKs.
     note WINDOW_TOO_SMALL = "window_too_small", "Socket buffer is too small for the round trip";
+    /// Fires when a producer with a long round-trip time sends many small TCP segments, almost never while earlier data
+    /// is unacknowledged and often right after an ACK, and its requests repeatedly share a segment. A proxy on the path
+    /// can cause the same pattern.
     note NAGLE_DELAY = "nagle_delay", "Small requests wait for the acknowledgment of earlier ones";
 }
 

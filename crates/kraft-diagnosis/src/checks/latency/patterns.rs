@@ -12,10 +12,23 @@ use crate::checks::words::{consumer, the_client};
 use crate::{Argument, Component, Failure, FailureSink, Finalizer, Finding, rules, say};
 
 rules! {
+    /// Fires when a producer sends many Produce requests with about one record each, most of them right after the
+    /// previous response and almost none pipelined. This is intended if the application needs each record acknowledged
+    /// before it sends the next.
     note SYNCHRONOUS_SEND = "synchronous_send", "Producer sends synchronously, one record at a time";
+    /// Fires when a producer ends many transactions, has produced no more than about one record per transaction, and
+    /// spends a substantial share of its time waiting for responses. This is intended if each record has to be
+    /// committed on its own.
     note TRANSACTION_PER_RECORD = "transaction_per_record", "Producer uses one transaction per record";
+    /// Fires when record timestamps show that, in about half or more of a producer's requests, the first record was
+    /// created right after the previous response but sent noticeably later. A steady, short delay that yields batches
+    /// does not count. A high `linger.ms` may be intended.
     note LINGER_DELAY = "linger_delay", "Producer holds records back before it sends them";
+    /// Fires when a consumer commits many times, most commits advance its offsets by exactly one record, and it has a
+    /// commit in flight most of the time. This may be intended, to limit reprocessing after a crash.
     note COMMIT_PER_RECORD = "commit_per_record", "Consumer commits after each record";
+    /// Fires when a client gets many successful Metadata responses, averaging several per second across all brokers
+    /// from the first to the last. Many processes that share a host and a client id look the same.
     note METADATA_STORM = "metadata_storm", "Client requests metadata many times per second";
 }
 

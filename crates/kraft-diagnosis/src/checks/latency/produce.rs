@@ -11,8 +11,17 @@ use crate::checks::words::SEE_BROKER;
 use crate::{Argument, Citation, Component, Episode, Finalizer, Finding, rules, say};
 
 rules! {
+    /// Fires when a producer's requests with `acks=all` are slow or queue up at a broker, and the followers' Fetch
+    /// requests show that most of the service time is spent waiting for one follower after the others have the records.
+    /// A follower in a distant data center looks the same.
     note FOLLOWER_SLOW = "follower_slow", "Produce requests wait for one slow follower";
+    /// Fires when a broker is handling a producer's requests nearly all the time, most of them wait noticeably behind
+    /// earlier ones on the connection, and the mean queue time is many times the service time. A producer may pipeline
+    /// that many requests on purpose.
     note REQUEST_QUEUEING = "request_queueing", "Produce requests queue behind each other";
+    /// Fires when a producer is rarely idle, and its Produce requests to a broker take long on average, or far longer
+    /// than at another broker, without one slow follower or queueing alone explaining it. With `acks=all`, the time
+    /// includes replication, so followers outside the capture may be the cause.
     note PRODUCE_SLOW = "produce_slow", "Broker is slow to process Produce requests";
 }
 

@@ -12,6 +12,9 @@ use crate::checks::words::SEE_BREAKDOWN;
 use crate::{Argument, Component, Detail, Failure, FailureSink, Recorder, Sentence, api_name, measured, rules, say};
 
 rules! {
+    /// Fires when a response takes seconds, or a client gets a sustained series of slow responses from one server. Long
+    /// polls, waits for a rebalance, forwarded requests, broker registrations and quorum requests do not count. The
+    /// delay may be in the network rather than the server.
     problem SLOW_RESPONSES = "slow_responses", "Requests to a server take seconds", consequence;
 }
 

@@ -15,8 +15,14 @@ use crate::PeerReaction::{RespondsWith, Stalls};
 use crate::{Argument, Finding, Sentence, rules, say};
 
 rules! {
+    /// Fires when a record batch in a Produce request is malformed or breaks Kafka's rules for producers, for example
+    /// with a wrong CRC, undecodable compression, wrong offset deltas or a second batch for one partition. By default,
+    /// the records inside batches are only sampled.
     problem PRODUCED = "invalid_batch_produced", "Producer sends an invalid record batch",
         violation(RespondsWith(&[INVALID_RECORD, CORRUPT_MESSAGE, SERVER_ERROR, UNSUPPORTED_CODEC]));
+    /// Fires when a fetched record batch is invalid, for example because of a wrong CRC, undecodable compression,
+    /// malformed records or offsets that overlap the previous batch. By default, the records inside batches are only
+    /// sampled.
     problem FETCHED = "invalid_batch_fetched", "Server sends an invalid record batch", violation(Stalls);
 }
 

@@ -14,8 +14,14 @@ use crate::checks::words::{a_client, the_client};
 use crate::{Argument, Component, Finding, Recorder, Sentence, rules, say};
 
 rules! {
+    /// Fires when a server closes a connection after a request with an impossible or excessive size prefix. Also fires
+    /// when a connection closes after the client has paused just short of a request's announced size, or the client
+    /// closes it after sending only a short beginning and pausing.
     problem REQUEST_SIZE = "wrong_request_size", Error, Protocol,
         "Size prefix of a request is wrong", of_connection, violation(Disconnects);
+    /// Fires when a client closes a connection after a response with an impossible or excessive size prefix. Also fires
+    /// when a connection closes after the server has paused a few bytes short of a response's announced size, with
+    /// everything it sent acknowledged.
     problem RESPONSE_SIZE = "wrong_response_size", Error, Protocol,
         "Size prefix of a response is wrong", of_connection, violation(Disconnects);
     event CLOSED = "closed_after_violation", Note, Sequence,

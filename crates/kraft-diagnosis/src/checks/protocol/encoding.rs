@@ -12,12 +12,23 @@ use crate::checks::words::{a_client, the_client};
 use crate::{Argument, Finding, rules, say};
 
 rules! {
+    /// Fires when a request's header or body cannot be decoded for its API and version, on a connection that is
+    /// recognized as Kafka. It does not fire if a gap in the capture has left the message boundaries in doubt.
     problem MALFORMED_REQUEST = "malformed_request", "Request cannot be parsed", violation(Disconnects);
+    /// Fires when a response's header or body cannot be decoded for the API and version of its request. It does not
+    /// fire if a gap in the capture has left the message boundaries in doubt.
     problem MALFORMED_RESPONSE = "malformed_response", "Response cannot be parsed", violation(Disconnects);
+    /// Fires when a client sends a bare SASL token after SaslHandshake v1, or a SaslAuthenticate request after
+    /// SaslHandshake v0. Also fires for SaslAuthenticate without a preceding handshake, if the whole connection was
+    /// captured.
     problem SASL_FRAMING = "wrong_sasl_framing", Error, Protocol,
         "SASL token is not framed as its handshake requires", violation(Disconnects);
+    /// Fires when the bytes that a client sends do not begin a Kafka message, but clearly match a request header once a
+    /// size prefix is put in front of them.
     problem UNSIZED_REQUEST = "request_without_size", Error, Protocol,
         "Request has no size prefix", violation(Disconnects);
+    /// Fires when the bytes that a server sends do not begin a Kafka message, and have the correlation id of a request
+    /// in flight where the size prefix belongs.
     problem UNSIZED_RESPONSE = "response_without_size", Error, Protocol,
         "Response has no size prefix", violation(Disconnects);
 }

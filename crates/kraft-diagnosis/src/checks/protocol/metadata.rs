@@ -13,6 +13,9 @@ use crate::PeerReaction::Stalls;
 use crate::{Argument, Episode, Finalizer, Finding, rules, say};
 
 rules! {
+    /// Fires when a Metadata response has a partition index that is out of range for the topic's number of partitions,
+    /// or a partition without an error whose leader is not in the broker list. A healthy broker may send one such
+    /// response during a failover.
     problem INCONSISTENT = "inconsistent_metadata", Error, Protocol,
         "Metadata response contradicts itself", violation(Stalls), can_end;
 }

@@ -10,6 +10,9 @@ use crate::checks::words::a_client;
 use crate::{Argument, Finding, rules, say};
 
 rules! {
+    /// Fires when a response overtakes that of an earlier request, or its correlation id matches no request in flight,
+    /// as with a duplicate response or a response to Produce with `acks=0`. Only connections that were captured whole
+    /// are checked.
     problem UNEXPECTED = "unexpected_response", Error, Protocol,
         "Response does not belong to the oldest request in flight", violation(Disconnects);
 }

@@ -15,15 +15,25 @@ use crate::PeerReaction::{Disconnects, RespondsWith, Stalls};
 use crate::{Argument, Finding, rules, say};
 
 rules! {
+    /// Fires when the records field of a partition in a Produce request is null instead of holding a record batch.
     problem NULL_PRODUCED = "null_records_produced", Error, Protocol,
         "Produce request has null records", violation(Disconnects);
+    /// Fires when a partition in a Produce request of v3 or later has a records field of length zero. It is reported as
+    /// a problem only if the server reacts, as Kafka does with INVALID_RECORD.
     problem EMPTY_PRODUCED = "empty_records_produced", Error, Protocol,
         "Produce request has a partition without a batch",
         violation(RespondsWith(&[values::INVALID_RECORD])), if_peer_reacts;
+    /// Fires when a Fetch response to a client identified as librdkafka has null records, rather than empty ones, for a
+    /// partition without an error.
     warning NULL_FETCHED = "null_records_fetched", Error, Protocol,
         "Fetch response has null records, which librdkafka cannot parse", violation(Stalls);
+    /// Fires when the response to a Produce request, or to a consumer's full (not incremental) Fetch request, lacks a
+    /// requested partition or has one that was not requested. An empty Fetch response with a top-level error or a
+    /// throttle time does not count.
     problem MISMATCH = "partitions_mismatch", Error, Protocol,
         "Partitions in the response do not match the request", violation(Stalls);
+    /// Fires when a Fetch response has record batches for a partition, but all of them end before the requested offset.
+    /// It is only checked if the connection has no other request in flight and no gap in the capture.
     problem BEFORE_FETCH_OFFSET = "batches_before_fetch_offset", Error, Protocol,
         "Fetched batches end before the fetch offset", violation(Stalls);
 }

@@ -11,6 +11,9 @@ use crate::PeerReaction::RespondsWith;
 use crate::{Argument, Finding, Sentence, rules, say};
 
 rules! {
+    /// Fires when a request has an invalid `acks` value or isolation level, an all-zero topic id in Produce or a
+    /// consumer's Fetch, a transactional batch without a transactional id, a topic id or null name in Metadata v10 or
+    /// v11, or an invalid client software name or version in ApiVersions.
     problem INVALID_VALUE = "invalid_value", Error, Protocol,
         "Request has a value that Kafka rejects",
         violation(RespondsWith(&[INVALID_REQUEST, INVALID_ACKS, SERVER_ERROR, UNKNOWN_TOPIC_ID, NO_TRANSACTIONAL_ID]));

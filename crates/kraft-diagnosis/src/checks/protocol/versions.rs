@@ -9,6 +9,9 @@ use crate::PeerReaction::Disconnects;
 use crate::{Finding, rules, say};
 
 rules! {
+    /// Fires when a request uses an API or version that the ApiVersions response on its connection does not list,
+    /// except old versions left to `client_too_old`. Some servers accept more than they list, so it is a problem only
+    /// if the server disconnects or does not respond.
     problem NOT_OFFERED = "api_not_offered", Error, Protocol,
         "Server does not offer this API or version", can_end, violation(Disconnects), if_peer_reacts;
 }

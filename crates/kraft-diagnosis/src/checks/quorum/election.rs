@@ -15,15 +15,24 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a node's Vote requests are rejected repeatedly, for a sustained period, by voters that name another
+    /// node as the leader. In that time, it gets neither a vote nor a successful Fetch response.
     problem CANDIDATE_REJECTED = "candidate_rejected", "Voters keep rejecting a candidate", state, stuck_at(JoinStep::FindingLeader);
     lint VOTE_GRANTED = "vote_granted", Chat, Response, "Vote was granted";
     event VOTE_REJECTED = "vote_rejected", Note, Response, "Vote was rejected";
     event LEADER_RESIGNED = "leader_resigned", Note, Request, "Leader resigns";
     lint LATE_RESIGNATION = "late_resignation", Chat, Request, "Leader resigns from an old epoch";
     event LEADER_CHANGED = "leader_changed", Note, Sequence, "Quorum has a new leader";
+    /// Fires when quorum messages name a leader for a new epoch many times in close succession, whether or not it is
+    /// the same node. Restarting the active controller again and again looks the same.
     problem ELECTION_LOOP = "election_loop", "Quorum keeps electing leaders";
+    /// Fires when a node becomes the quorum leader although its log, according to its last request, ends clearly before
+    /// a high watermark seen earlier. Also fires when a Fetch response tells a node to truncate metadata records of the
+    /// leader's own epoch.
     problem METADATA_LOST = "metadata_lost", Error, Sequence, "Leader lacks records of the metadata log";
     event LEADER_STEPPED_DOWN = "leader_stepped_down", Note, Response, "Leader has resigned";
+    /// Fires when quorum messages name two different nodes as the leader of the same epoch, under the same known
+    /// cluster id. Separate clusters that were formatted with the same cluster id can look the same.
     problem TWO_LEADERS = "two_leaders", Warn, Sequence, "Two leaders in the same epoch";
 }
 

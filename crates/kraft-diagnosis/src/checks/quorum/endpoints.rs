@@ -9,8 +9,13 @@ use super::context::{QuorumContext, quorum_of};
 use crate::{Recorder, rules, say};
 
 rules! {
+    /// Fires when a quorum response advertises a controller with a loopback host, such as localhost, on a connection
+    /// between two different addresses that are not both loopback.
     problem LOCAL_CONTROLLER = "local_controller", Error, Response,
         "Controller address that other machines cannot reach";
+    /// Fires when a successful Fetch or FetchSnapshot response for the metadata log names one node as the leader, but
+    /// comes from an address previously known as another node's. An IP address that was reassigned to another
+    /// controller looks the same.
     note SHARED_ADDRESS = "shared_address", Note, Response, "One address routes to several controllers";
 }
 

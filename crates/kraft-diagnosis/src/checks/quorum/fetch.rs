@@ -20,13 +20,30 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a node's Fetch requests for the metadata log keep getting normally transient errors, such as
+    /// NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH, for a sustained period without a success.
+    /// This is expected while a new cluster waits for its controllers to start.
     problem LOG_FETCH_FAILS = "log_fetch_fails", "Node gets errors instead of the metadata log", stuck_at(JoinStep::FetchingMetadata);
+    /// Fires when a node's Fetch request for the metadata log promptly gets an error that names the node's own id as
+    /// the leader of a later epoch, and the node has not requested votes in the meantime.
     problem FETCHER_NAMED_AS_LEADER = "fetcher_named_as_leader",
         "Node fetches the metadata log and is told that it is the leader";
+    /// Fires when a node that is not known to be a controller has fetched the metadata log for longer than registering
+    /// should take, and the capture has no registration or heartbeat from it. A controller that runs as an observer can
+    /// look the same.
     problem NODE_NOT_REGISTERED = "node_not_registered", "Node fetches the metadata log but has not registered", state, stuck_at(JoinStep::Registering);
+    /// Fires when a node with a nonempty metadata log gets UNKNOWN_LEADER_EPOCH naming the leader of an older epoch,
+    /// persistently or after registering at an offset its log already had. Also fires when a leader makes a node
+    /// truncate records of the leader's own epoch. A deposed, isolated leader can return that error, too.
     note CONTROLLERS_LOST_LOG = "controllers_lost_log", Error, Response,
         "Controllers lack the metadata log that a node has", can_end;
+    /// Fires when a node's Fetch request for the metadata log promptly gets an error that names the node's own id as
+    /// the leader of a later epoch, as for `fetcher_named_as_leader`. The real leader looks the same if it has just
+    /// restarted with empty storage.
     cause NODE_HAS_LEADER_ID = "node_has_leader_id", Error, Response, "Node likely has the id of the active controller";
+    /// Fires when a node that is not known to be a controller has fetched the metadata log for a sustained period, and
+    /// the capture has no registration or heartbeat from it. It precedes and explains `node_not_registered`. A broker
+    /// that is slow to start may still register.
     cause NEVER_REGISTERS = "never_registers", Note, Sequence,
         "Node fetches the metadata log but does not register", observation;
 }

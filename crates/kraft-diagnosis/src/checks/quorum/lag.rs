@@ -16,18 +16,41 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a node sends a Fetch request for the metadata log to a controller that has the same node id, and its
+    /// older epoch or its correlation ids show that it is a different process.
     problem DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
+    /// Fires when Fetch requests for the metadata log with one node id alternate between two connections to the same
+    /// controller, and the correlation id goes backward more than once. A single process uses one counter for all these
+    /// connections.
     problem DUPLICATE_NODE_ID = "duplicate_node_id", Error, Sequence, "Node id is used by two processes", restates("duplicate_registration");
+    /// Fires when a node keeps fetching the same offset of the metadata log for a sustained period, although it gets
+    /// successful responses and the high watermark is beyond that offset. It does not fire during a snapshot transfer,
+    /// or while the quorum has no leader.
     problem REPLICA_STALLED = "replica_stalled", Warn, Sequence,
         "Node makes no progress in the metadata log", observation, can_end;
+    /// Fires when a node resumes fetching the metadata log on an existing connection after a long pause in which the
+    /// high watermark advanced. Pauses after a Fetch error, or while the node was waiting for the controller, do not
+    /// count.
     problem FETCH_GAP = "fetch_gap", Warn, Sequence,
         "Node paused its fetches of the metadata log", observation, can_end;
+    /// Fires when a node still fetches the metadata log some seconds after a successful RemoveRaftVoter request removed
+    /// it from the voters. This is harmless if it is meant to stay as an observer, or is about to be stopped.
     note REMOVED_VOTER_RUNNING = "removed_voter_running", Note, Sequence, "Removed voter is still running";
+    /// Fires when the quorum leader still serves a Fetch request successfully, but so many voters have stopped fetching
+    /// from it for a sustained period that the rest are no majority. Voters that were never seen fetching during its
+    /// leadership do not count as stopped.
     problem MAJORITY_NOT_FETCHING = "majority_not_fetching", Warn, Sequence,
         "Most voters have stopped fetching", can_end;
+    /// Fires when a Fetch error tells a node who the quorum leader is, and the node restarts and is told the same
+    /// again, or soon disconnects without ever getting the metadata log. After a single disconnect, its traffic to the
+    /// leader may just be outside the capture.
     problem EXITS_ON_LEADER_DISCOVERY = "exits_on_leader_discovery", Error, Sequence,
         "Node stops when it learns who the leader is", stuck_at(JoinStep::FindingLeader);
+    /// Fires when a node repeatedly sends FetchSnapshot requests for the beginning of the same metadata snapshot
+    /// without completing the transfer. A node that keeps restarting during the transfer looks the same.
     problem SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Metadata snapshot never arrives", can_end, stuck_at(JoinStep::FetchingMetadata);
+    /// Fires when a successful FetchSnapshot response still leaves a metadata snapshot incomplete, a sustained period
+    /// after the node first requested that snapshot. A large snapshot on a slow link may need that long.
     note SNAPSHOT_SLOW = "snapshot_slow", Note, Response, "Snapshot transfer is slow", can_end;
 }
 

@@ -20,7 +20,13 @@ use crate::{
 };
 
 rules! {
+    /// Fires when Vote requests, or responses that name no leader or come from one that has resigned, go on for longer
+    /// than a normal election, with no sign of a working leader. This is expected while the first controllers of a
+    /// cluster wait for the others to start.
     problem QUORUM_WITHOUT_LEADER = "quorum_without_leader", "Quorum has no leader", state, stuck_at(JoinStep::FindingLeader);
+    /// Fires when a Vote request, or a response that names no leader or comes from one that has resigned, shows that
+    /// the quorum has lacked a leader for a sustained period. It fires sooner if too many voters are silent for a
+    /// majority. This is expected until most controllers have started.
     cause NO_LEADER_ELECTED = "no_leader", Warn, Sequence, "Quorum has no leader";
 }
 

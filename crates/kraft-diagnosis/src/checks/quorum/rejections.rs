@@ -26,9 +26,19 @@ use crate::checks::words::{listed, principal};
 use crate::{Argument, Component, FailureSink, Finalizer, Finding, JoinStep, LIKELY, rules, say};
 
 rules! {
+    /// Fires when a Fetch request for the metadata log, or a FetchSnapshot, Vote, BeginQuorumEpoch or EndQuorumEpoch
+    /// request, gets UNKNOWN_TOPIC_ID or UNKNOWN_TOPIC_OR_PARTITION. The server is only known to be a broker if its
+    /// ApiVersions response on that connection lists Produce.
     cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller", stuck_at(JoinStep::FindingLeader);
+    /// Fires when a controller rejects a request of the Raft protocol (Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch or
+    /// FetchSnapshot) with INCONSISTENT_VOTER_SET.
     cause QUORUM_VOTER_SET = "quorum_voter_set", Error, Response, "Node is not a voter for this controller";
+    /// Fires when a controller rejects a request of the Raft protocol, such as Vote or BeginQuorumEpoch, with
+    /// INVALID_VOTER_KEY: the voter id or directory id in the request is not its own. This is expected after a
+    /// controller's disk is replaced, until its old voter entry is removed.
     cause QUORUM_VOTER_KEY = "quorum_voter_key", Warn, Response, "Request was meant for another voter";
+    /// Fires when a request of the Raft protocol, such as Vote or Fetch, gets UNKNOWN_SERVER_ERROR before the capture
+    /// has shown any leader of that quorum. Any other unexpected exception in the controller looks the same.
     note AUTHORIZER_NOT_READY = "authorizer_not_ready", Error, Response,
         "Controller cannot authorize requests yet", can_end;
     event QUORUM_UNKNOWN_EPOCH = "quorum_unknown_epoch", Note, Response,

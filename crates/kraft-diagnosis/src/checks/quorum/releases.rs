@@ -9,6 +9,8 @@ use super::context::QuorumContext;
 use crate::{Argument, Recorder, rules, say};
 
 rules! {
+    /// Fires when a node fetches the metadata log after a restart, seen as a new connection whose correlation ids start
+    /// over, and the Kafka release that it reports is older than the `metadata.version` finalized in that log.
     problem OLD_NODE = "old_node", Error, Sequence, "Node is too old for the metadata log";
 }
 

@@ -17,7 +17,11 @@ use crate::checks::controller::CONTROLLER_ERROR;
 use crate::{Argument, Circumstance, Detail, Episode, Finalizer, Finding, rules, say};
 
 rules! {
+    /// Fires when a request to change the voters, normally AddRaftVoter, is rejected with DUPLICATE_VOTER. It is
+    /// harmless if the request only repeats an addition that has already succeeded.
     cause VOTER_EXISTS = "duplicate_voter", Error, Response, "Voter is already in the voter set";
+    /// Fires when a request to change the voters, normally RemoveRaftVoter or UpdateRaftVoter, is rejected with
+    /// VOTER_NOT_FOUND. It is harmless if the request only repeats a removal that has already succeeded.
     cause VOTER_UNKNOWN = "voter_not_found", Error, Response, "Voter is not in the voter set";
 }
 

@@ -11,6 +11,8 @@ rules! {
     lint VOTER_ADDED = "voter_added", Note, Response, "Voter was added";
     lint VOTER_REMOVED = "voter_removed", Note, Response, "Voter was removed";
     lint VOTER_UPDATED = "voter_updated", Chat, Response, "Voter was updated";
+    /// Fires when a controller sends several ControllerRegistration requests in a row without getting a successful
+    /// response, however little time lies between them. This can happen briefly while the quorum elects a leader.
     problem CONTROLLER_UNREGISTERED = "controller_unregistered", Warn, Sequence,
         "Controller cannot register", observation, can_end;
 }

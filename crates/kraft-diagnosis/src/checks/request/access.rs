@@ -12,6 +12,9 @@ use crate::checks::words::sender_with_user;
 use crate::{Finding, Sentence, rules, say};
 
 rules! {
+    /// Fires when a response to a client, broker or controller has TOPIC_AUTHORIZATION_FAILED,
+    /// GROUP_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED or TRANSACTIONAL_ID_AUTHORIZATION_FAILED. This may be
+    /// harmless for a tool that probes resources it does not need.
     cause ACCESS_DENIED = "access_denied", Error, Response, "Sender is not authorized (ACL)";
 }
 

@@ -12,12 +12,22 @@ use crate::checks::words::{consumer, the_client};
 use crate::{Argument, Citation, Finding, LIKELY, rules, say};
 
 rules! {
+    /// Fires when FindCoordinator keeps failing with COORDINATOR_NOT_AVAILABLE for a sustained period, no client has
+    /// found such a coordinator, and Metadata shows fewer brokers than the internal topic's default replication factor.
+    /// It also fires when creating `__consumer_offsets` or `__transaction_state` fails with INVALID_REPLICATION_FACTOR.
     cause TOO_FEW_BROKERS = "too_few_brokers", Error, Response,
         "Cluster has too few brokers for a coordinator's internal topic";
+    /// Fires when an offset commit without a member id fails with UNKNOWN_MEMBER_ID, and the client has not been seen
+    /// joining a group. A member that lost its id before the capture began can look the same.
     cause COMMIT_BY_NON_MEMBER = "commit_by_non_member", Error, Response,
         "Client commits offsets for a group without being a member";
+    /// Fires when a group request of a static member fails with FENCED_INSTANCE_ID or UNRELEASED_INSTANCE_ID. This can
+    /// happen briefly during a deployment, if the new instance starts before the old one has stopped.
     cause DUPLICATE_INSTANCE_ID = "duplicate_instance_id", Error, Response,
         "Two consumers have the same group.instance.id";
+    /// Fires when a JoinGroup request, or a group heartbeat that names a server-side assignor, fails with
+    /// INCONSISTENT_GROUP_PROTOCOL. The same error occurs if the group id is in use by another type of group, such as
+    /// Kafka Connect workers.
     cause NO_COMMON_ASSIGNOR = "no_common_assignor", Error, Response,
         "Consumer has no assignor in common with its group";
 }

@@ -23,7 +23,13 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a response has an error code that clients do not retry for this API, or an unknown one, whether for
+    /// the whole request or for one topic, partition or group. Errors that clients expect, such as
+    /// TOPIC_ALREADY_EXISTS, do not count.
     problem REQUESTS_REJECTED = "requests_rejected", "Requests fail with an error that is not retriable";
+    /// Fires when a response has a retriable error code, for the whole request or for one topic, partition or group.
+    /// Redirects to another broker only count if the client keeps getting them. Brief errors are normal during leader
+    /// changes, coordinator moves and topic creation.
     problem REQUESTS_RETRIED = "requests_retried", "Requests fail with a retriable error";
 }
 

@@ -13,9 +13,20 @@ use crate::checks::words::topic;
 use crate::{Argument, Circumstance, Component, FailureSink, Finding, LIKELY, Persistence, Recorder, rules, say};
 
 rules! {
+    /// Fires when a response has PRODUCER_FENCED, INVALID_PRODUCER_EPOCH or INVALID_RECORD_STATE, EndTxn fails with
+    /// INVALID_TXN_STATE, or a consumer's Fetch gets OFFSET_OUT_OF_RANGE without a recent topic deletion. Fencing is
+    /// intended when a new producer instance replaces an old one.
     problem IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";
+    /// Fires when a request gets PRODUCER_FENCED or INVALID_PRODUCER_EPOCH, or EndTxn gets INVALID_TXN_STATE, and the
+    /// capture shows an InitProducerId response for the same `transactional.id`. This is intended when a new instance
+    /// replaces an old one, and a transaction timeout gives the same errors.
     note PRODUCER_FENCED = "producer_fenced", Error, Response, "Producer was replaced by another one";
+    /// Fires when a consumer's Fetch gets OFFSET_OUT_OF_RANGE, and the capture shows no recent topic deletion in that
+    /// cluster. A consumer that seeks beyond the end of the log gets the same error as one whose records were deleted.
     note OFFSET_OUT_OF_RANGE = "offset_out_of_range", Warn, Response, "Consumer fetches an offset that is out of range";
+    /// Fires when a response to a share consumer has INVALID_RECORD_STATE, which means that it acknowledged records
+    /// that it does not currently hold. Acknowledging the same records twice can give the same error as an expired
+    /// lock.
     note LOCK_EXPIRED = "lock_expired", Warn, Response,
         "Share consumer acknowledges records after their lock has expired";
 }

@@ -11,7 +11,11 @@ use crate::{
 };
 
 rules! {
+    /// Fires when responses to a client have a throttle time above zero, repeatedly or for a sustained period. This is
+    /// harmless if the quota is meant to limit that client.
     problem THROTTLED = "throttled", "Broker throttles the client";
+    /// Fires when a response to a client has a throttle time above zero. The type of quota is inferred from the API,
+    /// because the response does not name it. This is harmless if the quota is meant to limit that client.
     note QUOTA_EXCEEDED = "quota_exceeded", Warn, Response, "Client is throttled by a quota";
 }
 

@@ -11,7 +11,12 @@ use crate::checks::words::{said, topic};
 use crate::{Argument, Finding, Sentence, rules, say};
 
 rules! {
+    /// Fires when a Produce response has MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, INVALID_RECORD, CORRUPT_MESSAGE,
+    /// INVALID_TIMESTAMP, INVALID_REQUIRED_ACKS, UNSUPPORTED_COMPRESSION_TYPE or POLICY_VIOLATION. MESSAGE_TOO_LARGE
+    /// does not count for a large batch of several records from the Java producer, which splits it and retries.
     note RECORDS_REJECTED = "records_rejected", Error, Response, "Broker rejects records";
+    /// Fires when a Produce response has NOT_ENOUGH_REPLICAS or NOT_ENOUGH_REPLICAS_AFTER_APPEND for a partition,
+    /// unless the error message says that the broker could not verify a transaction.
     cause NOT_ENOUGH_REPLICAS = "not_enough_replicas", Error, Response, "Partition has too few in-sync replicas (ISR)";
 }
 

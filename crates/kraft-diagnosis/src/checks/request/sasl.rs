@@ -22,10 +22,21 @@ use crate::{
 };
 
 rules! {
+    /// Fires when a SaslHandshake response has UNSUPPORTED_SASL_MECHANISM. This is harmless if the client then
+    /// authenticates with one of the mechanisms that the response lists.
     cause SASL_MECHANISM = "sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server", stuck_at(JoinStep::Sasl);
+    /// Fires when a SaslHandshake response has ILLEGAL_SASL_STATE, which is how a PLAINTEXT or SSL listener responds to
+    /// an attempt to authenticate with SASL.
     cause SASL_NOT_USED = "sasl_not_used", Error, Response, "Client uses SASL on a listener without SASL", stuck_at(JoinStep::Sasl);
+    /// Fires when SaslAuthenticate fails with SASL_AUTHENTICATION_FAILED, or the server closes the connection during
+    /// the token exchange after SaslHandshake v0. With undecrypted TLS, it fires when the server closes a new
+    /// connection right after a short response, either repeatedly or after delaying that response.
     cause SASL_FAILED = "sasl_failed", Error, Response, "SASL authentication failed", stuck_at(JoinStep::Sasl);
+    /// Fires when a client sends an OAUTHBEARER token whose expiration time is before the timestamp of the packet,
+    /// whether or not the server accepts it. A capturing host whose clock is ahead gives the same result.
     note SASL_TOKEN_EXPIRED = "sasl_token_expired", Warn, Request, "Authentication with an expired token", can_end;
+    /// Fires when a Fetch, Vote, BrokerHeartbeat, BrokerRegistration or ControllerRegistration request is sent after
+    /// the session lifetime from the connection's SaslAuthenticate response has run out, without re-authentication.
     note SASL_EXPIRED = "sasl_expired", Warn, Request, "Request after the SASL session has expired";
 }
 

@@ -12,7 +12,12 @@ use crate::checks::context::Context;
 use crate::{Component, Engine, Finalizer, Finding, rules, say};
 
 rules! {
+    /// Fires when Metadata responses have reported UNKNOWN_TOPIC_OR_PARTITION for a topic over a sustained period. The
+    /// coordinators' internal topics, and names that end in `-changelog` or `-repartition`, do not count. The client
+    /// may just be waiting for a topic that is created later.
     note TOPIC_MISSING = "topic_missing", Warn, Response, "Client requests a topic that does not exist", can_end;
+    /// Fires when Metadata responses have reported LEADER_NOT_AVAILABLE for a topic, or for any of its partitions, for
+    /// longer than a normal leader election takes. A topic that is slow to be created can look the same.
     note NO_PARTITION_LEADER = "no_partition_leader", Warn, Response,
         "Topic has partitions without a leader", observation, can_end;
 }

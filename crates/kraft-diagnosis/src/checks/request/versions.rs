@@ -12,10 +12,17 @@ use crate::checks::words::the_client;
 use crate::{Argument, Component, Finalizer, Finding, Recorder, Sentence, api_name, rules, say};
 
 rules! {
+    /// Fires when an ApiVersions response has UNSUPPORTED_VERSION. This is a normal step when the client is newer than
+    /// the server, as long as the client retries with an older version.
     note API_VERSIONS_UNSUPPORTED = "api_versions_unsupported", Note, Response,
         "ApiVersions version is not supported by the server", can_end, no_event;
+    /// Fires when an ApiVersions response has an error other than UNSUPPORTED_VERSION, such as INVALID_REQUEST for an
+    /// invalid client software name or version.
     cause API_VERSIONS_FAILED = "api_versions_failed", Error, Response,
         "ApiVersions request was rejected", repeats_error;
+    /// Fires when a request in a version that Kafka 4 has removed gets a response or expects none, unless it comes from
+    /// a broker or controller, or the server's ApiVersions response forces such old versions. This is harmless until
+    /// the brokers are upgraded.
     note CLIENT_BLOCKS_UPGRADE = "client_blocks_upgrade",
         "Client uses a version that Kafka 4 would reject", severity(Severity::Note);
 }

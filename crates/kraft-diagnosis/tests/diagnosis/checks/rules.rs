@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kraft_diagnosis::checks::{SUBJECTS, all_rules, expert_rules};
-use kraft_diagnosis::{ExpertItem, RuleRole, Status};
+use kraft_diagnosis::{ExpertItem, ExpertTarget, RuleRole, Status};
 use kraft_protocol::bytes::{ByteRange, ExpertGroup, FAULT_EXPERT_INFOS, TapeEvent};
 use kraft_testing::findings::{MAX_TEXT_LEN, all_findings, assert_no_failures, finding_texts};
 
@@ -63,8 +63,8 @@ fn every_rule_has_a_unique_name_and_fires_in_a_test_case() {
 #[test]
 fn every_expert_item_of_a_message_has_a_pair() {
     // Connections, violations and other protocols have tests of their own.
-    let of_messages =
-        expert_rules().filter(|rule| !rule.is_about_connection && rule.info.group != ExpertGroup::Protocol);
+    let of_messages = expert_rules()
+        .filter(|rule| rule.expert_item != Some(ExpertTarget::Connection) && rule.info.group != ExpertGroup::Protocol);
     let without_pair = of_messages.filter(|rule| pairs().all(|pair| pair.rule != rule.info.name));
     assert_no_failures(without_pair.map(|rule| format!("{} needs a Pair", rule.info.name)));
 }
