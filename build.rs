@@ -46,7 +46,7 @@ or run ./install.sh. (kraftshark alone does not need it: cargo build --no-defaul
     const OPAQUE: &str = "_packet_info|tvbuff|_proto_node|epan_column_info|dissector_handle\
         |epan_dissect|_srt_stat_table";
 
-    pub fn build() {
+    pub(crate) fn build() {
         println!("cargo:rerun-if-changed=wrapper.h");
         println!("cargo:rerun-if-changed={C_FOLDER}");
         let include_paths = find_include_paths();

@@ -4,6 +4,7 @@
     non_camel_case_types,
     non_upper_case_globals,
     dead_code,
+    unreachable_pub,
     clippy::undocumented_unsafe_blocks,
     reason = "C's names, generated"
 )]

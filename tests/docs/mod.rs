@@ -2,6 +2,6 @@
 
 mod example;
 #[cfg(feature = "plugin")]
-pub mod pages;
+pub(crate) mod pages;
 mod readme;
 mod testing_page;

@@ -636,7 +636,7 @@ fn profile() -> PathBuf {
 }
 
 /// Lets tshark find the profile KRaft.
-pub fn install_profile() {
+pub(crate) fn install_profile() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
         let folder = tshark().folder(".config/wireshark/profiles/KRaft");

@@ -32,7 +32,7 @@ mod payloads;
 mod protocol;
 mod record_offsets;
 mod records;
-pub mod report;
+pub(crate) mod report;
 mod secrets;
 mod short_names;
 mod statistics;

@@ -12,7 +12,7 @@ use crate::harness::tshark::tshark;
 const SHOP: &str = "captures/records/shop.pcap";
 
 /// The files that tshark saves in a new folder, by their names, and its standard error.
-pub fn export(file: &str, folder: &str, passes: &str) -> (BTreeMap<String, Vec<u8>>, String) {
+pub(super) fn export(file: &str, folder: &str, passes: &str) -> (BTreeMap<String, Vec<u8>>, String) {
     let folder = tshark().folder(folder);
     let argument = format!("kraft,{}", folder.display());
     let (_, stderr) = tshark().output(&[passes, "-r", file, "--export-objects", &argument]);

@@ -46,7 +46,7 @@ fn produced_values(topic: &str, field: &str, options: &[&str]) -> Vec<String> {
 }
 
 /// Writes a capture in which one record is produced to each topic, and returns its path.
-pub fn produce_capture(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> String {
+pub(super) fn produce_capture(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> String {
     let records = batch(0, 0, &[keyed_record(key, value)]);
     let partition = PartitionProduceData::default().with_records(Some(records.into()));
     let header = RequestHeader::default().with_request_api_version(7);
@@ -71,7 +71,7 @@ pub fn produce_capture(name: &str, topics: &[&'static str], key: &[u8], value: &
 }
 
 /// Writes a capture with one Produce request that has these values, and returns its path.
-pub fn produce_values(name: &str, values: &[&[u8]]) -> String {
+pub(super) fn produce_values(name: &str, values: &[&[u8]]) -> String {
     let records: Vec<Vec<u8>> = (0..).zip(values).map(|(delta, value)| record(delta, value)).collect();
     let request = produce::request_with_batches(9, 1, "shop", batch(0, 0, &records));
     let mut writer = CaptureWriter::new();

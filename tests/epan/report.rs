@@ -291,18 +291,18 @@ fn report(capture: &Path) -> &'static Value {
 }
 
 /// Returns the report of a bundled capture, parsed from tshark's JSON.
-pub fn tshark_report(capture: &Path) -> Report {
+pub(crate) fn tshark_report(capture: &Path) -> Report {
     Report::from_json(json_of(capture).as_bytes()).expect("the output should be a JSON report")
 }
 
 /// Runs tshark with the arguments and parses its output as a report.
-pub fn read(arguments: &[&str]) -> Report {
+pub(crate) fn read(arguments: &[&str]) -> Report {
     Report::from_json(tshark().run(&[&["-q"], arguments].concat()).as_bytes())
         .expect("the output should be a JSON report")
 }
 
 /// Runs tshark with the arguments and parses its output as untyped JSON.
-pub fn parsed(arguments: &[&str]) -> Value {
+pub(crate) fn parsed(arguments: &[&str]) -> Value {
     let printed = tshark().run(&[&["-q"], arguments].concat());
     serde_json::from_str(&printed).unwrap_or_else(|error| panic!("{error}: {printed}"))
 }
@@ -348,16 +348,16 @@ fn keys(value: &Value) -> BTreeSet<&str> {
 }
 
 /// Returns a JSON array. Panics on any other type.
-pub fn list(value: &Value) -> &[Value] {
+pub(crate) fn list(value: &Value) -> &[Value] {
     value.as_array().unwrap_or_else(|| panic!("{value} is no list"))
 }
 
 /// Returns a JSON string. Panics on any other type.
-pub fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_else(|| panic!("{value} is no text"))
 }
 
 /// Returns an unsigned JSON integer. Panics on any other type.
-pub fn number(value: &Value) -> u64 {
+pub(crate) fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or_else(|| panic!("{value} is no number"))
 }

@@ -265,18 +265,18 @@ fn option(name: &str, filter: &str) -> String {
 }
 
 /// The cells of a table's window by their headings. Like the GUI, sharkd reads the whole file before it opens one.
-pub fn window_columns(file: &str, name: &str) -> BTreeMap<String, Vec<String>> {
+pub(super) fn window_columns(file: &str, name: &str) -> BTreeMap<String, Vec<String>> {
     let [_, result] = tshark().sharkd([("load", json!({"file": file})), window_request(name)]);
     columns_in_window(&result)
 }
 
 /// The request with which sharkd opens the window of a table.
-pub fn window_request(name: &str) -> (&'static str, Value) {
+pub(super) fn window_request(name: &str) -> (&'static str, Value) {
     ("tap", json!({"tap0": format!("nstat:kraft,{name}")}))
 }
 
 /// The cells in the result of a [`window_request`], by their headings.
-pub fn columns_in_window(result: &Value) -> BTreeMap<String, Vec<String>> {
+pub(super) fn columns_in_window(result: &Value) -> BTreeMap<String, Vec<String>> {
     let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{result}")).clone();
     let text = |value: &Value| value.as_str().unwrap_or_else(|| panic!("{result}")).to_owned();
     let [section] = &list(&result["taps"][0]["tables"])[..] else {

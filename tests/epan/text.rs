@@ -321,7 +321,7 @@ fn an_unknown_table_is_an_error_that_names_the_others() {
 }
 
 /// Returns a table of the report as plain text.
-pub fn table_of(report: &Report, name: &str) -> String {
+pub(super) fn table_of(report: &Report, name: &str) -> String {
     written(|out| report.write_tables(&[name], Style::PLAIN, out))
 }
 

@@ -44,7 +44,7 @@ fn shown(capture: &Path, options: &[&str]) -> Pdus {
     pdml::pdus(&tshark().run(&[options, &["-r", &tshark().readable_copy(capture)], &pdml::KRAFT_ONLY].concat()))
 }
 
-pub fn two_pass_pdus(capture: &Path) -> Cow<'static, Pdus> {
+pub(super) fn two_pass_pdus(capture: &Path) -> Cow<'static, Pdus> {
     match options(capture) {
         [] => Cow::Borrowed(&two_pass_output(capture).pdus),
         options => Cow::Owned(shown(capture, &[&["-2"], options].concat())),
@@ -52,11 +52,11 @@ pub fn two_pass_pdus(capture: &Path) -> Cow<'static, Pdus> {
 }
 
 /// The expert item for bytes after framing was lost.
-pub const UNFRAMED: &str = "kraft.expert.unframed";
+pub(super) const UNFRAMED: &str = "kraft.expert.unframed";
 
 /// Returns the captures whose trees are compared. Excludes the one with a gap, where tshark drops a message that the
 /// offline reader keeps, and the client captures, which would take too long.
-pub fn comparable_captures() -> Vec<PathBuf> {
+pub(super) fn comparable_captures() -> Vec<PathBuf> {
     captures()
         .into_iter()
         .filter(|path| name(path) != "tcp-lost-segment.pcap" && !name(path).starts_with("client"))
@@ -522,7 +522,7 @@ fn text(bytes: &[u8]) -> String {
     }
 }
 
-pub fn hex(bytes: &[u8]) -> String {
+pub(super) fn hex(bytes: &[u8]) -> String {
     let mut text = String::new();
     for byte in bytes {
         let _ = write!(text, "{byte:02x}:");

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// A command that keeps a test waiting for this long hangs.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-pub fn start(arguments: &[&str]) -> Child {
+pub(crate) fn start(arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kraftshark"));
     command.args(arguments).env("PATH", "/nowhere");
     command
@@ -22,7 +22,7 @@ pub fn start(arguments: &[&str]) -> Child {
 
 /// The result of running the command.
 #[derive(Debug, PartialEq)]
-pub struct Outcome {
+pub(crate) struct Outcome {
     pub status: i32,
     pub stdout: String,
     pub stderr: String,
@@ -30,7 +30,7 @@ pub struct Outcome {
 
 impl Outcome {
     /// An exit with `status` and without any output.
-    pub fn silent(status: i32) -> Outcome {
+    pub(crate) fn silent(status: i32) -> Outcome {
         Outcome {
             status,
             stdout: String::new(),
@@ -41,7 +41,7 @@ impl Outcome {
 
 /// Sends a signal, such as `INT`, to a process. Returns whether that has succeeded.
 #[must_use]
-pub fn send_signal(process_id: u32, signal: &str) -> bool {
+pub(crate) fn send_signal(process_id: u32, signal: &str) -> bool {
     let sent = Command::new("sh")
         .args(["-c", &format!("kill -{signal} {process_id}")])
         .status();
@@ -49,7 +49,7 @@ pub fn send_signal(process_id: u32, signal: &str) -> bool {
 }
 
 /// Runs a function that waits for a process. After [`TIMEOUT`], kills the process and fails the test.
-pub fn with_timeout<T: Send + 'static>(process_id: u32, wait: impl FnOnce() -> T + Send + 'static) -> T {
+pub(crate) fn with_timeout<T: Send + 'static>(process_id: u32, wait: impl FnOnce() -> T + Send + 'static) -> T {
     let (sender, receiver) = mpsc::channel();
     thread::spawn(move || sender.send(wait()));
     let Ok(result) = receiver.recv_timeout(TIMEOUT) else {
@@ -60,7 +60,7 @@ pub fn with_timeout<T: Send + 'static>(process_id: u32, wait: impl FnOnce() -> T
 }
 
 /// Waits for the next line of the command's standard output, and returns it with its line feed.
-pub fn read_line(child: &mut Child) -> String {
+pub(crate) fn read_line(child: &mut Child) -> String {
     let mut stdout = child.stdout.take().expect("the stream should be piped");
     let (stdout, line) = with_timeout(child.id(), move || {
         let mut line = String::new();
@@ -73,7 +73,7 @@ pub fn read_line(child: &mut Child) -> String {
 }
 
 /// Waits for the command to exit, and collects its output.
-pub fn wait_for(child: Child) -> Outcome {
+pub(crate) fn wait_for(child: Child) -> Outcome {
     let output = with_timeout(child.id(), || child.wait_with_output()).expect("the command should be running");
     Outcome {
         status: output
@@ -85,12 +85,12 @@ pub fn wait_for(child: Child) -> Outcome {
     }
 }
 
-pub fn run(arguments: &[&str]) -> Outcome {
+pub(crate) fn run(arguments: &[&str]) -> Outcome {
     wait_for(start(arguments))
 }
 
 /// Runs the command with a capture on its standard input.
-pub fn run_with_input(arguments: &[&str], capture: &[u8]) -> Outcome {
+pub(crate) fn run_with_input(arguments: &[&str], capture: &[u8]) -> Outcome {
     let mut child = start(arguments);
     let mut stdin = child.stdin.take().expect("the stream should be piped");
     thread::scope(|scope| {

@@ -23,7 +23,7 @@ const COUNTS_FILE: &str = "tests/instructions.txt";
 const UPDATE: &str = "UPDATE_EXPECT=1 ./install.sh --test --checked needs_no_more_instructions";
 
 /// Compares counts with those in the file, or writes them if `UPDATE_EXPECT` is set.
-pub fn compare(environment: &str, counts: &[(&str, u64)]) {
+pub(crate) fn compare(environment: &str, counts: &[(&str, u64)]) {
     let environment = format!("{}-{environment}", env::consts::ARCH);
     let is_ci = env::var_os("CI").is_some();
     if env::var_os("UPDATE_EXPECT").is_some() {
@@ -56,7 +56,7 @@ pub fn compare(environment: &str, counts: &[(&str, u64)]) {
 
 /// How a count compares with the recorded one.
 #[derive(Clone, Copy, PartialEq)]
-pub enum CountChange {
+pub(crate) enum CountChange {
     Same,
     Grown,
     Fallen,
@@ -64,7 +64,7 @@ pub enum CountChange {
 }
 
 /// Compares a count with the recorded one. Also returns an explanation for the test output.
-pub fn classify_count(count: u64, recorded: Option<u64>) -> (CountChange, String) {
+pub(crate) fn classify_count(count: u64, recorded: Option<u64>) -> (CountChange, String) {
     let Some(recorded) = recorded else {
         return (
             CountChange::Unknown,
@@ -127,7 +127,7 @@ fn print_uncaptured(text: &str) {
 }
 
 /// The command that runs a program and counts all its instructions. [`instructions_in`] reads the result.
-pub const INSTRUCTION_COUNTER: [&str; 4] = [
+pub(crate) const INSTRUCTION_COUNTER: [&str; 4] = [
     "valgrind",
     "--tool=cachegrind",
     "--cache-sim=no",
@@ -135,7 +135,7 @@ pub const INSTRUCTION_COUNTER: [&str; 4] = [
 ];
 
 /// Fails the test unless valgrind is installed, and this is the build for which the counts and bounds were measured.
-pub fn require_instruction_counter() {
+pub(crate) fn require_instruction_counter() {
     let is_checked = Path::new(env!("CARGO_BIN_EXE_kraftshark")).ends_with("checked/kraftshark");
     assert!(
         is_checked,
@@ -145,7 +145,7 @@ pub fn require_instruction_counter() {
 }
 
 /// Fails the test if valgrind is not installed.
-pub fn require_valgrind() {
+pub(crate) fn require_valgrind() {
     let output = Command::new("valgrind").arg("--version").output();
     assert!(
         output.is_ok_and(|output| output.status.success()),
@@ -154,7 +154,7 @@ pub fn require_valgrind() {
 }
 
 /// Reads the number of instructions from the standard error of [`INSTRUCTION_COUNTER`]: `==7== I   refs:  1,234`.
-pub fn instructions_in(stderr: &str) -> u64 {
+pub(crate) fn instructions_in(stderr: &str) -> u64 {
     let Some((_, rest)) = stderr.rsplit_once("refs:") else {
         panic!("valgrind has counted nothing:\n{stderr}");
     };
@@ -163,13 +163,13 @@ pub fn instructions_in(stderr: &str) -> u64 {
 }
 
 /// A valgrind that counts instructions, and the folder for its files.
-pub struct Valgrind {
+pub(crate) struct Valgrind {
     folder: TempDir,
 }
 
 impl Valgrind {
     /// Fails the test like [`require_instruction_counter`].
-    pub fn require() -> Valgrind {
+    pub(crate) fn require() -> Valgrind {
         require_instruction_counter();
         let folder = TempDir::new().expect("the temporary folder should be writable");
         // tshark may run as another user.
@@ -178,7 +178,7 @@ impl Valgrind {
     }
 
     /// The command prefix that runs a program under callgrind.
-    pub fn callgrind(&self) -> [String; 3] {
+    pub(crate) fn callgrind(&self) -> [String; 3] {
         [
             "valgrind".into(),
             "--tool=callgrind".into(),
@@ -191,7 +191,7 @@ impl Valgrind {
     }
 
     /// The number of instructions in one function of a program, including the functions that it calls.
-    pub fn instructions_in_function(&self, function: &str, program: &Command) -> u64 {
+    pub(crate) fn instructions_in_function(&self, function: &str, program: &Command) -> u64 {
         let [valgrind, options @ ..] = self.callgrind();
         let mut command = Command::new(valgrind);
         command.args(options).arg(format!("--toggle-collect={function}"));
@@ -212,7 +212,7 @@ impl Valgrind {
 
     /// The number of instructions of each function in the process that has ended last, including the functions that it calls.
     #[cfg(feature = "plugin")]
-    pub fn instructions_by_function(&self) -> impl Fn(&str) -> u64 {
+    pub(crate) fn instructions_by_function(&self) -> impl Fn(&str) -> u64 {
         let listing = Command::new("callgrind_annotate")
             .args(["--auto=no", "--inclusive=yes", "--threshold=100"])
             .arg(self.file())
@@ -241,7 +241,7 @@ impl Valgrind {
 }
 
 /// The major and minor version of rustc, such as `1.85`.
-pub fn rust_version() -> String {
+pub(crate) fn rust_version() -> String {
     let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let output = Command::new(rustc)
         .arg("--version")

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 /// Whether a text starts with `Problem 1` or `Warning 2`.
-pub fn starts_with_mark(text: &str) -> bool {
+pub(crate) fn starts_with_mark(text: &str) -> bool {
     let number = text.strip_prefix("Problem ").or_else(|| text.strip_prefix("Warning "));
     number.is_some_and(|number| number.starts_with(|c: char| c.is_ascii_digit()))
 }
 
 /// A line of `-T fields` without the marks at the start of Info, and those at the end of `_ws.expert.message`.
-pub fn fields_without_marks(line: &str) -> String {
+pub(crate) fn fields_without_marks(line: &str) -> String {
     let fields: Vec<&str> = line.split('\t').map(field_without_marks).collect();
     fields.join("\t")
 }
@@ -28,14 +28,14 @@ fn field_without_marks(field: &str) -> &str {
 
 /// The output of `-z expert` as the total in each heading, and the rows, each after the name of its severity.
 #[derive(Debug, Default, PartialEq)]
-pub struct ExpertTable<'a> {
+pub(crate) struct ExpertTable<'a> {
     pub totals: BTreeMap<&'a str, u32>,
     pub rows: Vec<(&'a str, &'a str)>,
 }
 
 impl ExpertTable<'_> {
     /// Parses the table.
-    pub fn parse(printed: &str) -> ExpertTable<'_> {
+    pub(crate) fn parse(printed: &str) -> ExpertTable<'_> {
         let mut table = ExpertTable::default();
         let mut severity = "";
         for line in printed.lines() {
@@ -53,7 +53,7 @@ impl ExpertTable<'_> {
     }
 
     /// The table without the rows of marks, and without their share of the totals.
-    pub fn without_marks(mut self) -> Self {
+    pub(crate) fn without_marks(mut self) -> Self {
         self.rows.retain(|(severity, row)| {
             let is_mark = row
                 .split_once("KRaft  ")

@@ -1,12 +1,12 @@
 //! Runs the programs that this package builds, and reads their output. All other helpers are in the crate `kraft-testing`.
 
-pub mod command;
-pub mod instructions;
+pub(crate) mod command;
+pub(crate) mod instructions;
 #[cfg(feature = "plugin")]
-pub mod marks;
+pub(crate) mod marks;
 #[cfg(feature = "plugin")]
-pub mod pdml;
+pub(crate) mod pdml;
 #[cfg(feature = "plugin")]
-pub mod tshark;
+pub(crate) mod tshark;
 #[cfg(feature = "plugin")]
-pub mod tshark_output;
+pub(crate) mod tshark_output;

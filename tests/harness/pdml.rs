@@ -8,14 +8,14 @@ use kraft_protocol::bytes::{ExpertGroup, FAULT_EXPERT_INFOS};
 use roxmltree::{Document, Node};
 
 /// The tshark arguments that print PDML for this protocol only, which is a quarter of the full output.
-pub const KRAFT_ONLY: [&str; 4] = ["-T", "pdml", "-J", "kraft"];
+pub(crate) const KRAFT_ONLY: [&str; 4] = ["-T", "pdml", "-J", "kraft"];
 
 /// The last line of PDML. Statistics follow it.
-pub const END: &str = "</pdml>\n";
+pub(crate) const END: &str = "</pdml>\n";
 
 /// An item of the protocol tree.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Item {
+pub(crate) struct Item {
     /// The filter name.
     pub filter: String,
     /// The offset of the first byte from the start of the PDU.
@@ -29,17 +29,17 @@ pub struct Item {
 }
 
 /// The items of each PDU, keyed by frame number. The PDUs of a frame are in order.
-pub type Pdus = BTreeMap<u32, Vec<Vec<Item>>>;
+pub(crate) type Pdus = BTreeMap<u32, Vec<Vec<Item>>>;
 
 /// The PDUs in a PDML.
-pub fn pdus(pdml: &str) -> Pdus {
+pub(crate) fn pdus(pdml: &str) -> Pdus {
     let mut pdus = Pdus::new();
     for_each_packet(pdml, |packet| add_pdus(packet, &mut pdus));
     pdus
 }
 
 /// Adds the PDUs of a packet. Protocol items without bytes describe the connection and are skipped.
-pub fn add_pdus(packet: Node, pdus: &mut Pdus) {
+pub(crate) fn add_pdus(packet: Node, pdus: &mut Pdus) {
     let protocols = packet
         .children()
         .filter(|node| node.attribute("name") == Some("kraft"))
@@ -52,7 +52,7 @@ pub fn add_pdus(packet: Node, pdus: &mut Pdus) {
 }
 
 /// The names of the items in the findings of a packet about its connection.
-pub fn connection_items(packet: Node) -> Vec<String> {
+pub(crate) fn connection_items(packet: Node) -> Vec<String> {
     let findings = packet
         .children()
         .filter(|node| node.attribute("name") == Some("kraft") && node.attribute("size") == Some("0"));
@@ -66,7 +66,7 @@ pub fn connection_items(packet: Node) -> Vec<String> {
 }
 
 /// Parses PDML and calls `visit` for each packet.
-pub fn for_each_packet(pdml: &str, mut visit: impl FnMut(Node)) {
+pub(crate) fn for_each_packet(pdml: &str, mut visit: impl FnMut(Node)) {
     // tshark does not escape control characters, which XML forbids. They are rare and slow to search for, so they are
     // only removed if parsing fails.
     let clean = LazyCell::new(|| pdml.replace(|c: char| c.is_control() && !c.is_ascii_whitespace(), ""));
@@ -79,7 +79,7 @@ pub fn for_each_packet(pdml: &str, mut visit: impl FnMut(Node)) {
 }
 
 /// The frame number of a packet.
-pub fn frame_number(packet: Node) -> u32 {
+pub(crate) fn frame_number(packet: Node) -> u32 {
     let number = packet.descendants().find(|node| node.attribute("name") == Some("num"));
     number
         .and_then(|node| node.attribute("show")?.parse().ok())
@@ -172,7 +172,7 @@ fn show(text: &str) -> String {
 }
 
 /// Whether the items of a PDU have an expert item for bytes that cannot be parsed. Its values then count nowhere.
-pub fn is_malformed(items: &[Item]) -> bool {
+pub(crate) fn is_malformed(items: &[Item]) -> bool {
     let rules = items
         .iter()
         .filter_map(|item| item.filter.strip_prefix("kraft.expert."));

@@ -24,14 +24,14 @@ const HOME_PREFIX: &str = "kraft-tshark-";
 const UNUSED_FOLDERS: [&str; 3] = ["WIRESHARK_PLUGIN_DIR", "WIRESHARK_EXTCAP_DIR", "WIRESHARK_DATA_DIR"];
 
 /// A tshark, with a home folder of its own that holds the plugin.
-pub struct Tshark {
+pub(crate) struct Tshark {
     home: PathBuf,
     as_nobody: bool,
     commands: OnceLock<PathBuf>,
 }
 
 /// What sharkd is asked about one file.
-pub struct FileRequests {
+pub(crate) struct FileRequests {
     /// A path that tshark's user can read.
     pub file: String,
     /// Each method with its parameters.
@@ -42,7 +42,7 @@ pub struct FileRequests {
 ///
 /// # Panics
 /// If tshark is not installed or does not load the plugin. A test that cannot run must fail.
-pub fn tshark() -> &'static Tshark {
+pub(crate) fn tshark() -> &'static Tshark {
     static TSHARK: OnceLock<Tshark> = OnceLock::new();
     TSHARK.get_or_init(|| {
         let tshark = Tshark::with_plugin("ours", &plugin());
@@ -57,7 +57,7 @@ pub fn tshark() -> &'static Tshark {
 
 /// The tshark arguments for all statistics of the plugin. tshark prints them in reverse order, so the report and the
 /// events come last.
-pub fn statistics() -> Vec<String> {
+pub(crate) fn statistics() -> Vec<String> {
     let tables = (0..EVENTS_TAP).map(|number| Tap::new(number).name());
     let names = ["events", "report"].into_iter().chain(tables).chain(["tree", "srt"]);
     names
@@ -67,7 +67,7 @@ pub fn statistics() -> Vec<String> {
 
 impl Tshark {
     /// Creates a home folder named `name` and installs `plugin` there, whether or not tshark can load it.
-    pub fn with_plugin(name: &str, plugin: &[u8]) -> Tshark {
+    pub(crate) fn with_plugin(name: &str, plugin: &[u8]) -> Tshark {
         let tshark = Tshark {
             home: home(name),
             as_nobody: is_root(),
@@ -85,12 +85,12 @@ impl Tshark {
     ///
     /// # Panics
     /// If tshark fails.
-    pub fn run(&self, arguments: &[&str]) -> String {
+    pub(crate) fn run(&self, arguments: &[&str]) -> String {
         self.output(arguments).0
     }
 
     /// A folder with a copy of `kraftshark` that tshark's user can run.
-    pub fn commands(&self) -> &Path {
+    pub(crate) fn commands(&self) -> &Path {
         self.commands.get_or_init(|| {
             // A file cannot be run while a process has it open for writing, and other tests start processes. So `cp` writes it.
             let folder = self.folder("bin");
@@ -110,12 +110,12 @@ impl Tshark {
     ///
     /// # Panics
     /// If the command fails.
-    pub fn run_command(&self, arguments: &[&str]) -> String {
+    pub(crate) fn run_command(&self, arguments: &[&str]) -> String {
         stdout_and_stderr(self.try_run_command(arguments), arguments).0
     }
 
     /// Runs `kraftshark` as tshark's user without checking its exit status.
-    pub fn try_run_command(&self, arguments: &[&str]) -> Output {
+    pub(crate) fn try_run_command(&self, arguments: &[&str]) -> Output {
         let program = self.commands().join("kraftshark");
         let output = self
             .with_home(&[&[&*program.to_string_lossy()], arguments].concat())
@@ -124,12 +124,12 @@ impl Tshark {
     }
 
     /// Runs tshark without checking its exit status.
-    pub fn try_run(&self, arguments: &[&str]) -> Output {
+    pub(crate) fn try_run(&self, arguments: &[&str]) -> Output {
         self.try_run_under(&[], arguments)
     }
 
     /// Copies a file to where tshark's user can read it, and returns the new path.
-    pub fn readable_copy(&self, path: &Path) -> String {
+    pub(crate) fn readable_copy(&self, path: &Path) -> String {
         let name = path.file_name().expect("a capture has a name");
         self.write(
             &name.to_string_lossy(),
@@ -138,7 +138,7 @@ impl Tshark {
     }
 
     /// Writes a file that tshark can read, and returns its path.
-    pub fn write(&self, name: &str, content: &[u8]) -> String {
+    pub(crate) fn write(&self, name: &str, content: &[u8]) -> String {
         let path = self.home.join(name);
         // A file that is already there may be in use by another test with the same content.
         if fs::read(&path).ok().as_deref() != Some(content) {
@@ -152,7 +152,7 @@ impl Tshark {
     }
 
     /// Creates a folder in the home folder that tshark's user can write to.
-    pub fn folder(&self, name: &str) -> PathBuf {
+    pub(crate) fn folder(&self, name: &str) -> PathBuf {
         let folder = self.home.join(name);
         fs::create_dir_all(&folder).expect("the home folder can be written");
         fs::set_permissions(&folder, fs::Permissions::from_mode(0o777)).expect("permissions should be changeable");
@@ -163,7 +163,7 @@ impl Tshark {
     ///
     /// # Panics
     /// If tshark fails.
-    pub fn output(&self, arguments: &[&str]) -> (String, String) {
+    pub(crate) fn output(&self, arguments: &[&str]) -> (String, String) {
         self.output_under(&[], arguments)
     }
 
@@ -171,7 +171,7 @@ impl Tshark {
     ///
     /// # Panics
     /// If the program fails.
-    pub fn output_under(&self, program: &[&str], arguments: &[&str]) -> (String, String) {
+    pub(crate) fn output_under(&self, program: &[&str], arguments: &[&str]) -> (String, String) {
         stdout_and_stderr(
             self.try_run_under(program, arguments),
             &[program, &["tshark"], arguments].concat(),
@@ -187,7 +187,7 @@ impl Tshark {
     ///
     /// # Panics
     /// If tshark fails, or GNU time is not installed.
-    pub fn peak_memory(&self, arguments: &[&str]) -> u64 {
+    pub(crate) fn peak_memory(&self, arguments: &[&str]) -> u64 {
         let (_, stderr) = self.output_under(&["time", "--format=\n%M"], arguments);
         let last_line = stderr.lines().last().unwrap_or_default();
         last_line
@@ -199,14 +199,14 @@ impl Tshark {
     ///
     /// # Panics
     /// If sharkd is not installed, or rejects a request.
-    pub fn sharkd<const N: usize>(&self, requests: [(&str, Value); N]) -> [Value; N] {
+    pub(crate) fn sharkd<const N: usize>(&self, requests: [(&str, Value); N]) -> [Value; N] {
         self.sharkd_under(&[], requests).0
     }
 
     /// Like [`sharkd`](Tshark::sharkd), for several files with the requests for each. Returns the results for each file.
     ///
     /// One sharkd loads the files in turn, because starting it takes longer than reading most captures.
-    pub fn sharkd_on_files(&self, files: &[FileRequests]) -> Vec<Vec<Value>> {
+    pub(crate) fn sharkd_on_files(&self, files: &[FileRequests]) -> Vec<Vec<Value>> {
         let mut all_requests = Vec::new();
         for (number, FileRequests { file, requests }) in files.iter().enumerate() {
             all_requests.push(("load", json!({"file": file})));
@@ -229,7 +229,11 @@ impl Tshark {
     }
 
     /// Like [`sharkd`](Tshark::sharkd), but run by another program such as valgrind. Also returns the standard error.
-    pub fn sharkd_under<const N: usize>(&self, program: &[&str], requests: [(&str, Value); N]) -> ([Value; N], String) {
+    pub(crate) fn sharkd_under<const N: usize>(
+        &self,
+        program: &[&str],
+        requests: [(&str, Value); N],
+    ) -> ([Value; N], String) {
         let (results, stderr) = self.sharkd_results(program, &requests);
         (results.try_into().expect("each request has a result"), stderr)
     }
@@ -293,7 +297,7 @@ impl Tshark {
 ///
 /// # Panics
 /// If the command has failed.
-pub fn stdout_and_stderr(output: Output, command_line: &[&str]) -> (String, String) {
+pub(crate) fn stdout_and_stderr(output: Output, command_line: &[&str]) -> (String, String) {
     let text =
         |bytes| String::from_utf8(bytes).unwrap_or_else(|other| String::from_utf8_lossy(other.as_bytes()).into());
     let stderr = text(output.stderr);
@@ -302,7 +306,7 @@ pub fn stdout_and_stderr(output: Output, command_line: &[&str]) -> (String, Stri
 }
 
 /// The bytes of the plugin that cargo has built next to the test program.
-pub fn plugin() -> Vec<u8> {
+pub(crate) fn plugin() -> Vec<u8> {
     let program = env::current_exe().expect("the test program has a path");
     let path = program.with_file_name("libkraft.so");
     fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
@@ -331,7 +335,7 @@ fn is_root() -> bool {
 }
 
 /// Extracts `4.0` from `TShark (Wireshark) 4.0.17 ...`.
-pub fn minor_version(text: &str) -> String {
+pub(crate) fn minor_version(text: &str) -> String {
     let version = text
         .split_whitespace()
         .find(|word| word.starts_with(|c: char| c.is_ascii_digit()));

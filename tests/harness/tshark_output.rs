@@ -9,7 +9,7 @@ use super::pdml::{self, Pdus};
 use super::tshark::{statistics, tshark};
 
 /// The output of tshark after the last packet.
-pub struct Totals {
+pub(crate) struct Totals {
     /// The output of `-z expert` for this protocol.
     pub findings: String,
     /// The output of all [`statistics`].
@@ -19,7 +19,7 @@ pub struct Totals {
 }
 
 /// The result of two passes with protocol trees.
-pub struct TwoPassOutput {
+pub(crate) struct TwoPassOutput {
     pub pdus: Pdus,
     /// The frame and name of each item in the findings about connections.
     pub connection_items: Vec<(u32, String)>,
@@ -27,18 +27,18 @@ pub struct TwoPassOutput {
 }
 
 /// The totals of one pass that prints no packets: `tshark -q`.
-pub fn totals(capture: &Path) -> &'static Totals {
+pub(crate) fn totals(capture: &Path) -> &'static Totals {
     static QUIET: PerCapture<Totals> = PerCapture::new();
     QUIET.get_or_init(capture, || Totals::parse(&with_totals(capture, &["-q"])))
 }
 
 /// The output of `-z kraft,json` in the run of [`totals`].
-pub fn json_of(capture: &Path) -> &'static str {
+pub(crate) fn json_of(capture: &Path) -> &'static str {
     &totals(capture).json
 }
 
 /// Two passes that print all trees: `tshark -2 -T pdml`.
-pub fn two_pass_output(capture: &Path) -> &'static TwoPassOutput {
+pub(crate) fn two_pass_output(capture: &Path) -> &'static TwoPassOutput {
     static PRINTED: PerCapture<TwoPassOutput> = PerCapture::new();
     PRINTED.get_or_init(capture, || {
         let text = with_totals(capture, &[&["-2"][..], &pdml::KRAFT_ONLY].concat());
@@ -60,7 +60,7 @@ pub fn two_pass_output(capture: &Path) -> &'static TwoPassOutput {
 }
 
 /// Runs tshark without caching, with `options` and the options for all totals. The last `-z` is printed first.
-pub fn with_totals(capture: &Path, options: &[&str]) -> String {
+pub(crate) fn with_totals(capture: &Path, options: &[&str]) -> String {
     let file = tshark().readable_copy(capture);
     let statistics = statistics();
     let statistics: Vec<&str> = statistics.iter().map(String::as_str).collect();
@@ -76,7 +76,7 @@ pub fn with_totals(capture: &Path, options: &[&str]) -> String {
 }
 
 impl Totals {
-    pub fn parse(text: &str) -> Totals {
+    pub(crate) fn parse(text: &str) -> Totals {
         let (text, json) = text.split_at(text.rfind("\n{\n").expect("JSON is printed last") + 1);
         // The lines under the headings of `-z expert` are shorter.
         let (findings, statistics) = text.split_at(

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// All Rust files in a folder and its subfolders.
-pub fn rust_files(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn rust_files(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).expect("the folder exists") {
         let path = entry.expect("the folder can be listed").path();
@@ -18,7 +18,7 @@ pub fn rust_files(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// The text of a file up to its unit tests.
-pub fn without_tests(file: &Path) -> String {
+pub(super) fn without_tests(file: &Path) -> String {
     let text = fs::read_to_string(file).expect("the file can be read");
     match text.split_once("\nmod tests {") {
         Some((code, _)) => code.to_owned(),

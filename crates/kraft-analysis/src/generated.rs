@@ -80,7 +80,7 @@ impl SeenSubjects {
 impl<'a> AnnotatedPdu<'a> {
     /// Writes the text of the Info column.
     pub fn write_line(&self, out: &mut String) {
-        write_info_line(&self.dissection, self.pdu.captured, self.tape, self.analysis, out);
+        write_info_line(self.dissection, self.pdu.captured, self.tape, self.analysis, out);
     }
 
     /// The names of topic ids, for labels.

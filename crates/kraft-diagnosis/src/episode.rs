@@ -226,8 +226,8 @@ impl Failure {
         self
     }
 
-    /// Adds a packet that shows the failure, and what it proves. An episode keeps its very first citation and the
-    /// citations of its latest failure.
+    /// Adds a packet that shows the failure, and what it proves, in a few words that are true of that packet. An episode
+    /// keeps its very first citation and the citations of its latest failure.
     pub(crate) fn shown_by(mut self, at: impl Into<Location>, reason: impl Into<Sentence>) -> Failure {
         self.citations.reserve_exact(1);
         self.citations.push(Citation::new(at, reason));

@@ -1,7 +1,7 @@
 //! Views of what several messages or structs have in common, so that one function can read all of them.
 
 /// A view of several messages or structs. The view of each member converts to it with `into`.
-pub struct CommonView {
+pub(crate) struct CommonView {
     /// The name of the generated type.
     pub name: &'static str,
     /// The messages, or structs as `Message.Field.Field`. `*` stands for all messages.
@@ -11,7 +11,7 @@ pub struct CommonView {
 }
 
 /// All common views. The build fails if a name matches nothing, or if the members disagree on the type of a field.
-pub const COMMON_VIEWS: &[CommonView] = &[
+pub(crate) const COMMON_VIEWS: &[CommonView] = &[
     // A request that commits offsets, in a transaction or not.
     CommonView {
         name: "AnyOffsetCommit",

@@ -5,10 +5,10 @@
 use serde_json::{Map, Value};
 
 /// A range of versions, including both ends; `None` for no version.
-pub type VersionRange = Option<(i16, i16)>;
+pub(crate) type VersionRange = Option<(i16, i16)>;
 
 /// One message, record or structure.
-pub struct MessageDef {
+pub(crate) struct MessageDef {
     /// Kafka's name, `FetchRequest`.
     pub name: String,
     /// `request`, `response`, `metadata`, `coordinator-key`, `coordinator-value`, `data`, `header` or `around`.
@@ -30,7 +30,7 @@ pub struct MessageDef {
 }
 
 /// One field.
-pub struct FieldDef {
+pub(crate) struct FieldDef {
     /// Kafka's name, `BrokerId`.
     pub name: String,
     /// Kafka's type: `int32`, `[]int32`, `[]Listener`, `Cursor`.
@@ -55,12 +55,12 @@ pub struct FieldDef {
 
 impl FieldDef {
     /// The type of the elements, or `None` if the field is not an array.
-    pub fn element_type(&self) -> Option<&str> {
+    pub(crate) fn element_type(&self) -> Option<&str> {
         self.kind.strip_prefix("[]")
     }
 
     /// The type of the elements of an array, or else that of the field itself.
-    pub fn base_type(&self) -> &str {
+    pub(crate) fn base_type(&self) -> &str {
         self.element_type().unwrap_or(&self.kind)
     }
 }
@@ -72,12 +72,12 @@ const PRIMITIVE_TYPES: [&str; 19] = [
 ];
 
 /// Whether a type is not a struct.
-pub fn is_primitive(kind: &str) -> bool {
+pub(crate) fn is_primitive(kind: &str) -> bool {
     PRIMITIVE_TYPES.contains(&kind)
 }
 
 /// Parses a file of definitions. `file` is its name, for error messages.
-pub fn parse(text: &str, file: &str) -> Vec<MessageDef> {
+pub(crate) fn parse(text: &str, file: &str) -> Vec<MessageDef> {
     let json: Value = serde_json::from_str(text).unwrap_or_else(|error| panic!("{file}: {error}"));
     let list = json
         .as_array()
@@ -99,7 +99,7 @@ pub fn parse(text: &str, file: &str) -> Vec<MessageDef> {
 }
 
 /// A filter that is not in any message.
-pub struct GeneratedDef {
+pub(crate) struct GeneratedDef {
     /// The filter name without `kraft.`.
     pub filter: String,
     /// The name in the protocol tree.
@@ -111,7 +111,7 @@ pub struct GeneratedDef {
 }
 
 /// Parses `generated.json`.
-pub fn parse_generated(text: &str) -> Vec<GeneratedDef> {
+pub(crate) fn parse_generated(text: &str) -> Vec<GeneratedDef> {
     const FILE: &str = "generated.json";
     let list: Vec<Map<String, Value>> = serde_json::from_str(text).unwrap_or_else(|error| panic!("{FILE}: {error}"));
     let parse = |object| GeneratedDef {

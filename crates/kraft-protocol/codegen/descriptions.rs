@@ -641,7 +641,7 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
 ];
 
 /// The entry that describes a filter.
-pub struct Description {
+pub(crate) struct Description {
     /// The suffix that matched.
     pub suffix: &'static str,
     /// The text for the status bar.
@@ -649,7 +649,7 @@ pub struct Description {
 }
 
 /// Finds the description of a filter, whose name is given without `kraft.`. Returns `None` if no entry matches.
-pub fn find(filter: &str) -> Option<Description> {
+pub(crate) fn find(filter: &str) -> Option<Description> {
     for (suffixes, text) in DESCRIPTIONS {
         for suffix in *suffixes {
             let Some(before) = filter.strip_suffix(suffix) else {
@@ -664,6 +664,6 @@ pub fn find(filter: &str) -> Option<Description> {
 }
 
 /// Iterates over the suffixes of all entries.
-pub fn all_suffixes() -> impl Iterator<Item = &'static str> {
+pub(crate) fn all_suffixes() -> impl Iterator<Item = &'static str> {
     DESCRIPTIONS.iter().flat_map(|(suffixes, _)| suffixes.iter().copied())
 }

@@ -11,7 +11,7 @@ type Rules = &'static [&'static str];
 
 /// Sorts the messages into the order of their ids: framing structures and headers, requests and responses by
 /// API key, metadata records by number, other structures, coordinator records by topic and number.
-pub fn sort(messages: &mut [MessageDef]) {
+pub(crate) fn sort(messages: &mut [MessageDef]) {
     messages.sort_by_key(|message| {
         let is_second = matches!(message.kind.as_str(), "response" | "coordinator-value");
         (
@@ -24,7 +24,7 @@ pub fn sort(messages: &mut [MessageDef]) {
 }
 
 /// Generates the tables. The index of a message is its id.
-pub fn tables(messages: &[MessageDef], generated: Vec<GeneratedDef>) -> String {
+pub(crate) fn tables(messages: &[MessageDef], generated: Vec<GeneratedDef>) -> String {
     naming::check_for_conflicts(messages);
 
     let mut emitter = Emitter::default();
@@ -176,7 +176,7 @@ impl Emitter {
 
         let _ = write!(
             self.parts,
-            "    pub static {array}: [FieldSpec; {}] = [\n{rows}    ];\n",
+            "    pub(super) static {array}: [FieldSpec; {}] = [\n{rows}    ];\n",
             fields.len()
         );
         (array, descendants)
@@ -198,7 +198,7 @@ impl Emitter {
             filter,
         };
         let code = self.field_code(&current, &element_type);
-        let _ = writeln!(self.parts, "    pub static {element}: FieldSpec = {code};");
+        let _ = writeln!(self.parts, "    pub(super) static {element}: FieldSpec = {code};");
         TypeCode {
             code: format!("FieldType::Array(&{element})"),
             descendants: 1 + element_type.descendants,
@@ -495,7 +495,7 @@ impl FilterEntry {
 
 /// Appends the generated fields to the rows of `FILTERS`, and writes a constant for each.
 fn write_generated_filters(out: &mut String, generated: Vec<GeneratedDef>, rows: &mut Vec<String>) {
-    out.push_str("pub mod generated_filters {\n    use super::FilterId;\n");
+    out.push_str("pub(crate) mod generated_filters {\n    use super::FilterId;\n");
     for GeneratedDef {
         filter,
         title,

@@ -33,10 +33,10 @@ const KEEPERS: &[(&str, &str)] = &[
 
 /// The names that people guess, which `generated.json` declares as aliases. A struct with such a name gets the suffix
 /// `_entry`, and any other field the name of its message as a prefix.
-pub const RESERVED: [&str; 6] = ["group", "key", "offset", "partition", "topic", "value"];
+pub(crate) const RESERVED: [&str; 6] = ["group", "key", "offset", "partition", "topic", "value"];
 
 /// Fails the build if a short name is used for two types and is not in [`KEEPERS`].
-pub fn check_for_conflicts(messages: &[MessageDef]) {
+pub(crate) fn check_for_conflicts(messages: &[MessageDef]) {
     let mut classes = HashMap::new();
     for message in messages {
         if matches!(message.kind.as_str(), "framing" | "header") {
@@ -55,7 +55,7 @@ pub fn check_for_conflicts(messages: &[MessageDef]) {
 }
 
 /// The filter name of a field, without `kraft.`. `path` contains the names of the surrounding elements and structs.
-pub fn field_filter(message: &MessageDef, path: &[String], field: &FieldDef) -> String {
+pub(crate) fn field_filter(message: &MessageDef, path: &[String], field: &FieldDef) -> String {
     for (rule, filter) in overlay::FILTERS {
         if overlay::rule_matches(rule, &message.name, &field.name) {
             return (*filter).to_owned();
@@ -69,7 +69,7 @@ pub fn field_filter(message: &MessageDef, path: &[String], field: &FieldDef) -> 
 
 /// The filter name of an array's elements, without `kraft.`. `path` contains the names of the elements and structs
 /// around the array.
-pub fn element_filter(message: &MessageDef, path: &[String], array: &FieldDef) -> String {
+pub(crate) fn element_filter(message: &MessageDef, path: &[String], array: &FieldDef) -> String {
     disambiguate(message, short_element_name(path, array), type_class(array.base_type()))
 }
 
@@ -150,7 +150,7 @@ const ELEMENTS: &[(&str, &str)] = &[("ApiKeys", "SupportedApi"), ("Status", "Gro
 /// The name of an array's element, such as `Partition` for `Partitions`. If the array has no plural form, structs use
 /// the name of their type, and primitive values use the name of the array with `Element`. [`ELEMENTS`] contains the
 /// exceptions.
-pub fn element_name(array: &FieldDef) -> String {
+pub(crate) fn element_name(array: &FieldDef) -> String {
     if let Some(name) = &array.element_name {
         return name.clone();
     }
@@ -165,7 +165,7 @@ pub fn element_name(array: &FieldDef) -> String {
 }
 
 /// The singular of a name, if it has a plural form.
-pub fn singular(name: &str) -> Option<String> {
+pub(crate) fn singular(name: &str) -> Option<String> {
     for (plural, one) in [("Indexes", "Index"), ("ies", "y"), ("sses", "ss"), ("ches", "ch")] {
         if let Some(stem) = name.strip_suffix(plural) {
             return Some(format!("{stem}{one}"));
@@ -178,7 +178,7 @@ pub fn singular(name: &str) -> Option<String> {
 }
 
 /// Converts `BrokerId` to `broker_id`; `KRaft` and `2Pc` are one word each.
-pub fn snake_case(name: &str) -> String {
+pub(crate) fn snake_case(name: &str) -> String {
     let mut out = String::new();
     for (i, c) in name.replace("KRaft", "Kraft").replace("2Pc", "_2pc").char_indices() {
         if c.is_ascii_uppercase() && i > 0 {

@@ -3,7 +3,7 @@
 
 /// The names of values: fields, and the Rust expression of their names. A field is given as `Field` or `Message.Field`,
 /// where the message includes its suffix (Request, Response, Record, Key, Value). The first matching rule applies.
-pub const NAMES: &[(&[&str], &str)] = &[
+pub(crate) const NAMES: &[(&[&str], &str)] = &[
     (&["*ErrorCode"], "ValueNames::ErrorCodes"),
     (
         &["ApiVersionsResponse.ApiKey", "RequestHeader.RequestApiKey"],
@@ -187,7 +187,7 @@ pub const NAMES: &[(&[&str], &str)] = &[
 ];
 
 /// Fields whose values are never shown.
-pub const SECRETS: &[&str] = &[
+pub(crate) const SECRETS: &[&str] = &[
     "SaslAuthenticateRequest.AuthBytes",
     "SaslAuthenticateResponse.AuthBytes",
     "RenewDelegationTokenRequest.Hmac",
@@ -203,7 +203,7 @@ pub const SECRETS: &[&str] = &[
 
 /// Fields whose names suggest a secret, but that are not secret. The build fails if such a field is neither here nor in
 /// [`SECRETS`]. See [`looks_secret`].
-pub const HARMLESS: &[&str] = &[
+pub(crate) const HARMLESS: &[&str] = &[
     "TokenId",
     "TokenAuthenticated",
     "TokenRequesterPrincipalType",
@@ -211,11 +211,11 @@ pub const HARMLESS: &[&str] = &[
 ];
 
 /// Records that may belong to the metadata log, which contains passwords and keys.
-pub const LOGS: &[&str] = &["FetchResponse.Records", "FetchSnapshotResponse.UnalignedRecords"];
+pub(crate) const LOGS: &[&str] = &["FetchResponse.Records", "FetchSnapshotResponse.UnalignedRecords"];
 
 /// Values of configs. They are not shown if the name of the config is sensitive (`schema::configs`), or if the message
 /// marks it as sensitive (`decode::secrets`).
-pub const CONFIG_VALUES: &[&str] = &[
+pub(crate) const CONFIG_VALUES: &[&str] = &[
     "CreateTopicsRequest.Value",
     "CreateTopicsResponse.Value",
     "AlterConfigsRequest.Value",
@@ -230,7 +230,7 @@ pub const CONFIG_VALUES: &[&str] = &[
 ];
 
 /// int64 fields that contain times, in milliseconds since 1970.
-pub const TIMES: &[&str] = &[
+pub(crate) const TIMES: &[&str] = &[
     "*Timestamp",
     "*TimestampMs",
     "LogAppendTimeMs",
@@ -238,10 +238,10 @@ pub const TIMES: &[&str] = &[
 ];
 
 /// Sets of ACL operations.
-pub const OPERATIONS: &[&str] = &["*AuthorizedOperations"];
+pub(crate) const OPERATIONS: &[&str] = &["*AuthorizedOperations"];
 
 /// The content of fields, each as a variant of `FieldContent`.
-pub const CONTENTS: &[(&[&str], &str)] = &[
+pub(crate) const CONTENTS: &[(&[&str], &str)] = &[
     (
         &[
             "FetchResponse.Topic",
@@ -287,7 +287,7 @@ pub const CONTENTS: &[(&[&str], &str)] = &[
 ];
 
 /// Aspects of the previous value: some of its bits, or the result of a check. They have no bytes of their own.
-pub const ASPECTS: &[&str] = &[
+pub(crate) const ASPECTS: &[&str] = &[
     "CrcStatus",
     "Batches.Compression",
     "MessageSets.Compression",
@@ -298,7 +298,7 @@ pub const ASPECTS: &[&str] = &[
 ];
 
 /// Values that are derived from others. They have no bytes of their own.
-pub const DERIVED: &[&str] = &[
+pub(crate) const DERIVED: &[&str] = &[
     "Batches.Offset",
     "Batches.UncompressedSize",
     "MessageSets.RecordOffset",
@@ -311,14 +311,14 @@ pub const DERIVED: &[&str] = &[
 ];
 
 /// Singular and plural of what an array counts.
-pub const UNITS: &[(&[&str], &str, &str)] = &[(
+pub(crate) const UNITS: &[(&[&str], &str, &str)] = &[(
     &["LogDirs", "OfflineLogDirs", "CordonedLogDirs", "Directories"],
     "directory",
     "directories",
 )];
 
 /// Filter names that do not follow the general rule, without `kraft.`.
-pub const FILTERS: &[(&str, &str)] = &[
+pub(crate) const FILTERS: &[(&str, &str)] = &[
     ("RequestHeader.RequestApiKey", "api_key"),
     ("RequestHeader.RequestApiVersion", "api_version"),
     // All newer records call this field `GroupId`.
@@ -328,7 +328,7 @@ pub const FILTERS: &[(&str, &str)] = &[
 ];
 
 /// The APIs that differ from the others on the wire, each with its fields of `ApiQuirks`.
-pub const QUIRKS: &[(&str, &str)] = &[
+pub(crate) const QUIRKS: &[(&str, &str)] = &[
     ("ControlledShutdown", "header_without_client_id: Versions::range(0, 0)"),
     ("SaslHandshake", "raw_tokens_follow: Versions::range(0, 0)"),
     (
@@ -338,7 +338,7 @@ pub const QUIRKS: &[(&str, &str)] = &[
 ];
 
 /// Whether the name of a field suggests that its value is secret. A key only counts if it consists of bytes.
-pub fn looks_secret(field: &str, kind: &str) -> bool {
+pub(crate) fn looks_secret(field: &str, kind: &str) -> bool {
     const SECRET_WORDS: [&str; 6] = ["password", "secret", "salt", "hmac", "token", "authbytes"];
     let name = field.to_lowercase();
     let is_binary_key = kind.ends_with("bytes") && name.contains("key");
@@ -346,7 +346,7 @@ pub fn looks_secret(field: &str, kind: &str) -> bool {
 }
 
 /// Whether a rule matches a field. A rule is `Field`, `*Suffix` or `Message.Field`.
-pub fn rule_matches(rule: &str, message: &str, field: &str) -> bool {
+pub(crate) fn rule_matches(rule: &str, message: &str, field: &str) -> bool {
     if let Some(suffix) = rule.strip_prefix('*') {
         return field.ends_with(suffix);
     }

@@ -56,7 +56,7 @@ fn span(field: &FieldDef) -> usize {
 }
 
 /// Returns the views as Rust code. The index of a message is its id.
-pub fn views(messages: &[MessageDef]) -> String {
+pub(crate) fn views(messages: &[MessageDef]) -> String {
     let mut emitter = ViewEmitter::default();
     let mut roots = Vec::new();
     let mut variants = String::new();

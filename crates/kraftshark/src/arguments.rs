@@ -113,7 +113,7 @@ Exit status:
     args_conflicts_with_subcommands = true,
     subcommand_negates_reqs = true
 )]
-pub struct CommandLine {
+pub(crate) struct CommandLine {
     #[command(subcommand)]
     action: Option<Action>,
 
@@ -123,14 +123,14 @@ pub struct CommandLine {
 
 impl CommandLine {
     /// Returns the subcommand, which is `report` if the user has named none.
-    pub fn into_action(self) -> Action {
+    pub(crate) fn into_action(self) -> Action {
         self.action.unwrap_or(Action::Report(self.report))
     }
 }
 
 /// The subcommands.
 #[derive(Debug, Subcommand)]
-pub enum Action {
+pub(crate) enum Action {
     /// Diagnose capture files and print the report (the default)
     #[command(after_help = EXAMPLES_AND_EXIT_STATUS)]
     Report(ReportArguments),
@@ -188,7 +188,7 @@ pub enum Action {
 
 /// The input of the subcommands that print lines.
 #[derive(Debug, Args)]
-pub struct ExportInput {
+pub(crate) struct ExportInput {
     /// Captures: pcap or pcapng, with or without gzip, or - for standard input. Several files are merged by time
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
@@ -209,7 +209,7 @@ pub struct ExportInput {
 
 /// The option `--keys`, which all subcommands that read existing captures share.
 #[derive(Debug, Args)]
-pub struct KeyOptions {
+pub(crate) struct KeyOptions {
     /// Decrypt TLS with this key log; repeatable
     ///
     /// The file has the format of SSLKEYLOGFILE. If the capture comes from a pipe, keys that are appended to the file
@@ -220,7 +220,7 @@ pub struct KeyOptions {
 
 /// The arguments of `kraftshark messages`.
 #[derive(Debug, Args)]
-pub struct MessagesArguments {
+pub(crate) struct MessagesArguments {
     /// Print only the messages of this API, given by name or by API key; repeatable
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub api: Vec<String>,
@@ -235,7 +235,7 @@ pub struct MessagesArguments {
 
 /// The arguments of `kraftshark baseline`.
 #[derive(Debug, Args)]
-pub struct BaselineArguments {
+pub(crate) struct BaselineArguments {
     /// List each API with the highest version that the client has used
     #[arg(long)]
     pub api_versions: bool,
@@ -247,7 +247,7 @@ pub struct BaselineArguments {
 /// The arguments of `kraftshark extract`.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("target").args(["problem", "warning", "client", "group", "topic"]).required(true).multiple(true)))]
-pub struct ExtractArguments {
+pub(crate) struct ExtractArguments {
     /// Captures: pcap or pcapng, with or without gzip. Several files are merged by time
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
@@ -276,7 +276,7 @@ pub struct ExtractArguments {
 
 /// The arguments of `kraftshark records`.
 #[derive(Debug, Args)]
-pub struct RecordsArguments {
+pub(crate) struct RecordsArguments {
     /// Print only the records of this topic, given by name or by id; repeatable
     #[arg(long, short, value_name = "TOPIC", value_delimiter = ',')]
     pub topic: Vec<String>,
@@ -298,7 +298,7 @@ pub struct RecordsArguments {
 
 /// The values of `--direction`.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
-pub enum DirectionArgument {
+pub(crate) enum DirectionArgument {
     /// From producers to brokers
     Produce,
     /// From brokers to consumers
@@ -308,7 +308,7 @@ pub enum DirectionArgument {
 
 /// The arguments of `kraftshark decode`.
 #[derive(Debug, Args)]
-pub struct DecodeArguments {
+pub(crate) struct DecodeArguments {
     /// Hex, a file with hex or raw bytes, or - for standard input (the default)
     ///
     /// Accepts plain hex digits, a dump from xxd, hexdump -C, tcpdump -X or Wireshark, or a byte array as printed by
@@ -343,7 +343,7 @@ pub struct DecodeArguments {
 
 /// The arguments of `kraftshark report`.
 #[derive(Debug, Args)]
-pub struct ReportArguments {
+pub(crate) struct ReportArguments {
     /// Captures: pcap or pcapng, with or without gzip, or - for standard input
     ///
     /// Several files give one report: they are merged by time, and frames are numbered as by mergecap. Traffic inside
@@ -367,7 +367,7 @@ pub struct ReportArguments {
 
 /// The options of all subcommands that print a report.
 #[derive(Debug, Args)]
-pub struct ReportOptions {
+pub(crate) struct ReportOptions {
     /// Print the whole report as one JSON object
     #[arg(long)]
     pub json: bool,
@@ -420,7 +420,7 @@ pub struct ReportOptions {
 
 /// The options that the diagnosis depends on.
 #[derive(Debug, Args)]
-pub struct AnalysisOptions {
+pub(crate) struct AnalysisOptions {
     /// Decompress and check the records of every batch
     ///
     /// By default, the header and the checksum of every batch are checked, but the records only in the first 256 KiB
@@ -446,7 +446,7 @@ pub struct AnalysisOptions {
 
 /// The options that select some clients, groups or topics.
 #[derive(Debug, Args)]
-pub struct NameOptions {
+pub(crate) struct NameOptions {
     /// Keep only what concerns this client; repeatable
     ///
     /// Give a client id, ID@ADDRESS for one of several clients with that id, or an IP address for all its clients. All
@@ -466,7 +466,7 @@ pub struct NameOptions {
 
 impl NameOptions {
     /// The names as the library takes them.
-    pub fn to_narrowing(&self) -> Narrowing {
+    pub(crate) fn to_narrowing(&self) -> Narrowing {
         Narrowing {
             clients: self.client.clone(),
             groups: self.group.clone(),
@@ -477,7 +477,7 @@ impl NameOptions {
 
 impl ReportOptions {
     /// Whether standard output is reserved for the report, because a program or a browser is going to read it.
-    pub fn reserves_stdout(&self) -> bool {
+    pub(crate) fn reserves_stdout(&self) -> bool {
         self.json || self.html || !self.table.is_empty()
     }
 }
@@ -491,7 +491,7 @@ impl ReportOptions {
         reason = "other systems parse the arguments only to say that they cannot capture"
     )
 )]
-pub struct CaptureArguments {
+pub(crate) struct CaptureArguments {
     /// The pcapng file to create
     ///
     /// It must not exist. It is readable only by you, because it may contain passwords, records and TLS keys.
@@ -526,7 +526,7 @@ fn reject_stdout(file: PathBuf) -> Result<PathBuf, &'static str> {
 
 /// The findings that make `--check` fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum CheckLevel {
+pub(crate) enum CheckLevel {
     /// Only problems fail the check
     Problems,
     /// Problems and warnings fail the check

@@ -23,7 +23,7 @@ const LINK_HEADER_LENGTHS: [usize; 6] = [0, 4, 14, 16, 18, 20];
 ///
 /// # Errors
 /// If the API is unknown, or the input cannot be read, is empty or is not hex.
-pub fn run(arguments: &DecodeArguments) -> io::Result<ExitCode> {
+pub(crate) fn run(arguments: &DecodeArguments) -> io::Result<ExitCode> {
     let decoder = configure_decoder(arguments)?;
     let bytes = read_inputs(&arguments.inputs)?;
     if bytes.is_empty() {

@@ -14,10 +14,10 @@ use crate::progress::DelayedBar;
 use crate::{EXIT_INCOMPLETE, pipe};
 
 /// The size of the output buffer in bytes, which is that of a pipe on Linux.
-pub const OUTPUT_BUFFER_SIZE: usize = 64 << 10;
+pub(crate) const OUTPUT_BUFFER_SIZE: usize = 64 << 10;
 
 /// Standard output, whose errors say that they are about the output.
-pub struct Output;
+pub(crate) struct Output;
 
 impl Write for Output {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -34,7 +34,7 @@ fn output_error(error: io::Error) -> io::Error {
 }
 
 /// The result of an export.
-pub struct ExportSummary {
+pub(crate) struct ExportSummary {
     /// Whether any line was written.
     pub has_lines: bool,
     /// The parts of the captures that could not be read.
@@ -45,7 +45,7 @@ pub struct ExportSummary {
 ///
 /// # Errors
 /// If an API is unknown, a capture cannot be opened, or the output cannot be written.
-pub fn run_messages(arguments: &MessagesArguments) -> io::Result<ExitCode> {
+pub(crate) fn run_messages(arguments: &MessagesArguments) -> io::Result<ExitCode> {
     let if_empty = match (&arguments.api[..], &arguments.topic[..], &arguments.input.client[..]) {
         ([], [], _) => None,
         (_, [], []) => Some("No message matches --api. To see the APIs: kraftshark -v --table clients FILE"),
@@ -75,7 +75,7 @@ pub fn run_messages(arguments: &MessagesArguments) -> io::Result<ExitCode> {
 ///
 /// # Errors
 /// If a capture cannot be opened, or the output cannot be written.
-pub fn run_baseline(arguments: &BaselineArguments) -> io::Result<ExitCode> {
+pub(crate) fn run_baseline(arguments: &BaselineArguments) -> io::Result<ExitCode> {
     run(&arguments.input, None, |mut reader| {
         if arguments.api_versions {
             reader = reader.api_versions();
@@ -108,7 +108,7 @@ fn progress_handler(shows_bar: bool) -> impl FnMut(ReaderProgress) -> ControlFlo
 ///
 /// # Errors
 /// If a capture cannot be opened, or the output cannot be written.
-pub fn run(
+pub(crate) fn run(
     input: &ExportInput,
     if_empty: Option<&str>,
     export: impl FnOnce(Reader) -> io::Result<ExportSummary>,
@@ -149,6 +149,6 @@ pub fn run(
 }
 
 /// Whether a capture comes from a pipe.
-pub fn is_live(input: &ExportInput) -> bool {
+pub(crate) fn is_live(input: &ExportInput) -> bool {
     input.files.iter().any(|file| is_pipe(file))
 }

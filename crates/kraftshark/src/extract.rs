@@ -23,7 +23,7 @@ const NOT_MASKED: &str = "The file is not masked: it has names, addresses and re
 ///
 /// # Errors
 /// If the file exists or cannot be written, a capture cannot be read, or nothing matches.
-pub fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
+pub(crate) fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
     let path = &arguments.write;
     let target = match (arguments.problem, arguments.warning) {
         (Some(number), _) => ExtractTarget::Problem(number),

@@ -13,7 +13,7 @@ use crate::pipe::Pipe;
 ///
 /// # Errors
 /// If the list has a mistake, or a named pipe cannot be opened.
-pub fn reader_of<'a>(files: &[PathBuf], options: &KeyOptions) -> io::Result<Reader<'a>> {
+pub(crate) fn reader_of<'a>(files: &[PathBuf], options: &KeyOptions) -> io::Result<Reader<'a>> {
     check_files(files)?;
     let mut reader = Reader::new();
     for key_log in &options.keys {
@@ -32,12 +32,12 @@ pub fn reader_of<'a>(files: &[PathBuf], options: &KeyOptions) -> io::Result<Read
 }
 
 /// Whether a name on the command line stands for standard input.
-pub fn is_stdin(file: &Path) -> bool {
+pub(crate) fn is_stdin(file: &Path) -> bool {
     file == Path::new("-")
 }
 
 /// Whether a capture can be read only once, and may be live.
-pub fn is_pipe(file: &Path) -> bool {
+pub(crate) fn is_pipe(file: &Path) -> bool {
     is_stdin(file)
         || file
             .metadata()

@@ -5,7 +5,7 @@
 use crate::printed;
 
 /// The maximum size of an input in bytes. The dump of Kafka's largest request by `xxd` fits.
-pub const MAX_INPUT_BYTES: usize = 512 << 20;
+pub(crate) const MAX_INPUT_BYTES: usize = 512 << 20;
 
 /// The maximum number of bytes that the lines `*` of a dump may stand for. Without a limit, a dump of three lines could
 /// allocate any amount of memory.
@@ -19,7 +19,7 @@ const TITLES: [&str; 5] = ["=====", "Follow: ", "Filter: ", "Node ", "unsigned i
 ///
 /// # Errors
 /// If the text is not hex, or lines of a dump are missing. The error has the line and the remedy.
-pub fn parse(text: &str) -> Result<Vec<Vec<u8>>, String> {
+pub(crate) fn parse(text: &str) -> Result<Vec<Vec<u8>>, String> {
     let text = text.trim_start_matches('\u{feff}');
     if let Some(bytes) = printed::parse(text) {
         return Ok(vec![bytes?]);

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 /// Writes a line to standard error. A failure is ignored: the work goes on, and the exit status is still right.
-pub fn print_message(text: impl Display) {
+pub(crate) fn print_message(text: impl Display) {
     // A terminal would interpret the control characters in a file name.
     let line = text.to_string().replace(char::is_control, "\u{fffd}");
     let _ = writeln!(io::stderr(), "kraftshark: {line}");
@@ -16,6 +16,6 @@ pub fn print_message(text: impl Display) {
 ///
 /// # Errors
 /// If the file cannot be opened. The error names the file.
-pub fn open(path: &Path) -> io::Result<File> {
+pub(crate) fn open(path: &Path) -> io::Result<File> {
     File::open(path).map_err(|error| io::Error::other(format!("{} cannot be read: {error}", path.display())))
 }

@@ -32,7 +32,7 @@ static BLOCKED_MICROS: AtomicU64 = AtomicU64::new(0);
 ///
 /// # Errors
 /// If the signal handler cannot be installed.
-pub fn catch_interrupts() -> io::Result<()> {
+pub(crate) fn catch_interrupts() -> io::Result<()> {
     for signal in interrupts() {
         flag::register_conditional_shutdown(signal, EXIT_INTERRUPTED, Arc::clone(&IS_INTERRUPTED))?;
     }
@@ -43,7 +43,7 @@ pub fn catch_interrupts() -> io::Result<()> {
 ///
 /// # Errors
 /// If the signal handler cannot be installed.
-pub fn defer_interrupts() -> io::Result<()> {
+pub(crate) fn defer_interrupts() -> io::Result<()> {
     for signal in interrupts() {
         flag::register(signal, Arc::clone(&IS_INTERRUPTED))?;
     }
@@ -61,7 +61,7 @@ fn interrupts() -> Vec<i32> {
 
 /// Whether this process ignores a signal, as it does with SIGHUP under `nohup`.
 #[cfg(target_os = "linux")]
-pub fn is_ignored(signal: i32) -> bool {
+pub(crate) fn is_ignored(signal: i32) -> bool {
     // `sigaction(2)` would need unsafe code.
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let Some(hex) = status.lines().find_map(|line| line.strip_prefix("SigIgn:")) else {
@@ -77,24 +77,24 @@ fn interrupted_at() -> Option<Instant> {
 }
 
 /// Whether the user has pressed Ctrl+C.
-pub fn was_interrupted() -> bool {
+pub(crate) fn was_interrupted() -> bool {
     IS_INTERRUPTED.load(Ordering::Relaxed)
 }
 
 /// Whether the user has pressed Ctrl+C and the grace period is over. `is_idle` means that the last read timed out.
-pub fn should_stop(is_idle: bool) -> bool {
+pub(crate) fn should_stop(is_idle: bool) -> bool {
     let delay = if is_idle { READ_TIMEOUT } else { GRACE_PERIOD };
     interrupted_at().is_some_and(|time| time.elapsed() > delay)
 }
 
 /// Whether Ctrl+C stopped the reading while there was still a backlog of input.
-pub fn has_unread_input() -> bool {
+pub(crate) fn has_unread_input() -> bool {
     let blocked = Duration::from_micros(BLOCKED_MICROS.load(Ordering::Relaxed));
     should_stop(false) && blocked < GRACE_PERIOD / 3
 }
 
 /// The entry for the input that is left if [`has_unread_input`] holds.
-pub fn describe_interruption() -> NotRead {
+pub(crate) fn describe_interruption() -> NotRead {
     NotRead {
         reason: NotReadReason::Limit,
         text: "Ctrl+C stopped the analysis before the end of the capture"
@@ -106,14 +106,14 @@ pub fn describe_interruption() -> NotRead {
 }
 
 /// A pipe that a thread reads. A read fails with [`ErrorKind::WouldBlock`] if nothing arrives within [`READ_TIMEOUT`].
-pub struct Pipe {
+pub(crate) struct Pipe {
     chunks: Receiver<io::Result<Vec<u8>>>,
     current: Cursor<Vec<u8>>,
 }
 
 impl Pipe {
     /// Starts a thread that reads `source`.
-    pub fn new(source: impl Read + Send + 'static) -> Pipe {
+    pub(crate) fn new(source: impl Read + Send + 'static) -> Pipe {
         let (sender, chunks) = sync_channel(MAX_QUEUED_CHUNKS);
         thread::spawn(move || forward_chunks(source, &sender));
         Pipe {

@@ -7,7 +7,7 @@ const SHORTENED: [&str; 2] = [" more byte", " more item"];
 
 /// Returns the bytes in a literal of Python, a quoted string of Go, a `Buffer` of Node, or a list of numbers. Returns
 /// `None` for other text.
-pub fn parse(text: &str) -> Option<Result<Vec<u8>, String>> {
+pub(crate) fn parse(text: &str) -> Option<Result<Vec<u8>, String>> {
     let text = text.trim();
     if let Some(literals) = python_literals(text) {
         return Some(parse_python(literals));

@@ -60,7 +60,7 @@ impl CheckSchedule {
 }
 
 /// Reads to the end of the input, or until the user presses Ctrl+C.
-pub fn read_all(reader: &mut IncrementalReader, arguments: &ReportArguments) {
+pub(crate) fn read_all(reader: &mut IncrementalReader, arguments: &ReportArguments) {
     if !arguments.follow {
         read_with_progress_bar(reader);
         return;
@@ -93,7 +93,7 @@ fn read_with_progress_bar(reader: &mut IncrementalReader) {
 }
 
 /// A progress bar that appears if reading takes long. It is drawn on standard error, and only if that is a terminal.
-pub struct DelayedBar {
+pub(crate) struct DelayedBar {
     started_at: Instant,
     /// The text after the position in a pipe.
     hint: &'static str,
@@ -104,7 +104,7 @@ pub struct DelayedBar {
 
 impl DelayedBar {
     /// Starts the delay. `hint` says how to end the reading of a pipe.
-    pub fn new(hint: &'static str) -> DelayedBar {
+    pub(crate) fn new(hint: &'static str) -> DelayedBar {
         DelayedBar {
             started_at: Instant::now(),
             hint,
@@ -115,7 +115,7 @@ impl DelayedBar {
     }
 
     /// Shows the number of bytes that were read, and the total if it is known.
-    pub fn update(&mut self, (position, size): (u64, Option<u64>)) {
+    pub(crate) fn update(&mut self, (position, size): (u64, Option<u64>)) {
         /// The bar is also updated after this many calls. The position only changes once per read buffer, and the
         /// frames of one buffer may take long during a search for TLS keys.
         const UPDATES_PER_TICK: u64 = 64;

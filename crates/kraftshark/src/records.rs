@@ -19,7 +19,7 @@ const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
 ///
 /// # Errors
 /// If a capture or the folder of schemas cannot be opened, or the output cannot be written.
-pub fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
+pub(crate) fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
     if let Some(folder) = &arguments.schemas {
         if let Err(error) = folder.read_dir() {
             let folder = folder.display();

@@ -15,7 +15,7 @@ use crate::{pipe, progress};
 ///
 /// # Errors
 /// If a capture or the key log cannot be opened, or a name matches nothing.
-pub fn build(arguments: &ReportArguments) -> io::Result<Report> {
+pub(crate) fn build(arguments: &ReportArguments) -> io::Result<Report> {
     let mut reader = configure_reader(arguments)?.start()?;
     progress::read_all(&mut reader, arguments);
     let was_interrupted = pipe::has_unread_input();
@@ -51,7 +51,7 @@ fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> 
 }
 
 /// Applies the options that the diagnosis depends on.
-pub fn with_options<'a>(mut reader: Reader<'a>, options: &AnalysisOptions) -> Reader<'a> {
+pub(crate) fn with_options<'a>(mut reader: Reader<'a>, options: &AnalysisOptions) -> Reader<'a> {
     if options.verify {
         reader = reader.verify();
     }

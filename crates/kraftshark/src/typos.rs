@@ -8,7 +8,7 @@ use kraft_report::{Report, similar_names};
 use crate::arguments::CommandLine;
 
 /// Returns the advice for a likely mistake in a command line. `words` follow the name of the program.
-pub fn advice(words: &[String]) -> Option<String> {
+pub(crate) fn advice(words: &[String]) -> Option<String> {
     let words: Vec<&str> = words
         .iter()
         .map(String::as_str)

@@ -94,7 +94,7 @@ pub fn should_render(input: &[u8]) -> bool {
 /// If the Info column is empty.
 pub fn render(pdu: &Pdu, tape: &Tape, dissection: &Dissection, analysis: &Analysis, text: &mut String) {
     text.clear();
-    write_info(&dissection, pdu.captured, tape, analysis.state(), text);
+    write_info(dissection, pdu.captured, tape, analysis.state(), text);
     assert!(!text.is_empty(), "the Info column is empty");
     text.push_str(&DecodedMessage::from_pdu(dissection, pdu, tape).to_string());
 }

@@ -435,12 +435,9 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
                         .decode(text("topicId").as_bytes())
                         .expect("an id should be base64");
                     let id = id.try_into().expect("an id should have 16 bytes");
-                    let topic = analysis
-                        .state()
-                        .names
-                        .topic_name(id)
-                        .expect("the topic should be known");
-                    assert_eq!(&*analysis.state().names.bytes(topic.0), text("name").as_bytes());
+                    let names = &analysis.state().names;
+                    let topic = names.topic_name(id).expect("the topic should be known");
+                    assert_eq!(&*names.bytes(topic.0), text("name").as_bytes());
                     topic_count += 1;
                 }
                 _ => {}

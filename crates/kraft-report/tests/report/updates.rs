@@ -121,7 +121,7 @@ fn a_problem_is_followed_once_although_its_words_change() {
 }
 
 /// Reads a capture and polls for problem updates every `frames` frames. Returns the updates and the final report.
-pub fn follow(path: &Path, frames: usize) -> (Vec<ProblemUpdate>, Report) {
+pub(crate) fn follow(path: &Path, frames: usize) -> (Vec<ProblemUpdate>, Report) {
     let mut reading = Reader::new()
         .file(path)
         .start()

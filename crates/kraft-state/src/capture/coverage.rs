@@ -16,7 +16,7 @@ pub struct Coverage {
     /// Whether any request has had a readable header.
     pub has_requests: bool,
     /// The bytes whose category is final: the bytes of the messages that were read, and all bytes of evicted streams.
-    pub settled: ByteAccount,
+    pub(crate) settled: ByteAccount,
     /// The number of times that tshark has discarded the analysis of earlier frames (`-b` or `-M`).
     pub session_resets: u64,
     /// The kind of program that reads the capture.
@@ -133,7 +133,7 @@ pub struct ByteAccount {
 
 impl ByteAccount {
     /// Adds `count` occurrences of a reason, with this many bytes in total.
-    pub fn add_unread(&mut self, reason: UnreadReason, count: u64, bytes: u64, first: UnreadExample) {
+    pub(crate) fn add_unread(&mut self, reason: UnreadReason, count: u64, bytes: u64, first: UnreadExample) {
         let unread = self.unread.entry(reason).or_insert(UnreadBytes {
             bytes: 0,
             count: 0,
@@ -158,7 +158,7 @@ impl ByteAccount {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ReadProgress {
     /// The number of bytes that are in [`Coverage::settled`].
-    pub settled: u64,
+    pub(crate) settled: u64,
     /// The number of bytes before the first request or matched response. `None` until there is one.
     pub before_first_message: Option<u32>,
     /// The number of later bytes that were passed to the decoder, but are neither a request nor a matched response.

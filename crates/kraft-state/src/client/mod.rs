@@ -122,7 +122,7 @@ pub struct OutdatedRequests {
 
 impl Clients {
     /// Records an accepted request of a client with an API key and a version that Kafka 4 has removed.
-    pub fn record_outdated(&mut self, client: ClientKey, (key, version): (i16, i16), request: PduRef) {
+    pub(crate) fn record_outdated(&mut self, client: ClientKey, (key, version): (i16, i16), request: PduRef) {
         let outdated = self.outdated.get_or_insert_with(client, || OutdatedRequests {
             apis: Vec::new(),
             requests: Occurrences::empty_at(request),
@@ -355,7 +355,7 @@ impl Clients {
 impl State {
     /// Adds a connection to the connection list of its client, which is identified by the host on `side` and the latest
     /// client id. Does nothing if it was already added, or if no request has shown yet whether the client has an id.
-    pub fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
+    pub(crate) fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
         let connection = self.connection_mut(id);
         let Some(client_id) = connection.parties.client_ids.last() else {
             return;

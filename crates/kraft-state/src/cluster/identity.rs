@@ -156,7 +156,7 @@ impl State {
     ///
     /// If the registration was not captured, this is a placeholder that is different for each connection. The
     /// placeholder cannot collide with a real cluster id, because it is not valid UTF-8.
-    pub fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
+    pub(crate) fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
         if let Some(cluster) = self.cluster_of(connection) {
             return cluster;
         }
@@ -170,7 +170,7 @@ impl State {
 impl State {
     /// Assigns a key to the cluster in a node's message. Call this before any state of that cluster is stored.
     /// `cluster` is the id that the node claims, which may be wrong, or a placeholder.
-    pub fn record_claimed_cluster(&mut self, cluster: Name, server: Endpoint) {
+    pub(crate) fn record_claimed_cluster(&mut self, cluster: Name, server: Endpoint) {
         let key = match self.cluster.keys.by_name.get(&cluster) {
             Some(key) => *key,
             None => self.add_cluster_name(cluster, server),
@@ -181,7 +181,7 @@ impl State {
     /// Treats the sender of a connection's first heartbeat as part of a separate cluster if it may not belong to the
     /// server's cluster. That is the case if the server has accepted several cluster ids, or if the same broker id
     /// already has a live session with another broker epoch.
-    pub fn separate_namesake(&mut self, heartbeat: &HeartbeatRequest, server: Endpoint) {
+    pub(crate) fn separate_namesake(&mut self, heartbeat: &HeartbeatRequest, server: Endpoint) {
         if self.cluster.keys.by_name.contains_key(&heartbeat.cluster) {
             return;
         }

@@ -59,14 +59,14 @@ pub struct ProxyLeg {
 
 impl ProxyLeg {
     /// Whether the requests on the connection are worth comparing with those on others.
-    pub const fn is_watched(&self) -> bool {
+    pub(crate) const fn is_watched(&self) -> bool {
         self.is_proven || self.exchanges < MAX_UNRELATED_EXCHANGES
     }
 }
 
 /// A PDU with the status [`CopyStatus::Suspected`].
 #[derive(Clone, Copy, Debug)]
-pub struct SuspectedPdu {
+pub(crate) struct SuspectedPdu {
     /// The number of the PDU in the capture.
     pub id: PduId,
     /// The connection that carries the PDU.
@@ -81,7 +81,7 @@ pub struct SuspectedPdu {
 #[derive(Debug, Default)]
 pub struct Copies {
     /// The requests that a proxy may be forwarding.
-    pub relayed: RelayedRequests,
+    pub(crate) relayed: RelayedRequests,
     /// The hosts that are proven to forward requests, each with the address from which it has last done so.
     pub proxies: Cache<ProxyHost, ProxyHost, MAX_PROXIES>,
     /// The PDUs that are copies, or were ever suspected.
@@ -100,17 +100,17 @@ impl Copies {
     }
 
     /// Whether there is room for another suspected request.
-    pub fn can_suspect(&self) -> bool {
+    pub(crate) fn can_suspect(&self) -> bool {
         self.suspects.len() < MAX_SUSPECTS
     }
 
     /// Records that a new PDU is a copy.
-    pub fn add_copy(&mut self, pdu: PduId) {
+    pub(crate) fn add_copy(&mut self, pdu: PduId) {
         self.statuses.insert(pdu, CopyStatus::Copy);
     }
 
     /// Records that a new PDU may be a copy.
-    pub fn add_suspect(&mut self, suspect: SuspectedPdu) {
+    pub(crate) fn add_suspect(&mut self, suspect: SuspectedPdu) {
         self.statuses.insert(suspect.id, CopyStatus::Suspected);
         self.suspects.push(suspect);
     }
@@ -208,7 +208,7 @@ impl<T> OriginalsOnly<T> {
 
 impl State {
     /// Records a request that its server may forward.
-    pub fn watch_inbound(&mut self, request: WatchedRequest) {
+    pub(crate) fn watch_inbound(&mut self, request: WatchedRequest) {
         let all = &self.connections.all;
         let is_open = |id: ConnectionId| all.get(id.0).is_some_and(|connection| !connection.is_closed());
         self.connections.copies.relayed.add_inbound(request, is_open);
@@ -216,7 +216,7 @@ impl State {
 
     /// Records that an exchange has proven `host` to be a proxy that connects from `sender`. The PDUs that it was
     /// suspected of forwarding are then copies.
-    pub fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
+    pub(crate) fn confirm_proxy(&mut self, host: ProxyHost, sender: ProxyHost) {
         self.connections.copies.proxies.insert(host, sender);
         let is_forwarded = |suspect: &SuspectedPdu| ProxyHost::of(suspect.client.host, &self.names) == sender;
         for suspect in self.connections.copies.decide(CopyStatus::Copy, is_forwarded) {
@@ -227,7 +227,7 @@ impl State {
 
     /// Records that a request on the connection `id`, which comes from `host`, was not proven to be a copy after all.
     /// Further requests from that host need a new proof. If `is_refuted`, those on this connection always count.
-    pub fn doubt_proxy(&mut self, host: ProxyHost, id: ConnectionId, is_refuted: bool) {
+    pub(crate) fn doubt_proxy(&mut self, host: ProxyHost, id: ConnectionId, is_refuted: bool) {
         self.connections.copies.proxies.remove(&host);
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_outbound = false;
@@ -237,7 +237,7 @@ impl State {
     }
 
     /// Records that a proxy has forwarded a request to the connection `id`, unless that was evicted.
-    pub fn mark_outbound(&mut self, id: ConnectionId) {
+    pub(crate) fn mark_outbound(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_proven = true;
             connection.copy.proxy.is_outbound = true;
@@ -246,7 +246,7 @@ impl State {
     }
 
     /// Records that a proxy has forwarded a request from the connection `id`, unless that was evicted.
-    pub fn mark_inbound(&mut self, id: ConnectionId) {
+    pub(crate) fn mark_inbound(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.all.get_mut(id.0) {
             connection.copy.proxy.is_proven = true;
         }

@@ -25,7 +25,7 @@ pub struct FetchState {
 
 impl FetchState {
     /// Applies the offsets of a Fetch request.
-    pub fn apply_offsets(&mut self, changes: impl Iterator<Item = FetchOffsetChange>) {
+    pub(crate) fn apply_offsets(&mut self, changes: impl Iterator<Item = FetchOffsetChange>) {
         self.added.clear();
         for (partition, offset) in changes {
             let Some(offset) = offset else {

@@ -7,7 +7,7 @@ pub(crate) mod request_ids;
 pub(crate) mod session;
 mod tls;
 pub(crate) mod transport;
-pub mod update_role;
+pub(crate) mod update_role;
 pub(crate) mod update_session;
 pub(crate) mod usage;
 pub(crate) mod validation;
@@ -50,7 +50,7 @@ pub struct PendingRequest {
     /// The time of the first byte of the request.
     pub first_byte_at: Timestamp,
     /// Whether the request shared a TCP segment with the previous request.
-    pub shares_segment: bool,
+    pub(crate) shares_segment: bool,
     /// The hash of the request, if a proxy may be forwarding it.
     pub hash: Option<MessageHash>,
     /// Whether the request violates the protocol. Faults in its batches do not count, because they are not always
@@ -67,7 +67,7 @@ pub struct PendingRequest {
     /// The partitions that the response must have. `None` unless the request is Produce or a full Fetch.
     pub partitions: Option<Box<RequestedPartitions>>,
     /// The offsets of a pipelined Fetch request. They only apply once the earlier requests have had their responses.
-    pub fetch_offsets: Box<[FetchOffsetChange]>,
+    pub(crate) fetch_offsets: Box<[FetchOffsetChange]>,
 }
 
 /// The partitions of a request, in its order.
@@ -211,7 +211,7 @@ impl Connection {
     }
 
     /// Whether a response with this API key shows that the server is a broker, and no controller.
-    pub fn is_broker_response(&self, key: i16) -> bool {
+    pub(crate) fn is_broker_response(&self, key: i16) -> bool {
         const BROKER_ONLY_APIS: [i16; 13] = [
             PRODUCE_REQUEST.key,
             LIST_OFFSETS_REQUEST.key,
@@ -313,7 +313,7 @@ impl Connection {
     }
 
     /// The frame after which a side reads nothing: its own FIN, or a reset by either side. Only the first close is known.
-    pub fn closing_frame_of(&self, side: Side) -> Option<u32> {
+    pub(crate) fn closing_frame_of(&self, side: Side) -> Option<u32> {
         let closing = self.transport.closing?;
         if closing.by == side || closing.is_reset {
             Some(closing.frame)

@@ -20,7 +20,7 @@ pub struct Parties {
     /// The role of the client over time.
     pub(super) roles: ValueHistory<ClientRole>,
     /// The API key of the last request that has proven the role; `None` if none has since the client id was set.
-    pub role_proven_by: Option<i16>,
+    pub(crate) role_proven_by: Option<i16>,
     /// The broker or quorum node that sends the requests, over time.
     pub requesters: ValueHistory<Requester>,
     /// The quorum node that sends the responses, over time.

@@ -48,7 +48,7 @@ const SHARED_APIS: [i16; 8] = [
 ];
 
 /// The parts of a request that show the role of its sender.
-pub struct RoleEvidence<'a> {
+pub(crate) struct RoleEvidence<'a> {
     /// The PDU with the request.
     pub request: PduId,
     /// The side of the connection that has sent the request.
@@ -91,7 +91,7 @@ impl RoleEvidence<'_> {
 /// Sets the role of a connection and of its client. Until a request on the connection proves a role, the connection has
 /// [that of its client](State::role_of).
 #[inline]
-pub fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut State) {
+pub(crate) fn on_request(evidence: &RoleEvidence, id: ConnectionId, state: &mut State) {
     let connection = state.connection(id);
     let proof = connection.parties.role_proven_by;
     // Fast path: the role of a node never changes, and another request with the same API proves nothing new.

@@ -12,7 +12,7 @@ pub struct Validation {
     /// response.
     pub fatal_violation: Option<FindingId>,
     /// Whether throttle times count although their response has trailing bytes.
-    pub throttle_doubt: ThrottleDoubt,
+    pub(crate) throttle_doubt: ThrottleDoubt,
     /// The batches whose records are still to be checked. An error of a producer starts the sample again.
     pub sample: RecordSample,
 }
@@ -41,7 +41,7 @@ pub enum LastViolation {
 /// Whether to trust the throttle time in a response with trailing bytes, whose fields may have been misread. Such
 /// throttle times are trusted once the client has been seen to pause for one.
 #[derive(Clone, Copy, Debug, Default)]
-pub enum ThrottleDoubt {
+pub(crate) enum ThrottleDoubt {
     /// The client has not been seen to pause for a throttle time.
     #[default]
     Unconfirmed,
@@ -53,7 +53,7 @@ pub enum ThrottleDoubt {
 
 impl ThrottleDoubt {
     /// Processes the next request on the connection.
-    pub fn on_request(&mut self, request: PduId, sent_at: Timestamp) {
+    pub(crate) fn on_request(&mut self, request: PduId, sent_at: Timestamp) {
         if let ThrottleDoubt::Until(end) = *self {
             *self = if sent_at >= end {
                 ThrottleDoubt::ConfirmedBy(request)

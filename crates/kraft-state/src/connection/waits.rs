@@ -21,7 +21,7 @@ pub enum Awaited {
 
 impl Connection {
     /// Records the time of the first byte of the response to `request`.
-    pub fn record_response_start(&mut self, request: &Exchange<PendingRequest>, time: Timestamp) {
+    pub(crate) fn record_response_start(&mut self, request: &Exchange<PendingRequest>, time: Timestamp) {
         if self.is_overdue(request, time) {
             self.usage.late_response_at = Some(time);
         }

@@ -115,7 +115,7 @@ impl EndpointState {
 
 impl State {
     /// The facts about the cluster of a connection, for updating.
-    pub fn cluster_view_mut(&mut self, connection: ConnectionId) -> &mut ClusterView {
+    pub(crate) fn cluster_view_mut(&mut self, connection: ConnectionId) -> &mut ClusterView {
         match self.connection(connection).parties.cluster() {
             Some(id) => self.endpoints.clusters.by_id.entry(id),
             None => &mut self.endpoints.clusters.unidentified,

@@ -280,7 +280,7 @@ impl State {
     }
 
     /// Records that `host` has used this node id, in a Fetch request or in the id of its Raft client.
-    pub fn record_node_id(&mut self, host: Name, id: i32) {
+    pub(crate) fn record_node_id(&mut self, host: Name, id: i32) {
         if let Some(known) = self.endpoints.servers.node_ids.get_mut(&host) {
             known.take_if(|known| *known != id);
         } else {

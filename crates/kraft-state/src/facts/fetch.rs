@@ -43,7 +43,7 @@ impl<'a> PartitionEntry<'a> {
     /// Interprets a partition in a response to a consumer that has fetched from `fetch_offset`.
     ///
     /// Returns `None` if the partition has an error or is redirected.
-    pub fn to_fetched(
+    pub(crate) fn to_fetched(
         &self,
         fetch_offset: i64,
         is_read_committed: bool,
@@ -187,7 +187,7 @@ impl FetchConfig {
     }
 
     /// Whether the fetch session has had requests between the `previous` one and this one (KIP-227).
-    pub fn skips_epoch_after(&self, previous: FetchConfig) -> bool {
+    pub(crate) fn skips_epoch_after(&self, previous: FetchConfig) -> bool {
         self.session_epoch.saturating_sub(previous.session_epoch.max(0)) > 1
     }
 }

@@ -21,8 +21,10 @@ mod traffic;
 pub mod versions;
 
 pub use admin::{Acl, ChangeSubject, ChangeValue, ClusterChange, ConfigKey};
-pub use client::{ClientKey, ForwardedClient, raft_node_id};
-pub use errors::{NO_TOPIC_ID, ResponseError, ResponseErrors, TopicPartition};
+pub(crate) use client::ForwardedClient;
+pub use client::{ClientKey, raft_node_id};
+pub(crate) use errors::ResponseErrors;
+pub use errors::{NO_TOPIC_ID, ResponseError, TopicPartition};
 pub use fetch::{FetchConfig, FetchLimits, FetchedPartition};
 pub use group::{GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest};
 pub use library::Library;

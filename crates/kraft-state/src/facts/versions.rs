@@ -23,7 +23,7 @@ pub struct ApiVersions {
     /// Whether the server lacks the old versions that Kafka 4 has removed.
     pub is_kafka_4: bool,
     /// Whether the server is so old that it supports an API only in versions that Kafka 4 has removed.
-    pub forces_removed_versions: bool,
+    pub(crate) forces_removed_versions: bool,
 }
 
 impl ApiVersions {

@@ -85,7 +85,7 @@ pub struct MessageTimes {
     /// The time of the first byte.
     pub first_byte: Timestamp,
     /// The time of the last byte.
-    pub last_byte: Timestamp,
+    pub(crate) last_byte: Timestamp,
 }
 
 /// The timestamps of a request and its response, and the phases that depend on their content.

@@ -82,7 +82,7 @@ pub fn on_request(api: i16, times: MessageTimes, connection: &mut Connection) ->
 /// Records the offsets that a Fetch request acknowledges, if a follower has sent it.
 ///
 /// The connection must still have the fetch offsets of the previous request.
-pub fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId, now: Timestamp, state: &mut State) {
+pub(crate) fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId, now: Timestamp, state: &mut State) {
     if state.latency.is_skipped {
         return;
     }
@@ -110,7 +110,7 @@ pub fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId, now: T
 
 /// Stores the totals of a Fetch response to a follower in its `ResponseOutcome`, so that the pauses of a follower that
 /// is behind do not count as idle time.
-pub fn on_follower_response(partitions: &[PartitionEntry], id: ConnectionId, state: &mut State) {
+pub(crate) fn on_follower_response(partitions: &[PartitionEntry], id: ConnectionId, state: &mut State) {
     if state.latency.is_skipped {
         return;
     }
@@ -134,7 +134,12 @@ pub fn on_follower_response(partitions: &[PartitionEntry], id: ConnectionId, sta
 }
 
 /// Finds the follower that a Produce request with `acks=all` had to wait for, and stores it in the response's outcome.
-pub fn find_slowest_follower(partitions: &[PartitionEntry], id: ConnectionId, sent_at: Timestamp, state: &mut State) {
+pub(crate) fn find_slowest_follower(
+    partitions: &[PartitionEntry],
+    id: ConnectionId,
+    sent_at: Timestamp,
+    state: &mut State,
+) {
     /// The number of partitions that are checked. A request has either a few large partitions, or many similar ones.
     const MAX_PARTITIONS: usize = 16;
 
@@ -162,7 +167,7 @@ pub fn find_slowest_follower(partitions: &[PartitionEntry], id: ConnectionId, se
 ///
 /// `last_pdu` is the response, whose first byte came at `response_start`. For a request that gets no response,
 /// `last_pdu` is the request itself and `response_start` is `None`.
-pub fn on_exchange_end(
+pub(crate) fn on_exchange_end(
     exchange: &Exchange<PendingRequest>,
     response_start: Option<Timestamp>,
     id: ConnectionId,
@@ -226,7 +231,7 @@ pub fn on_exchange_end(
 }
 
 /// Adds the time up to a response whose request was not captured.
-pub fn on_unmatched_response(id: ConnectionId, client_side: Side, response: PduRef, state: &mut State) {
+pub(crate) fn on_unmatched_response(id: ConnectionId, client_side: Side, response: PduRef, state: &mut State) {
     let (connection, latency) = state.connection_and_latency_mut(id);
     let phases = connection
         .latency

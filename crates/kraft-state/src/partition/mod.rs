@@ -8,7 +8,7 @@ pub(crate) mod reader_account;
 pub(crate) mod replicas;
 pub(crate) mod topic;
 pub mod update_accounts;
-pub mod update_progress;
+pub(crate) mod update_progress;
 
 use kraft_protocol::decode::{Codec, records, schema_registry};
 use kraft_protocol::util::{BoundedMap, ConnectionId, Endpoint, Name, PduId, PduRef, TimeDelta, Timestamp};
@@ -212,7 +212,7 @@ pub struct PendingResume {
     /// The committed offset; `None` if the group has none.
     pub committed: Option<i64>,
     /// Whether the consumer has since asked for the latest offset with ListOffsets.
-    pub has_sought_end: bool,
+    pub(crate) has_sought_end: bool,
     /// The OffsetFetch response.
     response: PduId,
 }

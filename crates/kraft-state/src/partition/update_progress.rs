@@ -545,7 +545,7 @@ fn infer_topic_names(client: ClientKey, advanced: &[(TopicPartition, i64)], stat
 /// Applies the offsets in a Produce response.
 ///
 /// This is the most common message, so it is applied directly from its fields, without building [`Facts`].
-pub fn on_produce_response(
+pub(crate) fn on_produce_response(
     partitions: &[PartitionEntry],
     response: PduRef,
     is_too_late: bool,

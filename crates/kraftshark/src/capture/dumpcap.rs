@@ -23,7 +23,7 @@ const NO_PERMISSION: &str = "dumpcap has no permission to capture. Run `sudo use
     Ubuntu, first run `sudo dpkg-reconfigure wireshark-common` and answer Yes. A container needs the capability NET_RAW";
 
 /// A dumpcap that captures on all interfaces. It writes into a pipe, so it cannot go on filling the disk if this process is killed.
-pub struct Dumpcap {
+pub(super) struct Dumpcap {
     process: Process,
     packets: BufReader<ChildStdout>,
 }
@@ -33,7 +33,7 @@ impl Dumpcap {
     ///
     /// # Errors
     /// If dumpcap is missing, has no permission, or rejects the filter. The error names the remedy.
-    pub fn start(filter: &str) -> io::Result<Dumpcap> {
+    pub(super) fn start(filter: &str) -> io::Result<Dumpcap> {
         let mut command = Command::new("dumpcap");
         command.args(["-q", "-i", "any", "-B", BUFFER_MB, "-f", filter, "-w", "-"]);
         // In its own process group, dumpcap does not get Ctrl+C, and captures how the program closes its connections.
@@ -59,7 +59,7 @@ impl Dumpcap {
     }
 
     /// Writes the packets to `file` while `work` runs, and then stops dumpcap. Also returns whether the capture is complete.
-    pub fn save_during<T>(self, mut file: File, work: impl FnOnce() -> T) -> (T, io::Result<()>) {
+    pub(super) fn save_during<T>(self, mut file: File, work: impl FnOnce() -> T) -> (T, io::Result<()>) {
         let Dumpcap {
             mut process,
             mut packets,

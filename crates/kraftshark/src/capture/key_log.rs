@@ -15,14 +15,14 @@ use crate::messages::open;
 /// It is in a [`private_directory`], and not beside the capture. A child that outlives the program may create the file
 /// again after it was removed, and would make it readable by all. The path is absolute, because the program may change
 /// its working directory.
-pub struct ProgramKeyLog(PathBuf);
+pub(super) struct ProgramKeyLog(PathBuf);
 
 impl ProgramKeyLog {
     /// Names a new key log, without creating the file.
     ///
     /// # Errors
     /// If there is no private directory.
-    pub fn new() -> io::Result<ProgramKeyLog> {
+    pub(super) fn new() -> io::Result<ProgramKeyLog> {
         // In a container, each run may have the same process id.
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let name = format!("{}-{}.keys", now.as_millis(), process::id());
@@ -30,7 +30,7 @@ impl ProgramKeyLog {
     }
 
     /// The absolute path of the key log.
-    pub fn path(&self) -> &Path {
+    pub(super) fn path(&self) -> &Path {
         &self.0
     }
 
@@ -38,7 +38,7 @@ impl ProgramKeyLog {
     ///
     /// # Errors
     /// If the agent cannot be read, or a path has a character that these runtimes cannot quote.
-    pub fn environment(&self, java_agent: Option<&Path>) -> io::Result<Vec<(&'static str, OsString)>> {
+    pub(super) fn environment(&self, java_agent: Option<&Path>) -> io::Result<Vec<(&'static str, OsString)>> {
         let keys = quotable(&self.0, &[])?;
         let mut variables = vec![
             ("SSLKEYLOGFILE", keys.into()),
@@ -60,7 +60,7 @@ impl ProgramKeyLog {
     ///
     /// # Errors
     /// If the key log cannot be read or editcap fails. The capture is then unchanged.
-    pub fn inject(&self, capture: &Path) -> io::Result<usize> {
+    pub(super) fn inject(&self, capture: &Path) -> io::Result<usize> {
         let log = fs::read(&self.0).map_err(|error| failure(format_args!("the key log cannot be read: {error}")))?;
         // Python writes a comment before it has any key.
         let count = log
@@ -86,7 +86,7 @@ impl ProgramKeyLog {
     ///
     /// # Errors
     /// If that file exists or cannot be written. The key log is then unchanged.
-    pub fn move_beside(&self, capture: &Path) -> io::Result<PathBuf> {
+    pub(super) fn move_beside(&self, capture: &Path) -> io::Result<PathBuf> {
         let path = with_suffix(capture, ".keys");
         // The two files may be on different file systems.
         let mut log = open(&self.0)?;

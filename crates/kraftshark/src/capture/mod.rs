@@ -24,11 +24,11 @@ use crate::arguments::CaptureArguments;
 use crate::messages::print_message;
 
 /// The message for a capture without keys. It has the remedy for each runtime, because a script may start any of them.
-pub const NO_KEYS: &str = "The program logged no TLS keys. If it used TLS: Java needs --java-agent, kafka-python needs an \
+pub(crate) const NO_KEYS: &str = "The program logged no TLS keys. If it used TLS: Java needs --java-agent, kafka-python needs an \
     ssl_context, and Go and librdkafka (kcat, confluent-kafka) need a recipe from docs/tls.md";
 
 /// The result of a capture, apart from its file.
-pub struct Outcome {
+pub(crate) struct Outcome {
     /// Whether the program has logged no TLS key.
     pub has_no_keys: bool,
     /// The path of the key log, if the keys could not be added to the file.
@@ -43,7 +43,7 @@ pub struct Outcome {
 ///
 /// # Errors
 /// If dumpcap or the program cannot be started, or the files cannot be created.
-pub fn run(arguments: &CaptureArguments) -> io::Result<Outcome> {
+pub(crate) fn run(arguments: &CaptureArguments) -> io::Result<Outcome> {
     let file = &arguments.file;
     let name = file.display();
     let keys = ProgramKeyLog::new()?;
@@ -124,7 +124,7 @@ fn keep_keys(file: &Path, keys: &ProgramKeyLog, error: &io::Error) -> PathBuf {
 }
 
 /// Whether TLS may hide Kafka traffic from a report. On an unknown port, such traffic is not recognized at all.
-pub fn may_need_keys(report: &Report) -> bool {
+pub(crate) fn may_need_keys(report: &Report) -> bool {
     let has_found_nothing = report.capture.messages == 0 && report.problems.is_empty();
     has_found_nothing
         || report

@@ -26,7 +26,7 @@ const ABORTS: [i32; 2] = [SIGHUP, SIGQUIT];
 const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
 
 /// The command for a program and its arguments. With `redirects_stdout`, its output goes to our standard error.
-pub fn command(words: &[OsString], redirects_stdout: bool) -> Command {
+pub(super) fn command(words: &[OsString], redirects_stdout: bool) -> Command {
     let (program, arguments) = words.split_first().expect("clap requires a program");
     let mut command = Command::new(program);
     command.args(arguments);
@@ -37,7 +37,7 @@ pub fn command(words: &[OsString], redirects_stdout: bool) -> Command {
 }
 
 /// The signals that this process gets. Unlike the handler in `pipe`, this knows the signal and its sender.
-pub struct Interrupts {
+pub(super) struct Interrupts {
     signals: SignalsInfo<WithRawSiginfo>,
     /// The signals that are caught, and would otherwise end this process.
     caught: Vec<i32>,
@@ -48,7 +48,7 @@ impl Interrupts {
     ///
     /// # Errors
     /// If the signal handlers cannot be installed.
-    pub fn catch() -> io::Result<Interrupts> {
+    pub(super) fn catch() -> io::Result<Interrupts> {
         let mut caught = INTERRUPTS.to_vec();
         // A handler would undo `nohup`, also for the program.
         caught.extend(ABORTS.into_iter().filter(|signal| !is_ignored(*signal)));
@@ -61,7 +61,7 @@ impl Interrupts {
     ///
     /// # Errors
     /// If the program cannot be started or signaled.
-    pub fn run(&mut self, command: &mut Command) -> io::Result<Option<ExitStatus>> {
+    pub(super) fn run(&mut self, command: &mut Command) -> io::Result<Option<ExitStatus>> {
         let mut child = command.spawn().map_err(|error| {
             failure(format_args!(
                 "{} cannot be started: {error}",
@@ -95,7 +95,7 @@ impl Interrupts {
     ///
     /// # Errors
     /// If the signal handlers cannot be installed.
-    pub fn release(self) -> io::Result<()> {
+    pub(super) fn release(self) -> io::Result<()> {
         let always = Arc::new(AtomicBool::new(true));
         for signal in self.caught {
             signal_hook::flag::register_conditional_default(signal, Arc::clone(&always))?;

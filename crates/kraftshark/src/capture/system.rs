@@ -17,7 +17,7 @@ use crate::messages::print_message;
 ///
 /// # Errors
 /// If the file exists, or cannot be created.
-pub fn create_private(path: &Path) -> io::Result<File> {
+pub(super) fn create_private(path: &Path) -> io::Result<File> {
     let name = path.display();
     let result = File::options().write(true).create_new(true).mode(0o600).open(path);
     result.map_err(|error| match error.kind() {
@@ -31,7 +31,7 @@ pub fn create_private(path: &Path) -> io::Result<File> {
 ///
 /// # Errors
 /// If the directory cannot be created, or others have access to it.
-pub fn private_directory() -> io::Result<PathBuf> {
+pub(super) fn private_directory() -> io::Result<PathBuf> {
     let user = geteuid().as_raw();
     let path = path::absolute(env::temp_dir().join(format!("kraftshark-{user}")))?;
     let reject = |why: &dyn Display| {
@@ -55,7 +55,7 @@ pub fn private_directory() -> io::Result<PathBuf> {
 }
 
 /// Removes a file that this command has created. The file may contain secrets, so a failure is printed.
-pub fn remove(path: &Path) {
+pub(super) fn remove(path: &Path) {
     if let Err(error) = fs::remove_file(path) {
         print_message(format_args!("{} cannot be removed: {error}", path.display()));
     }
@@ -65,18 +65,18 @@ pub fn remove(path: &Path) {
 ///
 /// # Errors
 /// If `kill(2)` fails.
-pub fn send_signal(child: &Child, signal: Signal) -> io::Result<()> {
+pub(super) fn send_signal(child: &Child, signal: Signal) -> io::Result<()> {
     let id = child.id().try_into().map_err(io::Error::other)?;
     Ok(kill(Pid::from_raw(id), signal)?)
 }
 
 /// Creates an error with a message for the user.
-pub fn failure(text: impl Display) -> io::Error {
+pub(super) fn failure(text: impl Display) -> io::Error {
     io::Error::other(text.to_string())
 }
 
 /// Joins the standard error of a Wireshark tool into one line.
-pub fn one_line(stderr: &[u8]) -> String {
+pub(super) fn one_line(stderr: &[u8]) -> String {
     let text = String::from_utf8_lossy(stderr);
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -190,17 +190,15 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
         )
         .saying(text, remedy)
         .since(since)
-        .of_client(member.client);
-    Some(
-        failure
-            .lasting(Persistence::Final)
-            .given(Circumstance::MayBeIntended)
-            .given_if(!is_visible, Circumstance::PartialView)
-            .given_if(
-                pause < MAX_NORMAL_WAIT && client.fetches.is_some(),
-                Circumstance::Inconclusive,
-            ),
-    )
+        .of_client(member.client)
+        .lasting(Persistence::Final)
+        .given(Circumstance::MayBeIntended)
+        .given_if(!is_visible, Circumstance::PartialView)
+        .given_if(
+            pause < MAX_NORMAL_WAIT && client.fetches.is_some(),
+            Circumstance::Inconclusive,
+        );
+    Some(failure)
 }
 
 /// Whether the capture would have the Fetch requests of a member. A capture taken on one broker lacks the requests to

@@ -101,6 +101,12 @@ pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) -> bool {
     } else {
         None
     };
+    out.failure(reader, fetch_fails(context, node, error))
+        .explained_by(cause);
+    cause.is_some()
+}
+
+fn fetch_fails(context: &QuorumContext, node: i32, error: i64) -> Failure {
     let text = say!(
         "{who} got an error instead of the metadata log {often}, most recently {error}",
         who = say!("Node {id}", id = node),
@@ -110,14 +116,9 @@ pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) -> bool {
     let remedy =
         "Compare its epoch and metadata log with the controllers' (kafka-metadata-quorum.sh describe --replication)";
 
-    let mut failure = Failure::new(&LOG_FETCH_FAILS, facts.pdu_ref()).saying(text, remedy);
+    let mut failure = Failure::new(&LOG_FETCH_FAILS, context.facts.pdu_ref()).saying(text, remedy);
     failure.attributes.error = Some(error);
-    out.failure(
-        reader,
-        failure.in_cluster(context.common.cluster()).normal_for(MAX_NORMAL_WAIT),
-    )
-    .explained_by(cause);
-    cause.is_some()
+    failure.in_cluster(context.common.cluster()).normal_for(MAX_NORMAL_WAIT)
 }
 
 fn named_as_leader(context: &QuorumContext, node: i32) -> Failure {

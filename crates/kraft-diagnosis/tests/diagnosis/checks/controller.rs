@@ -23,7 +23,7 @@ use super::example::Example;
 use super::pair::Pair;
 
 #[rustfmt::skip]
-pub const EXAMPLES: &[Example] = &[
+pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("controller_error", "captures/faults/problem-no-directories.pcap"),
     Example::capture("controller_rejected", "captures/faults/errors-other-codes.pcap"),
     Example::capture("not_controller", "captures/healthy/rolling-restart-kafka-4.4.pcap"),
@@ -32,7 +32,7 @@ pub const EXAMPLES: &[Example] = &[
     Example::capture("wrong_cluster", "captures/faults/problem-foreign-storage.pcap"),
 ];
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "timed_out",
         triggers: |scenario| exchange_registration(scenario, &registration(1), &rejected(7)),

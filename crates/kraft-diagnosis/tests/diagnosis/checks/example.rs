@@ -10,13 +10,13 @@ use kraft_testing::corpus::PerCapture;
 use kraft_testing::recordings::read_capture;
 
 /// A test case that any rule can have. A [`Pair`](super::pair::Pair) is only for the expert items of messages.
-pub struct Example {
+pub(crate) struct Example {
     pub rule: &'static str,
     pub source: ExampleSource,
 }
 
 /// The traffic of an [`Example`].
-pub enum ExampleSource {
+pub(crate) enum ExampleSource {
     /// The path of a bundled capture, from the root of the repository.
     Capture(&'static str),
     /// A function that analyzes synthetic traffic.
@@ -24,18 +24,18 @@ pub enum ExampleSource {
 }
 
 impl Example {
-    pub const fn capture(rule: &'static str, path: &'static str) -> Example {
+    pub(crate) const fn capture(rule: &'static str, path: &'static str) -> Example {
         let source = ExampleSource::Capture(path);
         Example { rule, source }
     }
 
-    pub const fn scenario(rule: &'static str, run: fn() -> Analysis) -> Example {
+    pub(crate) const fn scenario(rule: &'static str, run: fn() -> Analysis) -> Example {
         let source = ExampleSource::Scenario(run);
         Example { rule, source }
     }
 
     /// Runs the example, and returns all rules that fire in it. Each capture is only read once.
-    pub fn fired_rules(&self) -> BTreeMap<&'static str, RuleWords> {
+    pub(crate) fn fired_rules(&self) -> BTreeMap<&'static str, RuleWords> {
         static FIRED: PerCapture<BTreeMap<&str, RuleWords>> = PerCapture::new();
 
         match self.source {
@@ -49,7 +49,7 @@ impl Example {
 }
 
 /// Analyzes the bytes of a capture file.
-pub fn analysis_of(capture: &[u8]) -> Analysis {
+pub(crate) fn analysis_of(capture: &[u8]) -> Analysis {
     let (_, analysis) = first_pass(Reader::new().stream("example", capture));
     analysis
 }

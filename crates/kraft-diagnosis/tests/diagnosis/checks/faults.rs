@@ -12,7 +12,7 @@ use kraft_testing::scenes::metadata_log::fetch_records;
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     // Encodings that Kafka's decoder rejects.
     Pair {
         rule: "truncated",

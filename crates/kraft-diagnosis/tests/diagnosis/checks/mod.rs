@@ -6,7 +6,7 @@ mod controller;
 mod controller_logs;
 mod delivery;
 mod endpoint;
-pub mod example;
+pub(crate) mod example;
 mod faults;
 mod frameworks;
 mod grid;
@@ -14,7 +14,7 @@ mod group;
 mod joining;
 mod latency;
 mod operations;
-pub mod pair;
+pub(crate) mod pair;
 mod protocol;
 mod quorum;
 mod recordings;
@@ -25,7 +25,7 @@ use example::Example;
 use pair::Pair;
 
 /// The pairs of all subjects, and those of the faults of the decoder.
-pub fn pairs() -> impl Iterator<Item = &'static Pair> {
+pub(crate) fn pairs() -> impl Iterator<Item = &'static Pair> {
     let subjects = [
         broker::PAIRS,
         delivery::PAIRS,
@@ -40,7 +40,7 @@ pub fn pairs() -> impl Iterator<Item = &'static Pair> {
 }
 
 /// The examples of all subjects.
-pub fn examples() -> impl Iterator<Item = &'static Example> {
+pub(crate) fn examples() -> impl Iterator<Item = &'static Example> {
     let subjects = [
         broker::EXAMPLES,
         controller::EXAMPLES,

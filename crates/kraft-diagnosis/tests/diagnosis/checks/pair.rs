@@ -5,7 +5,7 @@ use kraft_testing::rows::{Row, rows};
 use kraft_testing::scenario::{Scenario, SentMessage};
 
 /// A test case for a rule. Every text of a rule has its own pair.
-pub struct Pair {
+pub(crate) struct Pair {
     /// Name of the rule.
     pub rule: &'static str,
     /// A scenario whose last message gets exactly one finding of the rule.
@@ -23,13 +23,13 @@ pub struct Pair {
 
 impl Pair {
     /// Runs the scenario that triggers the rule.
-    pub fn triggering_scenario(&self) -> Scenario {
+    pub(crate) fn triggering_scenario(&self) -> Scenario {
         run_scenario(self.triggers)
     }
 
     /// Checks that the last message of the triggering scenario has exactly the expected finding. Returns a description
     /// of the failure, or `None` on success.
-    pub fn check_triggers(&self) -> Option<String> {
+    pub(crate) fn check_triggers(&self) -> Option<String> {
         let scenario = self.triggering_scenario();
         let actual = describe_findings(&scenario, scenario.last(), self.rule);
         let expected = vec![describe(self.field, self.evidence_frame, self.text)];
@@ -41,7 +41,7 @@ impl Pair {
 
     /// Checks that the other scenario ends with the same type of message and has no finding of the rule. Returns a
     /// description of the failure, or `None` on success.
-    pub fn check_does_not_trigger(&self) -> Option<String> {
+    pub(crate) fn check_does_not_trigger(&self) -> Option<String> {
         let expected_type = last_message_type(&self.triggering_scenario());
         let scenario = run_scenario(self.does_not_trigger);
         if expected_type.is_some() && expected_type != last_message_type(&scenario) {

@@ -296,7 +296,7 @@ fn dissect_alone(captured: &CapturedPdu, original: &Dissection) -> (Tape, Dissec
 
 fn render(pdu: &Pdu, tape: &Tape, dissection: &Dissection) {
     let mut text = String::new();
-    write_info(&dissection, pdu.captured, tape, &State::default(), &mut text);
+    write_info(dissection, pdu.captured, tape, &State::default(), &mut text);
     text.push_str(&DecodedMessage::from_pdu(dissection, pdu, tape).to_string());
     assert!(!text.is_empty());
 }

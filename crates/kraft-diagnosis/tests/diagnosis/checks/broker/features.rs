@@ -7,7 +7,7 @@ use kraft_testing::scenes::messages::{feature, registration};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "feature_range_inverted",
         triggers: |scenario| register_feature(scenario, ("kraft.version", 1, 0)),

@@ -23,7 +23,7 @@ use kraft_testing::staging::state_mut;
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "heartbeat_gap",
         triggers: |scenario| heartbeat_after_gap(scenario, 9001, 7),

@@ -6,7 +6,7 @@ use kraft_testing::scenes::messages::heartbeat;
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[Pair {
+pub(super) const PAIRS: &[Pair] = &[Pair {
     rule: "forwarding_stuck",
     triggers: |scenario| forward_to_non_leader(scenario, 10_000),
     does_not_trigger: |scenario| forward_to_non_leader(scenario, 9_999),

@@ -8,7 +8,7 @@ use kraft_testing::scenes::messages::{OTHER_CLUSTER, directory, heartbeat, incar
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "stale_epoch",
         triggers: |scenario| register_and_send(scenario, &heartbeat(1, 6)),

@@ -6,7 +6,7 @@ use kraft_testing::scenes::messages::{listener, registration};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "unusable_host",
         triggers: |scenario| register_host(scenario, HOST_1, "localhost"),

@@ -12,7 +12,7 @@ use kraft_testing::scenes::quorum::{log_fetch_request, log_fetch_response};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "broker_fenced",
         triggers: |scenario| {

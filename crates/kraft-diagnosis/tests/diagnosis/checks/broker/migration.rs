@@ -7,7 +7,7 @@ use kraft_testing::scenes::quorum::{log_fetch_request, log_fetch_response};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[Pair {
+pub(super) const PAIRS: &[Pair] = &[Pair {
     rule: "migration_pending",
     triggers: |scenario| log_migration_state(scenario, 2),
     does_not_trigger: |scenario| log_migration_state(scenario, 1),

@@ -18,7 +18,7 @@ mod shutdown;
 use super::example::Example;
 use super::pair::Pair;
 
-pub const PAIRS: &[&[Pair]] = &[
+pub(super) const PAIRS: &[&[Pair]] = &[
     features::PAIRS,
     fencing::PAIRS,
     forwarding::PAIRS,
@@ -33,7 +33,7 @@ pub const PAIRS: &[&[Pair]] = &[
 ];
 
 #[rustfmt::skip]
-pub const EXAMPLES: &[Example] = &[
+pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("amended", "captures/healthy/upgrade-kafka-3.9.pcap"),
     Example::capture("another_process", "captures/faults/problem-fast-restart.pcap"),
     Example::capture("broker_fenced", "captures/faults/problem-stopped-process.pcap"),

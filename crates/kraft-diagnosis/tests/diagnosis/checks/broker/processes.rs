@@ -10,7 +10,7 @@ use kraft_testing::scenes::messages::{heartbeat, incarnation, registration, reje
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "restart",
         triggers: |scenario| register_twice(scenario, [1, 2], Some(0)),

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "no_log_dirs",
         triggers: |scenario| send_registration(scenario, &registration(1).with_log_dirs(vec![])),

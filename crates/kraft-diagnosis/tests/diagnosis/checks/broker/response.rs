@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "controller_failed",
         triggers: |scenario| register_security_protocol(scenario, 4, -1),

@@ -5,10 +5,10 @@ use kraft_testing::scenario::Scenario;
 use kraft_testing::scenes::changes::{BROKER, DELETE, SET, TOPIC, alter_config};
 use kraft_testing::scenes::progress::{NOTHING, reported_rules};
 
-pub const BACK_AND_FORTH: [&str; 7] = ["1", "2", "1", "2", "1", "2", "1"];
+pub(super) const BACK_AND_FORTH: [&str; 7] = ["1", "2", "1", "2", "1", "2", "1"];
 
 /// Sets `retention.ms` of a topic to each of the values, one every 10 s.
-pub fn set_retention(values: &[&'static str]) -> Scenario {
+pub(super) fn set_retention(values: &[&'static str]) -> Scenario {
     let mut scenario = Scenario::new();
     for value in values {
         scenario.pause(10_000);

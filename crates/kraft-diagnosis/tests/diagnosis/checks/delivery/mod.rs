@@ -12,10 +12,10 @@ mod truncation;
 use super::example::Example;
 use super::pair::Pair;
 
-pub const PAIRS: &[&[Pair]] = &[position::PAIRS];
+pub(super) const PAIRS: &[&[Pair]] = &[position::PAIRS];
 
 #[rustfmt::skip]
-pub const EXAMPLES: &[Example] = &[
+pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("aborted_records_delivered", "captures/faults/symptom-reads-aborted.pcap"),
     Example::capture("commits_one_short", "captures/faults/symptom-commit-off-by-one.pcap"),
     Example::capture("commits_stopped", "captures/faults/symptom-hang-in-the-middle.pcap"),

@@ -8,7 +8,7 @@ use kraft_testing::scenes::progress::{NOTHING, commit_last_records, records, rul
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "starts_at_latest",
         triggers: |scenario| start_at_end(scenario, None),

@@ -31,7 +31,7 @@ fn the_log_start_in_another_cluster_shows_no_deletion() {
 
 /// A record is produced, and then a new consumer finds that the log begins at `start`. `time_ms` turns the current time into
 /// the record's timestamp.
-pub fn produce_then_start_at(time_ms: fn(i64) -> i64, start: i64) -> Scenario {
+pub(super) fn produce_then_start_at(time_ms: fn(i64) -> i64, start: i64) -> Scenario {
     let mut scenario = Scenario::new();
     let time_ms = time_ms(scenario.time_ms());
     produce_records(

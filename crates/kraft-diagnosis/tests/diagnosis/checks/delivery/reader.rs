@@ -24,7 +24,7 @@ fn a_consumer_that_goes_back_is_only_reported_if_most_records_come_again() {
 }
 
 /// A consumer gets the offsets 0 to 4, and goes on at `next`.
-pub fn fetch_five_then(next: i64) -> Scenario {
+pub(super) fn fetch_five_then(next: i64) -> Scenario {
     let mut scenario = Scenario::new();
     Consumer::join(&mut scenario, 1)
         .fetch(0, records(0..5), 12)

@@ -134,7 +134,7 @@ fn with_heartbeats(rounds: i64, scrape: impl Fn(i64) -> Scrape) -> Scenario {
 }
 
 /// A group only sends heartbeats, while an exporter sees its log grow.
-pub fn stuck_group(rounds: i64) -> Scenario {
+pub(super) fn stuck_group(rounds: i64) -> Scenario {
     with_heartbeats(rounds, Scrape::stuck)
 }
 

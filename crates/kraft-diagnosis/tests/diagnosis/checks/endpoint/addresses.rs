@@ -6,7 +6,7 @@ use kraft_testing::scenes::clients::{connect_client, discover_brokers, exchange_
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "advertised_name",
         triggers: |scenario| bootstrap_producer(scenario, false),

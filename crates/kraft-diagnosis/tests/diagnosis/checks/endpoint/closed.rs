@@ -121,7 +121,7 @@ fn a_listener_that_responds_in_plaintext_has_no_tls() {
 }
 
 /// Nine connections end during SASL authentication.
-pub fn end_during_sasl(sasl_turn: SaslTurn, end: Outcome) -> OneClient {
+pub(super) fn end_during_sasl(sasl_turn: SaslTurn, end: Outcome) -> OneClient {
     let mut client = OneClient {
         sasl_turn: Some(sasl_turn),
         ..OneClient::default()

@@ -6,7 +6,7 @@ use kraft_testing::scenes::messages::registration;
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "plaintext_to_tls_listener",
         triggers: |scenario| respond_with_tls_alert(scenario, HOST_1, CONTROLLER),

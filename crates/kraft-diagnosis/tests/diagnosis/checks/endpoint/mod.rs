@@ -18,10 +18,10 @@ use kraft_testing::scenes::controller_connections::GIVEN_UP;
 use super::example::Example;
 use super::pair::Pair;
 
-pub const PAIRS: &[&[Pair]] = &[addresses::PAIRS, foreign::PAIRS];
+pub(super) const PAIRS: &[&[Pair]] = &[addresses::PAIRS, foreign::PAIRS];
 
 #[rustfmt::skip]
-pub const EXAMPLES: &[Example] = &[
+pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("advertised_address", "captures/faults/clients-wrong-address.pcap"),
     Example::capture("advertised_name", "captures/faults/clients-unknown-name.pcap"),
     Example::capture("broker_hangs", "captures/faults/clients-broker-hangs.pcap"),

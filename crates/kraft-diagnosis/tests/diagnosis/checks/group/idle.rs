@@ -9,7 +9,7 @@ use kraft_testing::scenes::progress::{NOTHING, records, rules_after};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "no_common_version",
         triggers: |scenario| run_old_consumer(scenario, false),

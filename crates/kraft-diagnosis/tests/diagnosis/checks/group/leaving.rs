@@ -16,7 +16,7 @@ use kraft_testing::scenes::group::{
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "max_poll_interval_exceeded",
         triggers: |scenario| join_and_leave(scenario, "consumer poll timeout has expired."),

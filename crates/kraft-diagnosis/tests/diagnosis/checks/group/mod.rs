@@ -12,10 +12,10 @@ use kraft_net::Side;
 use super::example::Example;
 use super::pair::Pair;
 
-pub const PAIRS: &[&[Pair]] = &[idle::PAIRS, leaving::PAIRS];
+pub(super) const PAIRS: &[&[Pair]] = &[idle::PAIRS, leaving::PAIRS];
 
 #[rustfmt::skip]
-pub const EXAMPLES: &[Example] = &[
+pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("commit_after_leave", "captures/faults/report-late-poll-new-protocol.pcap"),
     Example::scenario("group_abandoned", || unassigned::produce_after_close(Side::A).analysis),
     Example::scenario("join_rejected", || coordinator::keep_joining().analysis),

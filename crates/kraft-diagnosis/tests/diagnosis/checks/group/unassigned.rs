@@ -44,7 +44,7 @@ fn an_unassigned_partition_is_a_problem_if_records_are_produced_to_it() {
 }
 
 /// A record is produced 45 s after the connection of a group's only consumer was closed.
-pub fn produce_after_close(closed_by: Side) -> Scenario {
+pub(super) fn produce_after_close(closed_by: Side) -> Scenario {
     let mut scenario = Scenario::new();
     Consumer::join(&mut scenario, 1)
         .fetch(0, records(0..9), 9)

@@ -8,7 +8,7 @@ use kraft_testing::scenes::protocol::{
 };
 
 /// A capture in which the second half of each response comes a second late, while the client advertises this window.
-pub fn interrupted_responses(window: u16) -> Vec<u8> {
+pub(super) fn interrupted_responses(window: u16) -> Vec<u8> {
     let mut conversation = Conversation::new();
     for id in 0..30 {
         let response = produce_response(id, 0);

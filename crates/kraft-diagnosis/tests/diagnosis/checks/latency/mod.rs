@@ -7,7 +7,7 @@ mod link;
 use super::example::{Example, analysis_of};
 
 #[rustfmt::skip]
-pub const EXAMPLES: &[Example] = &[
+pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("backlog_growing", "captures/faults/slow-lag.pcap"),
     Example::capture("behind_long_poll", "captures/faults/commit-behind-long-poll.pcap.zst"),
     Example::capture("busy_polling", "captures/faults/tight-polling.pcap.zst"),

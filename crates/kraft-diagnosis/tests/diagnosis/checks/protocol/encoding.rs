@@ -137,14 +137,14 @@ fn heartbeat_with_tag(version: i16, declared_size: u8) -> Vec<u8> {
 }
 
 /// A capture whose only request lacks its size prefix.
-pub fn request_without_size() -> Vec<u8> {
+pub(super) fn request_without_size() -> Vec<u8> {
     let mut conversation = Conversation::new();
     conversation.request(&request(18, 3, 1, b"\0\x04app\x021\0")[4..]);
     conversation.finish()
 }
 
 /// A capture whose only response lacks its size prefix.
-pub fn response_without_size() -> Vec<u8> {
+pub(super) fn response_without_size() -> Vec<u8> {
     let mut conversation = Conversation::new();
     conversation.request(&produce_request(1, -1, valid_batch(1)));
     conversation.respond(&produce_response(1, 0)[4..]);

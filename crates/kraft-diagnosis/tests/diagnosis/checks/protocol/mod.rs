@@ -11,10 +11,10 @@ mod versions;
 use super::example::{Example, analysis_of};
 use super::pair::Pair;
 
-pub const PAIRS: &[&[Pair]] = &[versions::PAIRS];
+pub(super) const PAIRS: &[&[Pair]] = &[versions::PAIRS];
 
 #[rustfmt::skip]
-pub const EXAMPLES: &[Example] = &[
+pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("api_not_offered", "captures/protocol/version-too-new.pcap"),
     Example::capture("batches_before_fetch_offset", "captures/protocol/resp-fetch-base-offset-0.pcap"),
     Example::capture("closed_after_violation", "captures/protocol/compact-string-no-plus-one.pcap"),

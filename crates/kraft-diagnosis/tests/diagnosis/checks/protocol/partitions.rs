@@ -16,7 +16,7 @@ fn a_produce_response_must_have_the_partitions_of_its_request() {
 }
 
 /// A capture in which a Produce request with empty records gets this error code.
-pub fn produce_without_batch(error: i16) -> Vec<u8> {
+pub(super) fn produce_without_batch(error: i16) -> Vec<u8> {
     let mut conversation = Conversation::new();
     conversation.produce(1, Vec::new(), error);
     conversation.finish()

@@ -7,7 +7,7 @@ use kraft_testing::scenes::quorum_errors::{BROKER_APIS, CONTROLLER_APIS, exchang
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "api_not_offered",
         triggers: |scenario| register_at_listener(scenario, &BROKER_APIS),

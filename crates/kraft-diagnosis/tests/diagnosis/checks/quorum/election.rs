@@ -13,7 +13,7 @@ use kraft_testing::scenes::quorum::{
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "vote_granted",
         triggers: |scenario| {
@@ -241,7 +241,7 @@ pub const PAIRS: &[Pair] = &[
 ];
 
 /// A candidate requests a pre-vote so many times, while the voter follows a leader.
-pub fn rejected_candidate(times: usize) -> Scenario {
+pub(super) fn rejected_candidate(times: usize) -> Scenario {
     run_scenario(|scenario| repeat_pre_vote(scenario, times, 1))
 }
 

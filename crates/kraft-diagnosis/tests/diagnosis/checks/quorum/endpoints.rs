@@ -7,7 +7,7 @@ use kraft_testing::scenes::quorum::{reveal_leader, vote_request, vote_response};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "local_controller",
         triggers: |scenario| advertise_leader_at(scenario, "localhost"),

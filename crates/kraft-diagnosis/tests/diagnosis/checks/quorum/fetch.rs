@@ -12,7 +12,7 @@ use kraft_testing::scenes::quorum_errors::{
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "never_registers",
         triggers: |scenario| fetch_log_for(scenario, 30_000),

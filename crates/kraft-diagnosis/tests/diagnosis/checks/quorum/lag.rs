@@ -16,7 +16,7 @@ use kraft_testing::scenes::quorum::{
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "replica_stalled",
         triggers: |scenario| {

@@ -10,7 +10,7 @@ use kraft_testing::scenes::quorum::{
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "no_leader",
         triggers: |scenario| resign_without_voters(scenario, 4000),

@@ -4,7 +4,7 @@ use kraft_testing::scenes::quorum_errors::{BROKER_APIS, CONTROLLER_APIS, exchang
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[Pair {
+pub(super) const PAIRS: &[Pair] = &[Pair {
     rule: "raft_at_broker",
     triggers: |scenario| {
         scenario.client_id = "raft-client-2";

@@ -14,7 +14,7 @@ mod voters;
 use super::example::Example;
 use super::pair::Pair;
 
-pub const PAIRS: &[&[Pair]] = &[
+pub(super) const PAIRS: &[&[Pair]] = &[
     election::PAIRS,
     endpoints::PAIRS,
     fetch::PAIRS,
@@ -28,7 +28,7 @@ pub const PAIRS: &[&[Pair]] = &[
 ];
 
 #[rustfmt::skip]
-pub const EXAMPLES: &[Example] = &[
+pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("authorizer_not_ready", "captures/faults/broker-authorizer-not-ready.pcap"),
     Example::scenario("candidate_rejected", || election::rejected_candidate(5).analysis),
     Example::capture("duplicate_controller_id", "captures/faults/problem-controller-id.pcap"),

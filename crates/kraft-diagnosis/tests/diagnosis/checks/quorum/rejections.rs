@@ -16,7 +16,7 @@ use kraft_testing::scenes::quorum_errors::{
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "wrong_listener",
         triggers: |scenario| fetch_from_listener(scenario, &BROKER_APIS, 100),

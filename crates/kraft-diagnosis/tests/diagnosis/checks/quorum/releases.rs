@@ -8,7 +8,7 @@ use kraft_testing::scenes::quorum::{log_fetch_request, log_fetch_response};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[Pair {
+pub(super) const PAIRS: &[Pair] = &[Pair {
     rule: "old_node",
     triggers: |scenario| restart_with_version(scenario, "3.7.1"),
     does_not_trigger: |scenario| restart_with_version(scenario, "3.9.1"),

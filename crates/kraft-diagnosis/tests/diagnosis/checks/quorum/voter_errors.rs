@@ -11,7 +11,7 @@ use kraft_testing::sections::listed_entries;
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "duplicate_voter",
         triggers: |scenario| add_voter(scenario, false, 126, None),

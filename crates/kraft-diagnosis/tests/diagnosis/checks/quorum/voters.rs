@@ -8,7 +8,7 @@ use kraft_testing::scenario::{HOST_1, Scenario};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "voter_added",
         triggers: |scenario| {

@@ -22,7 +22,7 @@ use kraft_testing::scenes::quorum_errors::{
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "access_denied",
         triggers: |scenario| exchange_registration(scenario, &registration(1), &rejected(31)),

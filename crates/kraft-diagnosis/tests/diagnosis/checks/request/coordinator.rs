@@ -17,7 +17,7 @@ use kraft_testing::scenes::group::{
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "too_few_brokers",
         triggers: |scenario| find_unavailable_coordinator(scenario, &[9092]),

@@ -8,7 +8,7 @@ use kraft_testing::scenes::clients::{connect_client, init_producer_id, produce_r
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "producer_fenced",
         triggers: |scenario| produce_after_init_by(scenario, &["shop", "shop-b"], 47),

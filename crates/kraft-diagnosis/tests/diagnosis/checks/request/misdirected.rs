@@ -9,7 +9,7 @@ use kraft_testing::scenes::clients::{discover_brokers, exchange_produce};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "address_of_other_broker",
         triggers: |scenario| redirect_to(scenario, 1),

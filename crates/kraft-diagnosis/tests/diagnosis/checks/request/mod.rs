@@ -15,7 +15,7 @@ mod versions;
 use super::example::Example;
 use super::pair::Pair;
 
-pub const PAIRS: &[&[Pair]] = &[
+pub(super) const PAIRS: &[&[Pair]] = &[
     access::PAIRS,
     coordinator::PAIRS,
     irreversible::PAIRS,
@@ -29,7 +29,7 @@ pub const PAIRS: &[&[Pair]] = &[
 ];
 
 #[rustfmt::skip]
-pub const EXAMPLES: &[Example] = &[
+pub(super) const EXAMPLES: &[Example] = &[
     Example::capture("access_denied", "captures/faults/problem-no-cluster-action-3.3.pcap"),
     Example::capture("address_of_other_broker", "captures/faults/broker-ports-crossed.pcap"),
     Example::capture("api_versions_failed", "captures/protocol/software-version.pcap"),

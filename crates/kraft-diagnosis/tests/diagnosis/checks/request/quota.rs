@@ -6,7 +6,7 @@ use kraft_testing::scenes::clients::{connect_client, exchange_produce};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[Pair {
+pub(super) const PAIRS: &[Pair] = &[Pair {
     rule: "quota_exceeded",
     triggers: |scenario| produce_throttled(scenario, 800),
     does_not_trigger: |scenario| produce_throttled(scenario, 0),

@@ -11,7 +11,7 @@ use kraft_testing::scenes::progress::{NOTHING, Produce, produce_records, reporte
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "records_rejected",
         triggers: |scenario| produce_beside_larger_batch(scenario, 10),

@@ -14,7 +14,7 @@ use kraft_testing::scenes::quorum_errors::{send_request, start_authentication};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "sasl_token_expired",
         triggers: |scenario| send_bearer_token(scenario, -180),

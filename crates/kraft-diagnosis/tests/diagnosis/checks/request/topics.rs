@@ -8,7 +8,7 @@ use kraft_testing::scenes::clients::{connect_client, exchange_metadata};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "topic_missing",
         triggers: |scenario| look_up_missing_topic(scenario, 20),

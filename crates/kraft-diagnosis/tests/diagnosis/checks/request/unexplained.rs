@@ -20,7 +20,7 @@ use kraft_testing::scenes::group::{billing_id, join_group};
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "retriable_error",
         triggers: |scenario| produce(scenario, 6, None),

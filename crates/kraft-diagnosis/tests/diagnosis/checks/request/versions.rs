@@ -8,7 +8,7 @@ use kraft_testing::scenes::messages::finalized;
 
 use crate::checks::pair::Pair;
 
-pub const PAIRS: &[Pair] = &[
+pub(super) const PAIRS: &[Pair] = &[
     Pair {
         rule: "api_versions_unsupported",
         triggers: |scenario| api_versions_with_error(scenario, 35),
