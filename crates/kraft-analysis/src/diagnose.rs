@@ -1,7 +1,9 @@
 //! The order of the steps for a new PDU: read its facts, check them, and then update the state.
 //!
-//! The order matters: if the state were updated first, a check would compare a message with itself. The steps themselves
-//! are in [`kraft_state::pdu`] and [`kraft_diagnosis::checks`].
+//! The order matters: if the state were updated first, a check would compare a message with itself.
+//! Only what describes the message itself is recorded before the checks: its arrival, sender, offsets and outcome.
+//!
+//! The methods of [`DecodedPdu`] are in [`kraft_state::pdu`], and the rules in [`kraft_diagnosis::checks`].
 
 use kraft_diagnosis::checks::{self, Context};
 use kraft_protocol::bytes::{FieldIndex, Tape};
@@ -48,7 +50,7 @@ impl Analysis {
     /// Processes the message in a PDU, and the one inside it if it is an Envelope.
     fn process_body<'a>(&mut self, decoded: &DecodedPdu<'a>, body: &MessageBody<'a>, pending: &mut PendingRequest) {
         let depth = self.engine.depth;
-        // The offsets are an exception to the order: the facts of a Fetch response are read with them.
+        // The facts of a Fetch response need the offsets of its fetch session.
         if depth.tracks_state() {
             decoded.record_offsets(body, pending, &mut self.state);
         }
@@ -67,7 +69,7 @@ impl Analysis {
         let Analysis { state, engine, .. } = self;
         let exchange = decoded.new_pdu.exchange.as_ref();
 
-        // 1. Read the facts, and find out which node and cluster they are about.
+        // 1. Read the facts, and record the outcome of the exchange and which node and cluster it is about.
         let errors = decoded.record_outcome(body, state);
         let parts = decoded.read_parts(body, state);
         let facts = decoded.facts(body, &parts, &errors, state);

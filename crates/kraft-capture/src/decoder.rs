@@ -152,7 +152,7 @@ impl PastedConversation {
             scope: AnalysisScope::EXPORT,
             ..AnalysisOptions::default()
         });
-        // The texts of violations name the client and the server.
+        // The texts of violations name the client, which is side A, and the server.
         let connection = analysis.add_named_connection([b"its host", b"the server"]);
         analysis.set_client(connection, CLIENT);
 

@@ -12,7 +12,7 @@ pub(crate) enum Effect {
     OnlyIfRepeated,
     /// The episode is a problem, however short it is.
     Problem,
-    /// The episode is at most a warning, and does not count at all if it is shorter than `MAX_FAILOVER_TIME`.
+    /// The episode is at most a warning, and does not count at all if it is shorter than `MIN_SUSTAINED_TIME`.
     WarningIfLasting,
     /// The episode is at most a warning.
     Warning,

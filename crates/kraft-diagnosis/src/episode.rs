@@ -8,7 +8,7 @@ use kraft_net::CaptureClock;
 use kraft_protocol::util::{Endpoint, FindingId, Name, NameTable, PduRef, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::thresholds::{
-    EPISODE_GAP, MANY_BLIPS, MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, QUIET, REPEATED, SAME_EVENT, STALE,
+    EPISODE_GAP, MANY_BLIPS, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, QUIET, REPEATED, SAME_EVENT, STALE,
     WINDOW,
 };
 use kraft_state::{ClusterKey, Occurrences, Senders, State};
@@ -352,7 +352,7 @@ impl Failure {
         if self.has(Effect::Ignored) {
             TimeDelta::MAX
         } else if self.has(Effect::WarningIfLasting) {
-            MAX_FAILOVER_TIME
+            MIN_SUSTAINED_TIME
         } else if self.has(Effect::Immediate) {
             TimeDelta::ZERO
         } else {
@@ -398,7 +398,7 @@ impl Failure {
     /// Whether the attempts are redirects that the client seems to have followed, because they were few or stopped
     /// soon. Some libraries first retry at the same broker.
     pub(crate) fn is_followed_redirect(&self) -> bool {
-        self.is_redirect() && (self.attempts < REPEATED || self.seen().duration() < MAX_FAILOVER_TIME)
+        self.is_redirect() && (self.attempts < REPEATED || self.seen().duration() < MIN_SUSTAINED_TIME)
     }
 
     /// Whether an episode of this length is no failure at all.
@@ -949,7 +949,7 @@ impl EpisodeWindow {
     /// been the case.
     pub(crate) fn add(&mut self, episode: &Failure, length: TimeDelta) -> Option<TimeDelta> {
         let start = episode.first.at.time;
-        let is_serious = episode.is_setback || length >= MAX_FAILOVER_TIME;
+        let is_serious = episode.is_setback || length >= MIN_SUSTAINED_TIME;
         self.starts.retain(|(earlier, _)| start - *earlier <= WINDOW);
         // Failures on several connections at once are one event.
         match self.starts.last_mut() {

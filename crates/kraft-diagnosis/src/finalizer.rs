@@ -4,7 +4,7 @@
 use std::rc::Rc;
 
 use kraft_protocol::util::{FindingId, PduRef};
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MIN_OUTAGE_TIME};
+use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME};
 use kraft_state::{Occurrences, State};
 
 use super::circumstance::Circumstance;
@@ -43,8 +43,8 @@ impl<'a> Finalizer<'a> {
         self.engine
     }
 
-    /// Like [`failure`](FailureSink::failure), for one that is inferred from the absence of a message since its start, such
-    /// as a request to leave. Returns `None` if the capture may lack that message.
+    /// Like [`failure`](FailureSink::failure), for one that is inferred from the absence of a message since its start,
+    /// such as a request to leave. Returns `None` if the capture may lack that message.
     pub(crate) fn absence(&mut self, component: Component, failure: Failure) -> Option<OpenEpisode<'_>> {
         let failure = failure.without_gap(component, self.state)?;
         Some(self.failure(component, failure))
@@ -82,8 +82,8 @@ impl<'a> Finalizer<'a> {
         });
     }
 
-    /// Lets a check change the words, causes and circumstances of the open and past episodes
-    /// with these symptoms, and of each of their periods. The closure returns whether to keep the episode or period.
+    /// Lets a check change the words, causes and circumstances of the open and past episodes with these symptoms, and
+    /// of each of their periods. The closure returns whether to keep the episode or period.
     pub(crate) fn revise(&mut self, symptoms: &[&Rule], revise: impl Fn(&mut Episode, &Engine) -> bool) {
         for mut episode in self.with_symptoms(symptoms) {
             self.engine.discard(&episode);
@@ -103,8 +103,8 @@ impl<'a> Finalizer<'a> {
         self.engine.discard_current(component, symptom);
     }
 
-    /// Removes the episodes of groups and partitions whose state is a mix of two clusters. An
-    /// error that a server has sent is true in either.
+    /// Removes the episodes of groups and partitions whose state is a mix of two clusters. An error that a server has
+    /// sent is true in either.
     pub(crate) fn retract_mixed(&mut self) {
         let namespaces = self.state.names.namespaces();
         let is_mixed = |episode: &&Rc<Episode>| {
@@ -128,8 +128,8 @@ impl<'a> Finalizer<'a> {
             .retain(|_, logged| logged.finding.rule != rule || !is_refuted(logged));
     }
 
-    /// Replaces the text and the remedy of a cause, for a conclusion that is drawn from
-    /// several findings. Its expert items stay.
+    /// Replaces the text and the remedy of a cause, for a conclusion that is drawn from several findings. Its expert
+    /// items stay.
     pub(crate) fn reword(&mut self, cause: FindingId, text: Sentence, remedy: &'static str) {
         if let Some(logged) = self.engine.log.findings.get_mut(&cause) {
             let finding = &mut Rc::make_mut(logged).finding;
@@ -153,8 +153,8 @@ impl<'a> Finalizer<'a> {
         }
     }
 
-    /// Ends each `Held` episode at its last evidence if a capture gap may hide its recovery.
-    /// Such an episode is dropped if it is shorter than `MAX_FAILOVER_TIME`.
+    /// Ends each `Held` episode at its last evidence if a capture gap may hide its recovery. Such an episode is dropped
+    /// if it is shorter than `MIN_SUSTAINED_TIME`.
     fn release_unconfirmed(&mut self) {
         let is_unconfirmed = |episode: &&Rc<Episode>| {
             if episode.failure.persistence() != Persistence::Held {
@@ -173,7 +173,7 @@ impl<'a> Finalizer<'a> {
         let unconfirmed: Vec<_> = self.engine.open.iter().filter(is_unconfirmed).cloned().collect();
         for mut episode in unconfirmed {
             self.engine.discard(&episode);
-            if episode.failure.seen().duration() >= MAX_FAILOVER_TIME {
+            if episode.failure.seen().duration() >= MIN_SUSTAINED_TIME {
                 Rc::make_mut(&mut episode).release();
                 self.engine.end(episode, None, &self.state.capture.clock);
             }
@@ -228,7 +228,10 @@ impl EpisodeWriter for Finalizer<'_> {
     }
 
     fn report_at(&mut self, origin: FindingOrigin, detail: Detail, finding: Finding) -> FindingId {
-        debug_assert_ne!(finding.rule.role, RuleRole::Lint, "a lint needs a message or an event");
+        // A lint is only an expert item, so nothing of it is stored here.
+        if finding.rule.role == RuleRole::Lint {
+            return self.engine.log.new_id();
+        }
         let failure = Failure::of_finding(&finding, &origin, detail);
         self.failure(origin.component, failure).record_cause(finding)
     }

@@ -83,7 +83,7 @@ pub struct EventLabel {
     pub connection: Option<ConnectionId>,
 }
 
-/// The result of a check. `Rule::at` and `Rule::says` create it, and a [`Recorder`](super::recorder::Recorder) takes it.
+/// The result of a check. `Rule::at` and `Rule::says` create it, and a `Recorder` or a `Finalizer` takes it.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Finding {

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use foldhash::HashMap;
 use kraft_protocol::util::{FindingId, OrderBy, TimeDelta};
 use kraft_state::State;
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_ISR_SHRINK_DELAY, MAX_NORMAL_WAIT, QUIET, STALE};
+use kraft_state::thresholds::{MAX_ISR_SHRINK_DELAY, MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, QUIET, STALE};
 use smallvec::SmallVec;
 
 use super::component::{Component, ComponentKind, Status};
@@ -159,7 +159,7 @@ fn fold<'a>(pieces: Vec<Incident<'a>>, state: &State) -> Vec<Incident<'a>> {
                 let indexes = by_entity.entry(*entity).or_default();
                 let rivals = indexes
                     .iter()
-                    .filter(|other| culprits[**other].reach.is_near(piece.reach, MAX_FAILOVER_TIME));
+                    .filter(|other| culprits[**other].reach.is_near(piece.reach, MIN_SUSTAINED_TIME));
                 if rivals.count() < MAX_CULPRITS && !indexes.contains(&index) {
                     indexes.push(index);
                 }
@@ -282,7 +282,7 @@ impl<'a> Incident<'a> {
             let is_clear = if rival.is_outage() {
                 lead > MAX_ISR_SHRINK_DELAY
             } else {
-                is_cause && lead > MAX_FAILOVER_TIME
+                is_cause && lead > MIN_SUSTAINED_TIME
             };
             is_clear && rival.status == main.status
         };

@@ -8,7 +8,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{Endpoint, is_loopback};
 use kraft_state::facts::raft_node_id;
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, REPEATED};
+use kraft_state::thresholds::{MIN_SUSTAINED_TIME, REPEATED};
 use kraft_state::{ServerKind, State, is_like_broker};
 
 use crate::settings::Audience;
@@ -164,6 +164,6 @@ fn has_log(id: i32, problem: &JudgedEpisode, state: &State) -> bool {
         return false;
     };
     let served = state.cluster.quorums.node(cluster, id).and_then(|node| node.served);
-    served.is_some_and(|served| problem.period.last.time - served.last.time < MAX_FAILOVER_TIME)
+    served.is_some_and(|served| problem.period.last.time - served.last.time < MIN_SUSTAINED_TIME)
         || state.last_leader(cluster).is_some_and(|leader| leader.node == id)
 }

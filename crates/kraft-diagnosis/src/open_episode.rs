@@ -83,7 +83,7 @@ impl<'a> OpenEpisode<'a> {
     }
 
     /// Names the cause of the episode, if one was found, and returns its id. A note also has an episode of its own, so it can
-    /// outlast this one. A lint is only shown.
+    /// outlast this one. A lint only gets its expert item, if a message or event is checked.
     pub(crate) fn because(&mut self, finding: impl Into<Option<Finding>>) -> Option<FindingId> {
         Some(self.record_cause(finding.into()?))
     }

@@ -26,7 +26,7 @@ use super::sentence::Certainty;
 use super::status::{Judgment, judge};
 use super::store::EpisodeStore;
 
-/// A problem, warning or note about one component, with its cause if one is known.
+/// An episode of one component with its status, and with its cause if one is known.
 #[derive(Clone, Debug)]
 pub struct JudgedEpisode {
     /// The component, under its latest name.

@@ -174,6 +174,25 @@ impl Rule {
         self
     }
 
+    const fn with_claim(self, claim: Claim) -> Rule {
+        assert!(matches!(self.claim, Claim::Explanation), "two options set the claim");
+        Rule { claim, ..self }
+    }
+
+    const fn with_blame(self, blame: Blame) -> Rule {
+        assert!(matches!(self.blame, Blame::Own), "two options set the blame");
+        Rule { blame, ..self }
+    }
+
+    const fn with_target(mut self, target: ExpertTarget) -> Rule {
+        assert!(
+            matches!(self.expert_item, Some(ExpertTarget::Message)),
+            "the rule has no expert item, or two options set its target"
+        );
+        self.expert_item = Some(target);
+        self
+    }
+
     /// Whether no packet shows the findings. For a violation without an expert item, the decoder marks the bytes.
     pub const fn is_only_in_report(&self) -> bool {
         self.expert_item.is_none() && self.violation.is_none()
@@ -225,48 +244,41 @@ impl Rule {
     }
 }
 
-/// The options in `rules!`. Those that set the same enum exclude each other.
+/// The options in `rules!`. Two that set the same enum stop the build.
 impl Rule {
     /// Sets [`Claim::Observation`].
-    pub(crate) const fn observation(mut self) -> Rule {
-        self.claim = Claim::Observation;
-        self
+    pub(crate) const fn observation(self) -> Rule {
+        self.with_claim(Claim::Observation)
     }
 
     /// Sets [`Claim::ErrorCode`].
-    pub(crate) const fn repeats_error(mut self) -> Rule {
-        self.claim = Claim::ErrorCode;
-        self
+    pub(crate) const fn repeats_error(self) -> Rule {
+        self.with_claim(Claim::ErrorCode)
     }
 
     /// Sets [`ExpertTarget::LogRecord`].
-    pub(crate) const fn of_log(mut self) -> Rule {
-        self.expert_item = Some(ExpertTarget::LogRecord);
-        self
+    pub(crate) const fn of_log(self) -> Rule {
+        self.with_target(ExpertTarget::LogRecord)
     }
 
     /// Sets [`ExpertTarget::Connection`].
-    pub(crate) const fn of_connection(mut self) -> Rule {
-        self.expert_item = Some(ExpertTarget::Connection);
-        self
+    pub(crate) const fn of_connection(self) -> Rule {
+        self.with_target(ExpertTarget::Connection)
     }
 
     /// Sets [`Blame::Endpoint`].
-    pub(crate) const fn blames_endpoint(mut self) -> Rule {
-        self.blame = Blame::Endpoint;
-        self
+    pub(crate) const fn blames_endpoint(self) -> Rule {
+        self.with_blame(Blame::Endpoint)
     }
 
     /// Sets [`Blame::Outage`].
-    pub(crate) const fn outage(mut self) -> Rule {
-        self.blame = Blame::Outage;
-        self
+    pub(crate) const fn outage(self) -> Rule {
+        self.with_blame(Blame::Outage)
     }
 
     /// Sets [`Blame::Consequence`].
-    pub(crate) const fn consequence(mut self) -> Rule {
-        self.blame = Blame::Consequence;
-        self
+    pub(crate) const fn consequence(self) -> Rule {
+        self.with_blame(Blame::Consequence)
     }
 
     /// Keeps the findings out of the timeline, because healthy clients have them all the time.

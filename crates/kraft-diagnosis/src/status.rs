@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use kraft_net::CaptureClock;
 use kraft_protocol::util::{TimeDelta, Timestamp};
-use kraft_state::thresholds::{LATE_RESPONSE, LONG_AGO, MAX_FAILOVER_TIME, MIN_OUTAGE_TIME, REPEATED};
+use kraft_state::thresholds::{LATE_RESPONSE, LONG_AGO, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, REPEATED};
 
 use super::circumstance::Effect;
 use super::component::Status;
@@ -32,7 +32,7 @@ impl Judgment {
         let min_length = if self.episode.failure.is_setback {
             LATE_RESPONSE
         } else {
-            MAX_FAILOVER_TIME
+            MIN_SUSTAINED_TIME
         };
         self.status <= Status::Warning
             || self.length >= min_length
@@ -159,12 +159,12 @@ fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Ti
 
     let is_beyond_retries = matches!(episode.persistence(), Persistence::Final | Persistence::Damage);
     let is_problem =
-        is_beyond_retries || length >= MIN_OUTAGE_TIME || (has_never_worked && length >= MAX_FAILOVER_TIME);
+        is_beyond_retries || length >= MIN_OUTAGE_TIME || (has_never_worked && length >= MIN_SUSTAINED_TIME);
     let status = if episode.is_excused() {
         Status::Note
     } else if is_problem && !episode.is_tolerable() {
         Status::Problem
-    } else if is_problem || length >= MAX_FAILOVER_TIME || has_never_worked {
+    } else if is_problem || length >= MIN_SUSTAINED_TIME || has_never_worked {
         Status::Warning
     } else {
         Status::Note
@@ -302,7 +302,7 @@ mod tests {
 
     #[test]
     fn a_normal_step_does_not_count() {
-        let joining = attempt(0).lasting(Persistence::Held).normal_for(MAX_FAILOVER_TIME);
+        let joining = attempt(0).lasting(Persistence::Held).normal_for(MIN_SUSTAINED_TIME);
         assert_eq!(status_after(&[(vec![joining.clone()], None)], true, 4), None);
         assert_eq!(status_after(&[(vec![joining], None)], true, 20), Some(Status::Problem));
     }

@@ -3,7 +3,7 @@
 use kraft_diagnosis::ComponentKind;
 use kraft_diagnosis::checks::{PORT_ASSUMED, UNKNOWN_TLS};
 use kraft_state::Frontend;
-use kraft_state::thresholds::MAX_FAILOVER_TIME;
+use kraft_state::thresholds::MIN_SUSTAINED_TIME;
 
 use super::entry::Entry;
 use super::{NotReadReason, Report, Verdict};
@@ -82,7 +82,7 @@ fn failure_without_messages(report: &Report) -> Option<&Entry> {
     }
     let is_failure = |note: &&Entry| {
         // Beside encrypted traffic, a brief failure is likely a part of a normal start.
-        let is_blip = report.verdict == Verdict::Incomplete && note.last_time - note.first_time < MAX_FAILOVER_TIME;
+        let is_blip = report.verdict == Verdict::Incomplete && note.last_time - note.first_time < MIN_SUSTAINED_TIME;
         let is_about_port = [UNKNOWN_TLS.info.name, PORT_ASSUMED.info.name].contains(&note.symptom.as_str());
         note.component.kind == ComponentKind::Endpoint && !is_about_port && !is_blip
     };

@@ -4,7 +4,7 @@
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Endpoint, Timestamp};
 use kraft_state::State;
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME};
 
 use crate::checks::endpoint::closed::DISCONNECTED;
 use crate::checks::endpoint::step::{CANNOT_CONNECT, CLOSED_EARLY, NO_FIRST_RESPONSE};
@@ -79,7 +79,7 @@ fn has_moved_on(episode: &Episode, state: &State) -> bool {
 }
 
 /// Whether a broker seems to be still down, although its clients have stopped trying to connect. Attempts that last
-/// less than `MAX_FAILOVER_TIME` do not count: after a controlled shutdown, clients stop trying at once.
+/// less than `MIN_SUSTAINED_TIME` do not count: after a controlled shutdown, clients stop trying at once.
 fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     let Some(address) = episode.server() else { return false };
     let server = state.endpoints.servers.get(address);
@@ -87,7 +87,7 @@ fn has_stayed_down(episode: &Episode, state: &State) -> bool {
     let down_for = state.capture.clock.observed_time(failures.first.time, state.now);
     if !server.is_broker
         || server.accepted_frame > failures.last.frame
-        || failures.duration() < MAX_FAILOVER_TIME
+        || failures.duration() < MIN_SUSTAINED_TIME
         || down_for < MIN_OUTAGE_TIME
     {
         return false;

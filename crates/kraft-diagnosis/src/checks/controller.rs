@@ -13,7 +13,7 @@ use kraft_protocol::util::{Direction, NameKind, TimeDelta};
 use kraft_protocol::views::AnyMessage;
 use kraft_state::facts::redirects::NOT_LEADER;
 use kraft_state::facts::{Facts, RequestInfo};
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME};
 use kraft_state::{Leader, NodeId};
 
 use super::context::Context;
@@ -156,7 +156,7 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
 fn grace_of(error: i64, response: &Context) -> Option<TimeDelta> {
     // A broker is fenced after a few heartbeats that fail.
     if response.facts.kind.id == BROKER_HEARTBEAT_RESPONSE.id && error == REQUEST_TIMED_OUT {
-        return Some(MAX_FAILOVER_TIME);
+        return Some(MIN_SUSTAINED_TIME);
     }
     // After a controlled shutdown, the next process has to wait until the old session has timed out.
     let has_shut_down = response

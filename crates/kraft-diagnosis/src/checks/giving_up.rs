@@ -7,7 +7,7 @@ use kraft_protocol::schema::messages::METADATA_REQUEST;
 use kraft_protocol::util::{Endpoint, Name, is_loopback};
 use kraft_state::facts::ClientKey;
 use kraft_state::facts::redirects::REDIRECTS;
-use kraft_state::thresholds::{GIVING_UP, MAX_FAILOVER_TIME, REPEATED};
+use kraft_state::thresholds::{GIVING_UP, MIN_SUSTAINED_TIME, REPEATED};
 use kraft_state::{Connection, LEADER_NOT_AVAILABLE, State, UNKNOWN_TOPIC, is_ipv6, is_workload_api};
 
 use crate::checks::context::is_node;
@@ -122,7 +122,7 @@ impl<'a> ClientSuccesses<'a> {
         let has_ended = |connection: &Connection| {
             let activity = connection.usage.activity;
             let has_gone_on =
-                activity.is_some_and(|work| work.last_request_at - episode.last.at.time > MAX_FAILOVER_TIME);
+                activity.is_some_and(|work| work.last_request_at - episode.last.at.time > MIN_SUSTAINED_TIME);
             connection.is_closed_by_client() && !has_gone_on
         };
         self.state.connections_of(client).next().is_some() && self.state.connections_of(client).all(has_ended)
@@ -213,7 +213,7 @@ fn connecting_hosts(state: &State) -> HashSet<Name> {
         let has_request = stream
             .connection
             .is_some_and(|id| state.connection(id).client.is_some());
-        let is_new = state.now - stream.last_frame.time < MAX_FAILOVER_TIME;
+        let is_new = state.now - stream.last_frame.time < MIN_SUSTAINED_TIME;
         if is_new && !has_failed && !has_request && state.may_be_kafka_server(stream.addresses[client.other() as usize])
         {
             hosts.extend(state.names.known_host(stream.addresses[client as usize].ip()));

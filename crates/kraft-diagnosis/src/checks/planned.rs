@@ -3,7 +3,7 @@
 
 use kraft_protocol::util::TimeDelta;
 use kraft_state::facts::redirects::is_unavailable;
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, SAME_EVENT};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, SAME_EVENT};
 use kraft_state::{NodeId, PlannedRestart, State};
 
 use crate::checks::broker::response::{CANNOT_REGISTER, NOT_CONTROLLER};
@@ -33,7 +33,7 @@ fn excuse_restarts(state: &State, out: &mut Finalizer) {
 
     let is_explained = |episode: &Episode| {
         // A broker only opens its listeners after it is unfenced.
-        lies_within(episode, &restarts, MAX_FAILOVER_TIME, |broker| {
+        lies_within(episode, &restarts, MIN_SUSTAINED_TIME, |broker| {
             may_concern(episode, broker, state)
         })
     };
@@ -104,7 +104,7 @@ fn lies_within(
             (is_during && is_concerned(*broker)).then(|| restart.ended - began)
         })
     };
-    let first = length_of_restart_at(episode.failure.first.at.time, MAX_FAILOVER_TIME);
+    let first = length_of_restart_at(episode.failure.first.at.time, MIN_SUSTAINED_TIME);
     let last = length_of_restart_at(episode.failure.last.at.time, delay);
     let (Some(first), Some(last)) = (first, last) else {
         return false;

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 
 use crate::facts::{Vote, VoterChange};
 use crate::occurrences::Occurrences;
-use crate::thresholds::{LONG_FETCH_PAUSE, MAX_FAILOVER_TIME, STOP_AFTER_REMOVAL};
+use crate::thresholds::{LONG_FETCH_PAUSE, MIN_SUSTAINED_TIME, STOP_AFTER_REMOVAL};
 use crate::timeline::changes::{Change, ElectionRound};
 
 /// A normal election has fewer rejected votes than this.
@@ -495,12 +495,12 @@ impl Quorum {
         self.leaders.iter().copied()
     }
 
-    /// Whether the leader has been in office for [`MAX_FAILOVER_TIME`], or is the first one that the capture shows.
+    /// Whether the leader has been in office for [`MIN_SUSTAINED_TIME`], or is the first one that the capture shows.
     pub fn has_lasting_leader(&self, now: Timestamp) -> bool {
         self.leaders.len() <= 1
             || self
                 .leader()
-                .is_some_and(|leader| now - leader.began >= MAX_FAILOVER_TIME)
+                .is_some_and(|leader| now - leader.began >= MIN_SUSTAINED_TIME)
     }
 
     /// Records a high watermark. A negative one means "unknown", and is ignored. `epoch` is that of the leader, if the

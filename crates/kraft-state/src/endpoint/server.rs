@@ -5,7 +5,7 @@ use kraft_protocol::util::{BoundedMap, Cache, Endpoint, FrameRef, Name, NameTabl
 
 use crate::State;
 use crate::cluster::quorum_node::QuorumNodeId;
-use crate::thresholds::MAX_FAILOVER_TIME;
+use crate::thresholds::MIN_SUSTAINED_TIME;
 
 /// The maximum number of servers that are stored.
 const MAX_SERVERS: usize = 100_000;
@@ -61,7 +61,7 @@ impl Server {
     /// explains the event.
     pub fn went_down_after(&self, event: FrameRef) -> bool {
         self.down_since
-            .is_some_and(|down| down.frame > event.frame && down.time - event.time <= MAX_FAILOVER_TIME)
+            .is_some_and(|down| down.frame > event.frame && down.time - event.time <= MIN_SUSTAINED_TIME)
     }
 
     /// Whether a new connection has failed in this frame or later.
@@ -177,7 +177,7 @@ impl Servers {
 
         // A client only goes on to the next address when it gives up, so a SYN without a response shows nothing.
         let has_tried_ipv4 = ipv4.accepted_at.max(ipv4.failed_at) >= Some(down_since);
-        server.is_only_address_tried = is_refused && !has_tried_ipv4 && at.time - down_since >= MAX_FAILOVER_TIME;
+        server.is_only_address_tried = is_refused && !has_tried_ipv4 && at.time - down_since >= MIN_SUSTAINED_TIME;
     }
 
     fn ipv4_attempts(&self, address: Endpoint, names: &NameTable) -> Ipv4Attempts {

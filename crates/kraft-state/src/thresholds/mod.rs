@@ -1,11 +1,12 @@
 //! The durations and counts by which health is judged and causes are recognized, each with its reason.
+//! Those that the transport layer needs, too, are defined in [`kraft_net::thresholds`].
 
 pub use kraft_net::thresholds::{LATE_RESPONSE, MAX_NORMAL_WAIT, SHORTEST_CONNECT_TIMEOUT, TRANSIT};
 use kraft_protocol::util::TimeDelta;
 
-/// Normal elections, leader changes and rebalances take less time than this. A shorter episode counts as a blip, and a
-/// longer one can be a warning.
-pub const MAX_FAILOVER_TIME: TimeDelta = TimeDelta::from_secs(5);
+/// A failure or a traffic pattern is sustained if it lasts this long. A shorter episode counts as a blip. Normal elections,
+/// leader changes and rebalances take less time.
+pub const MIN_SUSTAINED_TIME: TimeDelta = TimeDelta::from_secs(5);
 
 /// An observation, such as a failure or a fetch, is out of date after this time. Clients and nodes retry at shorter
 /// intervals, so a condition that still holds would have been seen again.

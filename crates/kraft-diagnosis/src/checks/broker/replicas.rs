@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kraft_state::facts::{NO_LEADER, TopicPartition};
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, METADATA_AGE, WINDOW};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, METADATA_AGE, MIN_SUSTAINED_TIME, WINDOW};
 use kraft_state::{ClusterKey, IsrSource, MAX_BROKERS, NodeId, OutOfSyncReplica, PartitionChange, ShrunkIsr, State};
 
 use crate::checks::context::Context;
@@ -56,7 +56,7 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
                 .in_cluster(cluster);
             out.failure(
                 partition,
-                failure.lasting(Persistence::Held).normal_for(MAX_FAILOVER_TIME),
+                failure.lasting(Persistence::Held).normal_for(MIN_SUSTAINED_TIME),
             );
         }
         Some(_) => {
@@ -167,7 +167,7 @@ fn shrunk_isr(shrunk: &ShrunkIsr) -> Failure {
     let remedy = "Run kafka-topics.sh --describe --under-replicated-partitions, and check the follower logs for ReplicaFetcher messages";
     // A leader only removes a follower that has already lagged for `replica.lag.time.max.ms`.
     let grace = if shrunk.is_requested {
-        MAX_FAILOVER_TIME
+        MIN_SUSTAINED_TIME
     } else {
         MAX_NORMAL_WAIT
     };

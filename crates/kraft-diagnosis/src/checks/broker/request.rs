@@ -28,7 +28,8 @@ rules! {
     /// this from `metadata.version` 3.7-IV2 on.
     note DUPLICATE_LOG_DIR = "duplicate_log_dir", Warn, Request, "Log directory is listed twice", can_end;
     /// Fires when a BrokerRegistration request lists a log directory id that another broker of the same cluster has
-    /// successfully registered earlier in the capture. It is harmless if that broker has been unregistered since.
+    /// registered, according to an accepted registration in the capture or a metadata log record, which may predate the
+    /// capture. It is harmless if that broker has been unregistered since.
     note FOREIGN_LOG_DIR = "foreign_log_dir", Warn, Request, "Log directory is registered by another broker", can_end;
     /// Fires when a BrokerRegistration request lists more than one log directory, and the controller's ApiVersions
     /// response or the metadata log shows a finalized `metadata.version` below 3.7-IV2.

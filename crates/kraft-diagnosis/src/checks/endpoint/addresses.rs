@@ -8,7 +8,7 @@ use kraft_protocol::util::{Endpoint, FindingId, Name, NameKind, is_loopback};
 use kraft_protocol::views::{MetadataResponse, View};
 use kraft_state::facts::{BrokerAddress, BrokerList, ClientKey, metadata};
 use kraft_state::thresholds::{
-    BOOTSTRAP_INTERVAL, GIVING_UP, LATE_RESPONSE, MAX_FAILOVER_TIME, MAX_SEARCH_DOMAIN_DELAY, REPEATED, RESTART,
+    BOOTSTRAP_INTERVAL, GIVING_UP, LATE_RESPONSE, MAX_SEARCH_DOMAIN_DELAY, MIN_SUSTAINED_TIME, REPEATED, RESTART,
 };
 use kraft_state::{Client, Connection, HostSet, LookupSeries, State, is_ipv6};
 
@@ -30,7 +30,7 @@ rules! {
     problem NEVER_CONNECTS = "never_connects", "Client gets metadata but connects to no broker", state;
     /// Fires when a client that is not a broker or controller gets an ApiVersions response from a controller listener,
     /// and gets no further than ApiVersions and SASL on any connection. An admin client with `bootstrap.controllers`
-    /// connects there on purpose.
+    /// counts only if it gets no further either, for example because its authentication fails.
     problem CLIENT_AT_CONTROLLER = "client_at_controller", "Client is connected to a controller, not a broker";
     /// Fires when DNS lookups of an advertised host name get an error or no address, or a client keeps asking for
     /// broker addresses without being seen to use them. With undecrypted TLS, it fires when a name first looked up
@@ -237,7 +237,7 @@ fn unresolved_name(
         }
         failure = failure.given(Circumstance::WorksElsewhere);
         remedy = "Check whether that broker is down: Kubernetes and Docker then remove its name. Otherwise check advertised.listeners";
-    } else if state.now - seen.first.time >= MAX_FAILOVER_TIME {
+    } else if state.now - seen.first.time >= MIN_SUSTAINED_TIME {
         // Resolvers cache the failure, so the client may keep trying without another query.
         failure = failure.lasting(Persistence::Final);
     }
@@ -282,7 +282,7 @@ fn wants_broker(key: ClientKey, episode: &Failure, state: &State) -> bool {
         .is_some_and(|client| client.topic.is_some() || client.coordinator_group.is_some());
     let has_stayed = |connection: &Connection| {
         let span = connection.usage.first_request_at.zip(state.last_frame_of(connection));
-        span.is_some_and(|(first, last)| last.time - first >= MAX_FAILOVER_TIME)
+        span.is_some_and(|(first, last)| last.time - first >= MIN_SUSTAINED_TIME)
     };
     (has_asked || state.connections_of(key).any(has_stayed)) && state.would_show(key.into(), episode.first.at)
 }

@@ -4,7 +4,7 @@ use kraft_net::{IDLE_THRESHOLD, LOSS_TIMEOUT, SIZE_PREFIX_LENGTH, seen};
 use kraft_protocol::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use kraft_protocol::util::{FindingId, Timestamp};
 use kraft_state::facts::group::is_member_api;
-use kraft_state::thresholds::{MANY_BLIPS, MAX_FAILOVER_TIME, NOTICEABLE_DELAY, REPEATED};
+use kraft_state::thresholds::{MANY_BLIPS, MIN_SUSTAINED_TIME, NOTICEABLE_DELAY, REPEATED};
 use kraft_state::{Connection, State};
 
 use super::waiting::{is_closed_after_records, is_response_under_way};
@@ -80,7 +80,7 @@ fn has_reason_to_close(context: &EventContext, opened_at: Timestamp) -> bool {
         .and_then(|it| it.membership?.changed_at);
     let stays =
         |other: &Connection| !other.is_closed() && other.usage.first_request_at.is_some_and(|at| at < opened_at);
-    changed_at.is_some_and(|at| context.at.time - at <= MAX_FAILOVER_TIME)
+    changed_at.is_some_and(|at| context.at.time - at <= MIN_SUSTAINED_TIME)
         || !state.connections_of(context.client).any(stays)
 }
 
@@ -164,7 +164,7 @@ pub(super) fn on_server_close(context: &EventContext, out: &mut Recorder) -> Opt
     let mut open = out.failure(context.endpoint(), failure);
     // A server that stops may accept some more connections, and close them.
     let has_lasted =
-        open.episode.failure.attempts >= REPEATED && open.episode.failure.seen().duration() >= MAX_FAILOVER_TIME;
+        open.episode.failure.attempts >= REPEATED && open.episode.failure.seen().duration() >= MIN_SUSTAINED_TIME;
     if !has_lasted {
         return None;
     }
@@ -197,7 +197,7 @@ pub(super) fn on_client_close(context: &EventContext, out: &mut Recorder) -> Opt
     let mut open = out.failure(context.endpoint(), failure);
     // Tools and scripts open a few such connections, too.
     let is_habit = open.episode.failure.attempts >= MANY_BLIPS
-        && open.episode.failure.seen().duration() <= MAX_FAILOVER_TIME * i64::from(open.episode.failure.attempts);
+        && open.episode.failure.seen().duration() <= MIN_SUSTAINED_TIME * i64::from(open.episode.failure.attempts);
     if !is_habit {
         return None;
     }

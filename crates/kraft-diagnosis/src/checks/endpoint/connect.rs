@@ -3,7 +3,7 @@
 use kraft_net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use kraft_net::{LOSS_TIMEOUT, TcpEvent};
 use kraft_protocol::util::{Endpoint, Timestamp, is_loopback};
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS};
 use kraft_state::{AdvertisedBroker, BootstrapContact, Occurrences, ServerKind, is_ipv6};
 
 use super::step::CANNOT_CONNECT;
@@ -78,7 +78,7 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
         let now = context.at.time;
         let is_replaced = context
             .hosts()
-            .has_other_controller_responded(context.server, now - MAX_FAILOVER_TIME, now);
+            .has_other_controller_responded(context.server, now - MIN_SUSTAINED_TIME, now);
         failure = failure.normal_for(if known.is_up && !is_replaced {
             RESTART
         } else {
@@ -88,7 +88,7 @@ pub(super) fn weigh(mut failure: Failure, context: &EventContext, out: &mut Reco
     // Nodes retry within a second, so a longer pause lies between two outages.
     let may_be_controller = state.server_kind(context.client.host, context.server).is_some();
     if is_refused(context) && may_be_controller && context.hosts().has_controllers() && advertised.is_none() {
-        failure.max_pause = MAX_FAILOVER_TIME;
+        failure.max_pause = MIN_SUSTAINED_TIME;
     }
     Some(failure)
 }
@@ -359,7 +359,7 @@ fn advertised_over_tls(context: &EventContext, contact: BootstrapContact, streak
     let is_new = !context.known_server().is_up
         && contact
             .opened_at
-            .is_some_and(|at| streak.first.time - at <= MAX_FAILOVER_TIME);
+            .is_some_and(|at| streak.first.time - at <= MIN_SUSTAINED_TIME);
     // A broker that restarts refuses connections, too. But then its clients have others to go on with.
     let is_wrong = is_new && (!contact.has_moved_on || (is_local(server) && !is_local(contact.server)));
     if streak.count < REPEATED || streak.duration() < if is_wrong { LOSS_TIMEOUT } else { RESTART } {

@@ -2,7 +2,7 @@
 
 use kraft_net::{Exchange, IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, PduProgress, TcpEvent, seen};
 use kraft_protocol::util::FindingId;
-use kraft_state::thresholds::{HANG, MAX_FAILOVER_TIME, SAME_EVENT};
+use kraft_state::thresholds::{HANG, MIN_SUSTAINED_TIME, SAME_EVENT};
 use kraft_state::{Connection, PendingRequest, State};
 
 use super::encrypted;
@@ -163,7 +163,7 @@ fn on_incomplete_transfer(context: &EventContext, out: &mut Recorder) -> Option<
     let failure = context
         .failure(&TRANSFER_INCOMPLETE)
         .saying(text, remedy)
-        .normal_for(MAX_FAILOVER_TIME)
+        .normal_for(MIN_SUSTAINED_TIME)
         .outcome(NO_RESPONSE_OUTCOME);
     let mut open = out.failure(context.endpoint(), failure);
     let is_reachable = open.episode.failure.attempts > 1

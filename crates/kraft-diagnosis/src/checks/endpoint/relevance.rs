@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use foldhash::{HashMap, HashSet};
 use kraft_net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use kraft_protocol::util::{Endpoint, FrameRef, Name, OrderBy, TimeDelta, is_loopback};
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, REPEATED, SAME_EVENT};
+use kraft_state::thresholds::{MIN_SUSTAINED_TIME, REPEATED, SAME_EVENT};
 use kraft_state::{Occurrences, State};
 
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
@@ -54,7 +54,7 @@ pub(super) fn at_end(state: &State, successes: &ClientSuccesses, out: &mut Final
         |episode, engine| {
             let connects = engine.current(episode.component, &CANNOT_CONNECT);
             let goes_on = connects.is_some_and(|connects| connects.failure.outcome == Some(NO_RESPONSE_OUTCOME));
-            goes_on && episode.is_open() && episode.failure.seen().duration() >= MAX_FAILOVER_TIME
+            goes_on && episode.is_open() && episode.failure.seen().duration() >= MIN_SUSTAINED_TIME
         },
     );
 
@@ -104,7 +104,7 @@ fn end_shared_outages(out: &mut Finalizer) {
         let outages = ended.get(&(episode.server(), episode.failure.symptom.info.name));
         outages.into_iter().flatten().any(|(other, recovery)| {
             // Hosts notice an outage at different times, and some give up at once.
-            let noticed_until = own.last.time.max(own.first.time + MAX_FAILOVER_TIME);
+            let noticed_until = own.last.time.max(own.first.time + MIN_SUSTAINED_TIME);
             let overlaps = other.first.time <= noticed_until && own.first.frame < other.last.frame;
             overlaps && own.last.frame < recovery.frame
         })
@@ -183,8 +183,8 @@ fn is_conclusive(episode: &Episode, state: &State) -> bool {
     };
     let is_kafka = is_kafka(client_host, server, state);
     let known = state.endpoints.servers.get(server);
-    // Within `MAX_FAILOVER_TIME` of the last attempt, the server may still be starting, and the client may still retry.
-    let has_stayed_away = state.capture.clock.observed_time(failure.last.at.time, state.now) >= MAX_FAILOVER_TIME;
+    // Within `MIN_SUSTAINED_TIME` of the last attempt, the server may still be starting, and the client may still retry.
+    let has_stayed_away = state.capture.clock.observed_time(failure.last.at.time, state.now) >= MIN_SUSTAINED_TIME;
     if *failure.symptom == CANNOT_CONNECT {
         return is_kafka && !known.is_up && has_stayed_away;
     }

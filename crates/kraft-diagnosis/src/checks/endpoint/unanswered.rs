@@ -4,7 +4,7 @@ use kraft_net::{Exchange, Framer, LOSS_TIMEOUT};
 use kraft_protocol::util::{Endpoint, FindingId, FrameRef, PduRef, TimeDelta};
 use kraft_state::facts::{ClientKey, RequestInfo};
 use kraft_state::thresholds::{
-    CONNECT_TIMEOUT, HANG, LATE_RESPONSE, MAX_FAILOVER_TIME, REPEATED, RESPONSE_TIMEOUT, STALE,
+    CONNECT_TIMEOUT, HANG, LATE_RESPONSE, MIN_SUSTAINED_TIME, REPEATED, RESPONSE_TIMEOUT, STALE,
 };
 use kraft_state::{Awaited, Connection, Occurrences, PendingRequest, SaslTurn, State, is_fetch_api, is_workload_api};
 
@@ -35,8 +35,8 @@ rules! {
     /// inferred from the sizes and timing of TLS records.
     problem ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response", outage;
     /// Fires when a client, over a sustained period, keeps closing working connections with a request outstanding that
-    /// the broker has had for a while, but that is not known to be late, such as a long poll or JoinGroup. Short-lived
-    /// consumers that exit during a long poll can look the same.
+    /// the broker has had for a while, but that is not known to be late, such as a long poll or JoinGroup. In between,
+    /// it gets no response for that API from that broker.
     problem CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
     /// Fires when a client closes its connection with a long overdue request that TCP has acknowledged, or a TLS
     /// ClientHello or encrypted request goes unanswered for long or repeatedly. A network failure after the ACK, or a
@@ -53,9 +53,9 @@ rules! {
     /// looks the same.
     cause REQUEST_ABANDONED = "request_abandoned", Note, Sequence,
         "Client abandoned a request that got no response", of_connection, observation;
-    /// Fires when a client repeatedly, over a sustained period, closes its connection while the broker holds a request
-    /// whose response is not yet late, such as a long poll or JoinGroup. Short-lived clients that exit while they wait
-    /// look the same.
+    /// Fires when a client repeatedly, over a sustained period, closes its connection after the broker has held a
+    /// request for a while but before the response is late, as with a long poll or JoinGroup. In between, it gets no
+    /// response for that API from that broker.
     cause TIMEOUT_TOO_SHORT = "request_timeout_too_short", Warn, Sequence,
         "Client times out before the broker can respond", of_connection, observation;
 }
@@ -294,7 +294,7 @@ fn silent(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         server = context.server
     );
     let remedy = "See its log. A thread dump shows where the request hangs";
-    let has_lasted = streak.count >= REPEATED && streak.duration() >= MAX_FAILOVER_TIME;
+    let has_lasted = streak.count >= REPEATED && streak.duration() >= MIN_SUSTAINED_TIME;
     has_lasted.then(|| CONTROLLER_UNRESPONSIVE.says(cause, remedy))
 }
 

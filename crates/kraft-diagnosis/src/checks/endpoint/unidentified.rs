@@ -12,7 +12,7 @@ use kraft_net::tls::TlsEvent;
 use kraft_net::{DnsKind, Side};
 use kraft_protocol::util::{Endpoint, Name, NameKind, OrderBy};
 use kraft_state::facts::ClientKey;
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, REPEATED, SHORTEST_CONNECT_TIMEOUT};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, REPEATED, SHORTEST_CONNECT_TIMEOUT};
 use kraft_state::{
     ClientAndServer, FailedHandshakes, Frontend, LookupSeries, Occurrences, State, TlsHint, UnidentifiedTls,
     has_assumed_port, is_like_broker, may_be_sought, may_be_sought_name, tls_servers,
@@ -77,7 +77,7 @@ impl Observation<'_> {
     /// Whether this is a lasting failure on an assumed port. No retry cures a rejected handshake.
     fn is_warning(&self, state: &State) -> bool {
         let is_rejected = matches!(self, Observation::Handshakes(_, failed, _) if failed.rejection.is_some());
-        let is_lasting = is_rejected || self.seen().duration() >= MAX_FAILOVER_TIME;
+        let is_lasting = is_rejected || self.seen().duration() >= MIN_SUSTAINED_TIME;
         let is_refused = matches!(self, Observation::Connect(.., Ending::ByServer));
         is_lasting
             && self
@@ -216,7 +216,7 @@ pub(super) fn is_serious(episode: &Episode) -> bool {
     let failure = &episode.failure;
     let length = failure.seen().duration();
     let is_lasting =
-        failure.attempts >= REPEATED || length >= MAX_FAILOVER_TIME || failure.persistence() == Persistence::Final;
+        failure.attempts >= REPEATED || length >= MIN_SUSTAINED_TIME || failure.persistence() == Persistence::Final;
     failure.words.is_some() && !failure.is_excused() && length >= failure.grace() && is_lasting
 }
 

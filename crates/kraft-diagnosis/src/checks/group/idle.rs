@@ -6,7 +6,7 @@ use kraft_protocol::schema::messages::{
 };
 use kraft_protocol::util::{Name, NameKind, PduRef};
 use kraft_state::facts::{GroupResponse, PendingGroupRequest};
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, STALE};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, STALE};
 use kraft_state::{Client, Connection, GroupMember, State};
 
 use super::leaving::is_settled;
@@ -241,7 +241,8 @@ pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
             .flat_map(|client| context.state.activity_of(client))
     };
     let has_stopped = work().any(|(connection, work)| {
-        let is_idle = context.state.silence_since(work.last_request_at) >= MAX_FAILOVER_TIME && !connection.is_closed();
+        let is_idle =
+            context.state.silence_since(work.last_request_at) >= MIN_SUSTAINED_TIME && !connection.is_closed();
         work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
     });
     let never_fetches = || {

@@ -4,7 +4,7 @@ use kraft_net::Exchange;
 use kraft_protocol::schema::messages::JOIN_GROUP_REQUEST;
 use kraft_protocol::util::Name;
 use kraft_state::thresholds::{
-    EPISODE_GAP, MANY_REPEATS, MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, REPEATED, STALE,
+    EPISODE_GAP, MANY_REPEATS, MAX_NORMAL_WAIT, MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, REPEATED, STALE,
 };
 use kraft_state::{ClientOccurrences, ConsumerGroup, GroupMember, State};
 
@@ -104,7 +104,7 @@ pub(super) fn follow_storm(name: Name, group: &ConsumerGroup, state: &State, out
     let calm = state.now - series.all.last.time;
     if calm >= MAX_NORMAL_WAIT {
         out.recovery(Component::Group(name), Detail::Whole, any_of(&[&REBALANCE_STORM]));
-    } else if calm < MAX_FAILOVER_TIME {
+    } else if calm < MIN_SUSTAINED_TIME {
         if let Some(failure) = rebalance_storm(name, group, state) {
             out.stall(Component::Group(name), failure);
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use foldhash::{HashMap, HashSet};
 use kraft_protocol::util::{Name, OrderBy, PduRef};
 use kraft_state::facts::{ClientKey, TopicPartition};
-use kraft_state::thresholds::{EPISODE_GAP, MAX_FAILOVER_TIME, REPEATED};
+use kraft_state::thresholds::{EPISODE_GAP, MIN_SUSTAINED_TIME, REPEATED};
 use kraft_state::{
     CommitTrend, ConnectionRole, ConsumedPartition, CurrentOffsets, GroupMember, GroupProgress, LagSample, LagTrend,
     Occurrences, Phase, ReaderId, State,
@@ -254,7 +254,7 @@ impl Backlog {
 /// the breakdown with the most such time is returned.
 fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
     let is_slow = |it: &AssessedBreakdown| {
-        let is_steady = it.account.fetches.pauses >= REPEATED || it.account.phases[Phase::Client] >= MAX_FAILOVER_TIME;
+        let is_steady = it.account.fetches.pauses >= REPEATED || it.account.phases[Phase::Client] >= MIN_SUSTAINED_TIME;
         it.account.phases.percent(&[Phase::Client]) >= 50
             && is_steady
             && !state.latency.patterns.get(&it.key.client).is_some_and(commits_each)

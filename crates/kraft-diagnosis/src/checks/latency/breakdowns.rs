@@ -3,7 +3,7 @@
 use kraft_net::StallFrames;
 use kraft_protocol::util::{Endpoint, FindingId, TimeDelta};
 use kraft_state::facts::ClientKey;
-use kraft_state::thresholds::{FAR, MAX_FAILOVER_TIME, OFTEN, SHORTEST_BREAKDOWN};
+use kraft_state::thresholds::{FAR, MIN_SUSTAINED_TIME, OFTEN, SHORTEST_BREAKDOWN};
 use kraft_state::{
     BreakdownKey, ConnectionRole, LatencyBreakdown, Occurrences, PacketLoss, Phase, PhaseTimes, SlowRequests, State,
 };
@@ -143,7 +143,7 @@ impl AssessedBreakdown<'_> {
     pub(crate) fn current_run(&self) -> Option<&SlowRequests> {
         let run = self.account.slow.as_deref();
         run.filter(|run| {
-            run.is_sustained() && self.account.exchanges.last.time - run.responses.last.time < MAX_FAILOVER_TIME
+            run.is_sustained() && self.account.exchanges.last.time - run.responses.last.time < MIN_SUSTAINED_TIME
         })
     }
 

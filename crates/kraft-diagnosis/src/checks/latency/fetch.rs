@@ -1,7 +1,7 @@
 //! A consumer gets its records late, or too few at a time.
 
 use kraft_state::facts::FetchLimits;
-use kraft_state::thresholds::{BUSY_POLLING_RATE, MAX_FAILOVER_TIME, REPEATED};
+use kraft_state::thresholds::{BUSY_POLLING_RATE, MIN_SUSTAINED_TIME, REPEATED};
 use kraft_state::{ConnectionRole, Phase, State, TimedResponses};
 
 use super::breakdowns::{AssessedBreakdown, ROUND_TRIPS, of_clients, rate};
@@ -40,7 +40,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
         it.conclude(min_bytes(it), out);
         it.conclude(busy_polling(it), out);
         let cause = it.conclude(small(it), out);
-        if it.small_response_size().is_some() && it.account.phases.captured() >= MAX_FAILOVER_TIME {
+        if it.small_response_size().is_some() && it.account.phases.captured() >= MIN_SUSTAINED_TIME {
             it.hold_up(&ROUND_TRIPS, &[Phase::Network, Phase::Broker], cause, out);
         }
     }

@@ -3,7 +3,7 @@
 use kraft_protocol::util::{PduRef, TimeDelta};
 use kraft_state::facts::ClientKey;
 use kraft_state::thresholds::{
-    LONG_LINGER, MAX_FAILOVER_TIME, METADATA_STORM_INTERVAL, OFTEN, SAME_EVENT, SHORTEST_BREAKDOWN, SLOW_RECORD,
+    LONG_LINGER, METADATA_STORM_INTERVAL, MIN_SUSTAINED_TIME, OFTEN, SAME_EVENT, SHORTEST_BREAKDOWN, SLOW_RECORD,
 };
 use kraft_state::{ClientPatterns, CommitPattern, Occurrences, ProducePattern, State, TimedResponses};
 
@@ -102,7 +102,7 @@ fn check_sends(client: ClientKey, sends: &ProducePattern, out: &mut Finalizer) {
 }
 
 /// The failure of a client that has waited for `waited` in all, if that is at least `min_percent` of the duration of
-/// `seen`, and this duration is at least `MAX_FAILOVER_TIME`.
+/// `seen`, and this duration is at least `MIN_SUSTAINED_TIME`.
 fn waiting(
     client: ClientKey,
     by: &Bottleneck,
@@ -111,7 +111,7 @@ fn waiting(
     min_percent: i64,
 ) -> Option<Failure> {
     let percent = waited.percent_of(seen.duration());
-    (seen.duration() >= MAX_FAILOVER_TIME && percent >= min_percent).then(|| by.failure(client, None, percent, seen))
+    (seen.duration() >= MIN_SUSTAINED_TIME && percent >= min_percent).then(|| by.failure(client, None, percent, seen))
 }
 
 /// Whether the producer has sent about one record per request or transaction. `calls` is the number of these.

@@ -3,7 +3,7 @@
 use foldhash::HashMap;
 use kraft_protocol::util::TimeDelta;
 use kraft_state::facts::ClientKey;
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, NOTICEABLE_DELAY};
+use kraft_state::thresholds::{MIN_SUSTAINED_TIME, NOTICEABLE_DELAY};
 use kraft_state::{ConnectionRole, Phase, SlowRequests, State};
 
 use super::breakdowns::{AssessedBreakdown, Bottleneck, rate, unhindered, where_to_look};
@@ -97,7 +97,7 @@ impl Slow<'_> {
             return false;
         }
         let is_long = self.queue + self.service >= NOTICEABLE_DELAY * 2 || self.elsewhere.is_some();
-        self.of.account.phases.captured() >= MAX_FAILOVER_TIME
+        self.of.account.phases.captured() >= MIN_SUSTAINED_TIME
             && ((is_long && self.of.is_saturated()) || self.of.current_run().is_some())
     }
 }

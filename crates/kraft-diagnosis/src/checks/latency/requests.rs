@@ -1,7 +1,7 @@
 //! Requests to a server take seconds. That is one symptom of the server, whichever clients and APIs show it.
 
 use kraft_protocol::util::{Endpoint, PduRef, TimeDelta};
-use kraft_state::thresholds::{LATE_RESPONSE, MAX_FAILOVER_TIME, QUIET};
+use kraft_state::thresholds::{LATE_RESPONSE, MIN_SUSTAINED_TIME, QUIET};
 use kraft_state::{BreakdownKey, Phase, PhaseTimes, SlowRequests};
 
 use super::breakdowns::{AssessedBreakdown, where_to_look};
@@ -12,9 +12,9 @@ use crate::checks::words::SEE_BREAKDOWN;
 use crate::{Argument, Component, Detail, Failure, FailureSink, Recorder, Sentence, api_name, measured, rules, say};
 
 rules! {
-    /// Fires when a response takes seconds, or a client gets a sustained series of slow responses from one server. Long
-    /// polls, waits for a rebalance, forwarded requests, broker registrations and quorum requests do not count. The
-    /// delay may be in the network rather than the server.
+    /// Fires when a response takes seconds beyond any long poll that its request allows, or a client gets a sustained
+    /// series of slow responses from one server. Waits for a rebalance, broker registrations and quorum requests do not
+    /// count. The delay may be in the network rather than the server.
     problem SLOW_RESPONSES = "slow_responses", "Requests to a server take seconds", consequence;
 }
 
@@ -32,7 +32,7 @@ pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
 
     let connection = context.connection();
     let Some(wait) = Wait::of(exchange, connection, context.facts.now, context.state) else {
-        if was_slow && pause >= MAX_FAILOVER_TIME {
+        if was_slow && pause >= MIN_SUSTAINED_TIME {
             out.recovery(server, Detail::Whole, |_| true);
         }
         return;
@@ -48,7 +48,7 @@ pub(in crate::checks) fn on_message(context: &Context, out: &mut Recorder) {
         return;
     }
     // Hiccups of different requests do not add up to a long episode.
-    let max_pause = if is_same_api { QUIET } else { MAX_FAILOVER_TIME };
+    let max_pause = if is_same_api { QUIET } else { MIN_SUSTAINED_TIME };
     if !was_slow && pause >= max_pause {
         out.end_without_recovery(server, None, &SLOW_RESPONSES);
     }

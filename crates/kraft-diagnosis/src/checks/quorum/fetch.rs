@@ -28,9 +28,9 @@ rules! {
     /// the leader of a later epoch, and the node has not requested votes in the meantime.
     problem FETCHER_NAMED_AS_LEADER = "fetcher_named_as_leader",
         "Node fetches the metadata log and is told that it is the leader";
-    /// Fires when a node that is not known to be a controller has fetched the metadata log for longer than registering
-    /// should take, and the capture has no registration or heartbeat from it. A controller that runs as an observer can
-    /// look the same.
+    /// Fires when a newly started node, not known to be a controller, has fetched the metadata log for longer than
+    /// registering should take, and neither its requests nor that log show a registration or heartbeat. A controller
+    /// that runs as an observer looks the same only if the capture has no ControllerRegistration request from it.
     problem NODE_NOT_REGISTERED = "node_not_registered", "Node fetches the metadata log but has not registered", state, stuck_at(JoinStep::Registering);
     /// Fires when a node with a nonempty metadata log gets UNKNOWN_LEADER_EPOCH naming the leader of an older epoch,
     /// persistently or after registering at an offset its log already had. Also fires when a leader makes a node

@@ -6,7 +6,7 @@ use foldhash::HashMap;
 use kraft_protocol::util::{Endpoint, Name, PduId};
 use kraft_state::facts::QuorumContent;
 use kraft_state::raft::lost_leader;
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MAX_NORMAL_WAIT, VOTER_SILENCE};
+use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, VOTER_SILENCE};
 use kraft_state::{ClusterKey, LeaderlessPeriod, LostLeader, Quorum, State, may_be_peer_name};
 
 use super::context::{QuorumContext, quorum_of, quorum_state_of, self_addressed_node};
@@ -57,7 +57,7 @@ pub(super) fn on_message(context: &QuorumContext, out: &mut Recorder) {
     let is_new = context.quorum.and_then(Quorum::leader).is_none();
     out.failure(
         quorum_of(context.common),
-        failure.normal_for(if is_new { MAX_NORMAL_WAIT } else { MAX_FAILOVER_TIME }),
+        failure.normal_for(if is_new { MAX_NORMAL_WAIT } else { MIN_SUSTAINED_TIME }),
     );
 }
 

@@ -10,7 +10,7 @@ use kraft_protocol::util::{FindingId, TimeDelta};
 use kraft_state::facts::group::is_member_api;
 use kraft_state::facts::redirects::{NOT_COORDINATOR, NOT_LEADER, REDIRECTS};
 use kraft_state::facts::{ClientKey, Facts, MessageContent, ResponseError, SaslStep, TopicPartition};
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MIN_OUTAGE_TIME, STALE};
+use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME, STALE};
 use kraft_state::{State, UNKNOWN_TOPIC, is_regular_api};
 
 use super::unexplained::{self, error_failure};
@@ -197,10 +197,10 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
     }
     // Brokers get retriable errors whenever a partition moves. They retry at once, and mostly succeed at another broker.
     if is_node(facts.client, context.state) {
-        return failure.normal_for(MAX_FAILOVER_TIME).max_gap(STALE);
+        return failure.normal_for(MIN_SUSTAINED_TIME).max_gap(STALE);
     }
     if PASSING_ERRORS.contains(&error.code) {
-        return failure.normal_for(MAX_FAILOVER_TIME);
+        return failure.normal_for(MIN_SUSTAINED_TIME);
     }
     failure
 }

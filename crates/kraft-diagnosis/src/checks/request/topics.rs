@@ -5,7 +5,7 @@ use kraft_protocol::schema::CoordinatorTopic;
 use kraft_protocol::schema::messages::METADATA_RESPONSE;
 use kraft_protocol::util::{FindingId, Name};
 use kraft_state::facts::{ResponseError, TopicPartition};
-use kraft_state::thresholds::{MAX_FAILOVER_TIME, MIN_OUTAGE_TIME};
+use kraft_state::thresholds::{MIN_OUTAGE_TIME, MIN_SUSTAINED_TIME};
 use kraft_state::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, State, UNKNOWN_TOPIC};
 
 use crate::checks::context::Context;
@@ -42,7 +42,7 @@ pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Findi
             client = facts.client
         );
         TOPIC_MISSING.at(error.range, cause, "Check the name, or create the topic")
-    } else if error.code == LEADER_NOT_AVAILABLE && facts.now - began >= MAX_FAILOVER_TIME {
+    } else if error.code == LEADER_NOT_AVAILABLE && facts.now - began >= MIN_SUSTAINED_TIME {
         let cause = say!(
             "Topic {topic} has partitions without a leader: clients cannot produce to or consume from them",
             topic

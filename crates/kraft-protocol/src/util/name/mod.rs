@@ -35,7 +35,7 @@ pub enum NameKind {
     Id,
     /// Free text from a server, such as an error message.
     ServerMessage,
-    /// A name that is mostly the same at all places: a feature, SASL mechanism, assignor, client library or listener.
+    /// A name that is mostly the same at all sites: a feature, SASL mechanism, assignor, client library or listener.
     Keyword,
     /// A capture file.
     File,
