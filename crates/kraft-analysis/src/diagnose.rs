@@ -16,7 +16,8 @@ use smallvec::SmallVec;
 use super::{Analysis, events, violations};
 
 impl Analysis {
-    /// Processes a PDU that the first pass has just decoded onto `tape`.
+    /// Processes a PDU that the first pass has just decoded onto `tape`. `pdu` has its bytes, `dissection` what each pass
+    /// knows about it, and `new_pdu` what only the first pass knows.
     pub(crate) fn diagnose(&mut self, dissection: &Dissection, new_pdu: &NewPdu, pdu: &Pdu, tape: &Tape) {
         let state = &mut self.state;
         let is_analyzed = self.engine.depth.tracks_state() || affects_other_messages(dissection, pdu, tape, state);
@@ -34,6 +35,7 @@ impl Analysis {
 
         // Each step adds what it learns about the PDU to `pending`. For a request, that is kept until the response.
         let mut pending = decoded.record_arrival(state);
+        // A capture on both sides of a NAT or a proxy has each message twice.
         let is_original = decoded.record_sender(&mut pending, state);
         if !is_original || !is_analyzed {
             decoded.keep_for_decoding(pending, state);
@@ -56,12 +58,13 @@ impl Analysis {
         }
         pending.info = self.process_message(decoded, body);
         if let Some(forwarded) = decoded.open_envelope(body, pending, &self.state) {
+            // The response needs the data of the inner request. The Envelope itself has none.
             pending.info = self.process_message(decoded, &forwarded);
         }
         if depth.prepares_report() {
             decoded.record_outdated_version(&mut self.state);
         }
-        decoded.record_request_sent(&mut self.state);
+        decoded.record_pacing(&mut self.state);
     }
 
     /// Reads, checks and applies one message. For a request, returns the data to keep until its response.
@@ -78,7 +81,7 @@ impl Analysis {
         // 2. Compare them with the state before the message.
         checks::on_message(&Context::new(&facts, exchange, state), engine);
 
-        // 3. Update the state.
+        // 3. Update the state. Only a report needs the counts of produced and delivered records.
         if engine.depth.prepares_report() {
             update_accounts::apply(&facts, state);
         }
@@ -93,6 +96,8 @@ impl Analysis {
     }
 
     /// Checks whether a PDU and its record batches follow the protocol. That decides whether its bytes count as read.
+    ///
+    /// These checks come after the update, and also run for a PDU that is too malformed to have facts.
     fn check_encoding(&mut self, decoded: &DecodedPdu, pending: &mut PendingRequest) {
         let Analysis {
             state, engine, batches, ..

@@ -217,7 +217,7 @@ impl FailureSink for Finalizer<'_> {
 impl EpisodeWriter for Finalizer<'_> {
     fn log_cause(&mut self, key: FindingKey, origin: FindingOrigin, cause: Finding, episode: &Episode) -> FindingId {
         let log = &mut self.engine.log;
-        if let Some(known) = log.repeat(key, &origin) {
+        if let Some(known) = log.count_repetition(key, &origin) {
             return known;
         }
         let id = log.new_id();

@@ -222,7 +222,7 @@ impl ExpertLog {
     }
 
     /// Counts another occurrence of the finding with this key. Returns `None` if there is no such finding.
-    pub(crate) fn repeat(&mut self, key: FindingKey, origin: &FindingOrigin) -> Option<FindingId> {
+    pub(crate) fn count_repetition(&mut self, key: FindingKey, origin: &FindingOrigin) -> Option<FindingId> {
         let id = *self.by_key.get(&key)?;
         Rc::make_mut(self.findings.get_mut(&id)?).repeat(origin);
         Some(id)

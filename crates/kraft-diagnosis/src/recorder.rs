@@ -3,6 +3,8 @@
 //! A check records a [failure](FailureSink::failure), adds its cause to the [`OpenEpisode`] that this returns, and later
 //! records the [recovery](Recorder::recovery). If one message proves everything, it [reports](Recorder::report) a finding
 //! instead. What only the whole capture shows is up to the [`Finalizer`](super::finalizer::Finalizer).
+//!
+//! The methods that both types offer to checks are in [`FailureSink`]. [`EpisodeWriter`] is only for the `OpenEpisode`.
 
 use std::rc::Rc;
 
@@ -30,7 +32,7 @@ pub struct Recorder<'a> {
     pub(crate) origin: FindingOrigin,
     /// The rules of the expert items so far.
     shown: SmallVec<[&'static Rule; 4]>,
-    /// Whether successes and recoveries do not count, because the receiver of the message does not read it.
+    /// Whether successes and recoveries do not count, because the receiver of the message has already closed the connection.
     pub(crate) ignores_successes: bool,
 }
 
@@ -58,33 +60,27 @@ impl<'a> Recorder<'a> {
         self.engine.evicted_episodes.serious += 1;
     }
 
-    /// Records a finding that stands alone: a lint, or a symptom that this message or event proves.
+    /// Records a finding that stands alone: a lint, or a symptom that this message or event proves. A symptom counts
+    /// until the end of the capture, unless its rule has the option `can_end`.
     pub(crate) fn report(&mut self, finding: Finding) -> FindingId {
         self.report_for(Detail::of(&finding), finding)
     }
 
-    /// Like [`report`](Recorder::report), for a symptom that a success of this `detail` ends.
+    /// Like [`report`](Recorder::report), for a symptom that a [recovery](Recorder::recovery) of this `detail` ends.
     pub(crate) fn report_for(&mut self, detail: Detail, finding: Finding) -> FindingId {
         self.report_at(self.origin.of(&finding), detail, finding)
     }
 
     /// Records that a part of a component works again. This ends those of its episodes for which `is_over` holds, such as
-    /// [`any_of`] some symptoms.
+    /// `any_of` some symptoms. It never ends [damage](Persistence::Damage), or a reported finding without `can_end`.
     #[inline]
     pub(crate) fn recovery(&mut self, component: Component, detail: Detail, is_over: impl Fn(&Failure) -> bool) {
         if self.ignores_successes {
             return;
         }
-        let is_over =
+        let ends =
             |episode: &&Rc<Episode>| episode.failure.persistence() != Persistence::Damage && is_over(&episode.failure);
-        while let Some(episode) = self
-            .engine
-            .open
-            .of_detail(component, detail)
-            .iter()
-            .find(is_over)
-            .cloned()
-        {
+        while let Some(episode) = self.engine.open.of_detail(component, detail).iter().find(ends).cloned() {
             self.recover(episode);
         }
     }
@@ -129,18 +125,21 @@ impl<'a> Recorder<'a> {
         finding: Finding,
         episode: Option<&Episode>,
     ) -> FindingId {
-        let known = self.engine.log.repeat(key, &origin);
+        let known = self.engine.log.count_repetition(key, &origin);
         let id = known.unwrap_or_else(|| self.engine.log.new_id());
 
         let rule = finding.rule;
-        let counts_repetitions = finding.once_per.is_some() || origin.event.is_some();
-        let is_due = rule.expert_item.is_some() && (known.is_none() || !counts_repetitions);
+        let is_shown_once = finding.once_per.is_some() || origin.event.is_some();
+        let is_due = rule.expert_item.is_some() && (known.is_none() || !is_shown_once);
         if is_due && (self.shown.len() < MAX_ITEMS || !self.shown.contains(&rule)) {
             self.shown.push(rule);
-            let item = ExpertItem::new(id, &finding, origin.location, counts_repetitions);
+            let item = ExpertItem::new(id, &finding, origin.location, is_shown_once);
             self.engine.log.show(item);
-        } else if let (Some(pdu), false) = (origin.location.pdu, rule.is_only_in_report()) {
-            self.engine.log.repeats.push((pdu, id));
+        } else if !rule.is_only_in_report() {
+            // The PDU gets no item, but a report for a display filter still has to count it.
+            if let Some(pdu) = origin.location.pdu {
+                self.engine.log.repeats.push((pdu, id));
+            }
         }
 
         if known.is_none() {
@@ -158,7 +157,8 @@ impl<'a> Recorder<'a> {
     /// after several attempts. Does not do so if a cause of at least the same severity already covers them.
     fn count_earlier_attempts(&self, cause: &mut LoggedFinding, episode: &Episode) {
         if episode.failure.is_snapshot() {
-            return episode.copy_attempts_to(cause);
+            episode.copy_attempts_to(cause);
+            return;
         }
         let streak = episode.streak;
         let previous = episode.causes.last().and_then(|id| self.engine.log.get(*id));
@@ -182,6 +182,7 @@ impl FailureSink for Recorder<'_> {
 
     fn failure(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_> {
         self.engine.evict_at_limit(self.state);
+        // The frame of an event may have no PDU by which a display filter could select it.
         if self.origin.event.is_some() {
             self.engine.mark_evidence(self.origin.location.at.frame);
         }
@@ -197,6 +198,7 @@ impl FailureSink for Recorder<'_> {
         if failure.is_harmless(self.state) {
             return None;
         }
+        // A held state has lasted until now, even if its last evidence is older.
         if failure.persistence() == Persistence::Held {
             failure.last = self.origin.location;
         }
@@ -243,11 +245,12 @@ impl EpisodeWriter for Recorder<'_> {
     }
 
     fn report_at(&mut self, origin: FindingOrigin, detail: Detail, finding: Finding) -> FindingId {
-        // A node may turn out to be a broker before the success that ends the episode.
+        // A broker is only known as a node until it registers. Its episode needs the same key before and after that.
         let component = origin.component.as_node();
         let is_lint = finding.rule.role == RuleRole::Lint;
         // An episode that cannot end changes no expert item, so only a report needs it.
         if !is_lint && (finding.rule.can_end || self.engine.depth.prepares_report()) {
+            // Such a failure has no text, so the finding is attached like a cause, and becomes the text of its entry.
             let failure = Failure::of_finding(&finding, &origin, detail);
             return self.failure(component, failure).record_cause(finding);
         }

@@ -76,11 +76,11 @@ pub enum RuleRole {
     Symptom(Status),
     /// An explanation of an episode. It ends with the episode, and never changes its status.
     Cause,
-    /// Only an expert item.
+    /// An expert item without an entry in the report. The timeline may list it.
     Lint,
 }
 
-/// How much the texts of a rule claim to know.
+/// How much the texts of a rule claim to know. Only an explanation can be a proven or a likely cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Claim {
     /// A text may name a cause, and says itself how certain that is.
@@ -212,7 +212,7 @@ impl Rule {
         self
     }
 
-    /// The role of a symptom that is at most a warning, because the behavior may be intended.
+    /// The role of a symptom that is at most a warning, because the behavior is mild or may be intended.
     pub(crate) const fn warning(mut self) -> Rule {
         self.role = RuleRole::Symptom(Status::Warning);
         self
@@ -244,7 +244,7 @@ impl Rule {
     }
 }
 
-/// The options in `rules!`. Two that set the same enum stop the build.
+/// The options in `rules!`. The build stops if two set the [`Claim`], the [`ExpertTarget`] or the `Blame`.
 impl Rule {
     /// Sets [`Claim::Observation`].
     pub(crate) const fn observation(self) -> Rule {
@@ -287,7 +287,7 @@ impl Rule {
         self
     }
 
-    /// Sets the severity of a rule without an expert item.
+    /// Sets the severity of a rule without an expert item. The report also ranks causes and entries by it.
     pub(crate) const fn severity(mut self, severity: Severity) -> Rule {
         self.info.severity = severity;
         self
@@ -299,7 +299,7 @@ impl Rule {
         self
     }
 
-    /// Says that a check ends the episodes of these findings. Otherwise, they hold until the end of the capture.
+    /// Says that a recovery ends the episodes of these findings. Otherwise, they hold until the end of the capture.
     pub(crate) const fn can_end(mut self) -> Rule {
         self.can_end = true;
         self
@@ -330,7 +330,7 @@ impl Rule {
         self
     }
 
-    /// Says that a message violates the protocol, and how a real peer reacts.
+    /// Says that a message violates the protocol, and how a real peer reacts. This replaces the severity and the group.
     pub(crate) const fn violation(mut self, reaction: PeerReaction) -> Rule {
         self.info.severity = Severity::Error;
         self.info.group = ExpertGroup::Protocol;

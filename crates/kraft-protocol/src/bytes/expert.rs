@@ -22,7 +22,7 @@ pub enum ExpertGroup {
     Malformed,
     /// Bytes that the plugin cannot read: unknown, but not necessarily wrong.
     Undecoded,
-    /// The encoding is unusual, but Kafka accepts it.
+    /// The encoding is unusual, but Kafka accepts it. With the severity `Error`, the message violates the protocol.
     Protocol,
     /// About the content of a request.
     Request,

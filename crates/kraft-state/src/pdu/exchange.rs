@@ -149,7 +149,7 @@ impl<'a> DecodedPdu<'a> {
     /// Records whether a request gets a response, and whether its client has paused for a throttle time before it. Does
     /// nothing for a response.
     #[inline]
-    pub fn record_request_sent(&self, state: &mut State) {
+    pub fn record_pacing(&self, state: &mut State) {
         if self.is_request() {
             let connection = state.connection_mut(self.pdu.connection);
             connection.usage.is_one_way = !self.expects_response;

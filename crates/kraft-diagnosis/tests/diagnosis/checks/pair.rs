@@ -17,7 +17,7 @@ pub(crate) struct Pair {
     pub field: &'static str,
     /// The frame that the finding refers to as evidence.
     pub evidence_frame: Option<u32>,
-    /// The expected text of the finding.
+    /// The expected text of the finding, with its remedy as the next sentence.
     pub text: &'static str,
 }
 
