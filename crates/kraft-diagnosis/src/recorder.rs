@@ -4,7 +4,7 @@
 //! records the [recovery](Recorder::recovery). If one message proves everything, it [reports](Recorder::report) a finding
 //! instead. What only the whole capture shows is up to the [`Finalizer`](super::finalizer::Finalizer).
 //!
-//! The methods that both types offer to checks are in [`FailureSink`]. [`EpisodeWriter`] is only for the `OpenEpisode`.
+//! Both types record failures through [`FailureSink`]. [`EpisodeWriter`] is only for the `OpenEpisode`.
 
 use std::rc::Rc;
 

@@ -1,6 +1,6 @@
 //! The declaration of a rule: its name, its role in the report, and its expert item.
 //!
-//! A rule is only data. The check in the same file decides when it fires, and writes its text.
+//! A rule is only data. A check, usually in the file that declares it, decides when it fires, and writes its text.
 
 use kraft_protocol::bytes::{ExpertGroup, ExpertInfo, Severity};
 

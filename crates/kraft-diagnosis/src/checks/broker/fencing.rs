@@ -166,7 +166,7 @@ fn add_causes(open: &mut OpenEpisode) {
     open.inherit(node, Detail::Api(FETCH_REQUEST.key), any_of(&[&CONTROLLERS_LOST_LOG]));
 }
 
-/// Whether the broker has been unfenced since an episode, or is shutting down or gone.
+/// Whether the broker has been unfenced since an episode, has just started, or is shutting down or gone.
 fn has_run_since(episode: &Episode, state: &State) -> bool {
     broker_of(episode, state).is_some_and(|broker| {
         broker.fresh_start.is_some()
