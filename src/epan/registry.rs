@@ -219,6 +219,7 @@ impl Registry {
     pub(super) fn is_finding_referenced(&self) -> bool {
         let fields = [
             generated::EVIDENCE,
+            generated::REMEDY,
             generated::OCCURRENCES,
             generated::LAST_OCCURRENCE,
             generated::RETRY_OF,

@@ -37,7 +37,8 @@ const FROM_LATER_FRAMES: [&str; 4] = [
 ];
 
 /// The fields that need the latency breakdown or the rules, apart from expert items.
-const FROM_ANALYSIS: [&str; 7] = [
+const FROM_ANALYSIS: [&str; 8] = [
+    "kraft.remedy",
     "kraft.queue_time",
     "kraft.service_time",
     "kraft.evidence",

@@ -412,6 +412,18 @@ fn filter_of(field: &FieldSpec) -> &'static str {
 fn finding_items(finding: &ExpertItem, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
     let mut items = vec![item(&format!("kraft.expert.{}", rule.info.name), 0, 0, String::new())];
+    let mut whole = String::new();
+    analysis.write_finding(finding, &mut whole);
+    let mut shown = String::new();
+    analysis.write_expert_item(finding, &mut shown);
+    if let Some((_, remedy)) = whole[shown.len()..].split_once(' ') {
+        let options = textwrap::Options::new(100).word_splitter(textwrap::WordSplitter::NoHyphenation);
+        items.extend(
+            textwrap::wrap(remedy, options)
+                .iter()
+                .map(|line| item("kraft.remedy", 0, 0, line.to_string())),
+        );
+    }
     if rule.evidence == Evidence::Cause {
         if let Some(cause) = finding
             .evidence()
@@ -599,14 +611,42 @@ fn agree(expected_items: &Item, actual_items: &Item) -> bool {
 }
 
 #[test]
-fn expert_statistics_have_complete_texts() {
-    let capture = captures()
+fn a_remedy_that_is_too_long_for_its_expert_item_is_shown_in_full_below_it() {
+    let capture = tshark().readable_copy(&capture_named("problem-fast-restart.pcap"));
+    let tree = tshark().run(&[
+        "-r",
+        &capture,
+        "-O",
+        "kraft",
+        "-Y",
+        "kraft.expert.duplicate_registration",
+    ]);
+    let below: Vec<&str> = tree
+        .split("[Expert Info (Error/Response): Broker 1 has likely restarted]")
+        .collect();
+    let lines = below[1]
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("[Fix: ")?.strip_suffix(']'));
+    let remedy = Vec::from_iter(lines).join(" ");
+    assert!(remedy.starts_with("After a restart or a move, wait"), "{tree}");
+    assert!(remedy.ends_with("keep its old ones, which may have records"), "{tree}");
+    let by_filter = tshark().run(&["-r", &capture, "-Y", "kraft.remedy contains \"After a restart\""]);
+    assert_eq!(by_filter.lines().count(), 4);
+}
+
+fn capture_named(file: &str) -> std::path::PathBuf {
+    captures()
         .into_iter()
-        .find(|path| name(path) == "problem-fast-restart.pcap")
-        .expect("the capture should exist");
+        .find(|path| name(path) == file)
+        .expect("the capture should exist")
+}
+
+#[test]
+fn expert_statistics_have_complete_texts() {
+    let capture = capture_named("problem-fast-restart.pcap");
     let output = tshark().run(&["-q", "-z", "expert", "-r", &tshark().readable_copy(&capture)]);
     assert!(
-        output.contains("   4   Response              KRaft  Broker 1 has likely restarted. Wait until"),
+        output.contains("   4   Response              KRaft  Broker 1 has likely restarted\n"),
         "{output}"
     );
     assert!(

@@ -13,8 +13,10 @@ use kraft_report::MARK_EXPERT_INFOS;
 pub struct ExpertItem {
     /// The rule that raised the item.
     pub rule: &'static ExpertInfo,
-    /// The text of the item.
+    /// The text of the finding, with its remedy.
     pub text: String,
+    /// The text of the item itself, which lacks a long remedy.
+    pub label: String,
     /// The bytes that the item refers to.
     pub range: ByteRange,
     /// The kind and frame number of the evidence.
@@ -59,6 +61,8 @@ pub fn connection_rules() -> impl Iterator<Item = &'static Rule> {
 fn expert_item(analysis: &Analysis, finding: &LoggedItem) -> ExpertItem {
     let mut text = String::new();
     analysis.write_finding(finding, &mut text);
+    let mut label = String::new();
+    analysis.write_expert_item(finding, &mut label);
     let evidence = analysis
         .evidence_frame(finding)
         .map(|frame| (finding.rule.evidence, frame));
@@ -70,6 +74,7 @@ fn expert_item(analysis: &Analysis, finding: &LoggedItem) -> ExpertItem {
     ExpertItem {
         rule: &finding.rule.info,
         text,
+        label,
         range: finding.range,
         evidence,
         occurrences,

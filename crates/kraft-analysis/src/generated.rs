@@ -16,10 +16,16 @@ use kraft_protocol::util::{Direction, Name, NameKind, NameTable};
 use kraft_state::facts::HIGH_WATERMARK;
 use kraft_state::pdu::{Dissection, Pdu};
 use kraft_state::{CopyStatus, Timing};
+use textwrap::{Options, WordSplitter};
 
 use self::Visibility::{ByName, Hidden, IfReferenced, Shown};
 use super::Analysis;
 use super::info::write_info_line;
+
+/// The bytes that remain of a label (`ITEM_LABEL_LENGTH`) after `Expert Info (Warning/Sequence): `.
+const MAX_EXPERT_TEXT_LEN: usize = 207;
+/// The number of columns in a line of a remedy.
+const REMEDY_WIDTH: usize = 100;
 
 /// When the packet details show a generated field. Filters, columns and `-e` always find it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,7 +68,8 @@ pub struct AnnotatedPdu<'a> {
     pub pdu: &'a Pdu<'a>,
     /// The fields and faults in those bytes.
     pub tape: &'a Tape,
-    analysis: &'a Analysis,
+    /// The analysis that has decoded the PDU.
+    pub analysis: &'a Analysis,
 }
 
 /// The subjects that have occurred in a message so far.
@@ -109,16 +116,6 @@ impl<'a> AnnotatedPdu<'a> {
     pub fn expert_infos(&self) -> impl Iterator<Item = &'static ExpertInfo> {
         let faults = self.tape.faults().map(|located| located.fault.expert_info());
         faults.chain(self.findings().iter().map(|finding| &finding.rule.info))
-    }
-
-    /// Writes the text of one of the findings.
-    pub fn write_finding(&self, finding: &ExpertItem, out: &mut String) {
-        self.analysis.write_finding(finding, out);
-    }
-
-    /// Lists the fields that go with one of the findings.
-    pub fn list_finding_fields(&self, finding: &ExpertItem, sink: &mut impl FieldSink) {
-        self.analysis.list_finding_fields(finding, sink);
     }
 
     /// Lists the fields that go with a value on the tape.
@@ -293,8 +290,41 @@ impl Analysis {
         }
     }
 
-    /// Lists the evidence and the occurrences of a finding.
+    /// Writes the text of a finding for Wireshark. A remedy that would be cut off there is left out, and
+    /// [`list_finding_fields`](Analysis::list_finding_fields) shows it instead. Returns whether the text is complete.
+    pub fn write_expert_item(&self, finding: &ExpertItem, out: &mut String) -> bool {
+        let start = out.len();
+        self.write_finding(finding, out);
+        let fits = out.len() - start <= MAX_EXPERT_TEXT_LEN;
+        if let (Some(logged), false) = (self.engine.log.get(finding.finding), fits) {
+            out.truncate(start);
+            logged.finding.text.write(&self.state.names, out);
+        }
+        fits
+    }
+
+    fn list_remedy(&self, finding: &ExpertItem, sink: &mut impl FieldSink) {
+        let Some(logged) = self.engine.log.get(finding.finding) else {
+            return;
+        };
+        let is_in_item = self.write_expert_item(finding, &mut String::new());
+        let visibility = if is_in_item { ByName } else { Shown };
+        let mut remedy = String::new();
+        logged.finding.remedy.write(&self.state.names, &mut remedy);
+        if remedy.is_empty() || !sink.wants(generated::REMEDY, visibility) {
+            return;
+        }
+        let options = Options::new(REMEDY_WIDTH).word_splitter(WordSplitter::NoHyphenation);
+        for line in textwrap::wrap(&remedy, options) {
+            sink.add(generated::REMEDY, visibility, Text(line.as_bytes()));
+        }
+    }
+
+    /// Lists the remedy, the evidence and the occurrences of a finding.
     pub fn list_finding_fields(&self, finding: &ExpertItem, sink: &mut impl FieldSink) {
+        if sink.wants(generated::REMEDY, Shown) {
+            self.list_remedy(finding, sink);
+        }
         // The other kinds of evidence are fields of the message.
         if finding.rule.evidence == Evidence::Cause {
             sink.offer(generated::EVIDENCE, Shown, || self.evidence_frame(finding).map(Frame));

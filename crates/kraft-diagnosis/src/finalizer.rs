@@ -130,7 +130,7 @@ impl<'a> Finalizer<'a> {
 
     /// Replaces the text and the remedy of a cause, for a conclusion that is drawn from several findings. Its expert
     /// items stay.
-    pub(crate) fn reword(&mut self, cause: FindingId, text: Sentence, remedy: &'static str) {
+    pub(crate) fn reword(&mut self, cause: FindingId, text: Sentence, remedy: impl Into<Sentence>) {
         if let Some(logged) = self.engine.log.findings.get_mut(&cause) {
             let finding = &mut Rc::make_mut(logged).finding;
             finding.text = text;

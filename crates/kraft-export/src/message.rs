@@ -98,9 +98,9 @@ impl Message {
         annotated.list_message_fields(&mut collector);
         for finding in annotated.findings() {
             let mut text = String::new();
-            annotated.write_finding(finding, &mut text);
+            annotated.analysis.write_finding(finding, &mut text);
             collector.add_expert(&finding.rule.info, text);
-            annotated.list_finding_fields(finding, &mut collector);
+            annotated.analysis.list_finding_fields(finding, &mut collector);
         }
         let listed_count = collector.fields.len();
         collector.fields.append(&mut collector.unlisted);

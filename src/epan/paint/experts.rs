@@ -40,10 +40,12 @@ impl<'p> Painter<'p> {
     /// Adds what is needed of a finding: its expert item, and its generated fields.
     fn add_finding(&mut self, finding: &ExpertItem, item: Item<'p>) {
         if let Some(expert) = self.needed_expert(&finding.rule.info) {
-            item.add_expert(expert, |out| self.pdu.write_finding(finding, out));
+            item.add_expert(expert, |out| _ = self.pdu.analysis.write_expert_item(finding, out));
         }
         if self.packet.needs_fields != 0 {
-            self.pdu.list_finding_fields(finding, &mut self.generated_items(item));
+            self.pdu
+                .analysis
+                .list_finding_fields(finding, &mut self.generated_items(item));
         }
     }
 

@@ -126,6 +126,7 @@ fn ubiquitous_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFl
     filters.extend([
         FieldSubject::Topic.filter(),
         generated::EVIDENCE,
+        generated::REMEDY,
         generated::OCCURRENCES,
         generated::LAST_OCCURRENCE,
         generated::LAG,

@@ -18,7 +18,8 @@ use kraft_state::{Leader, NodeId};
 
 use super::context::Context;
 use super::request::access::ACCESS_DENIED;
-use super::words::{principal, the_client};
+use super::storage;
+use super::words::{super_user, the_client};
 use crate::{
     Argument, Circumstance, Component, Detail, Extent, Failure, FailureSink, Finding, FindingOrigin, JoinStep, LIKELY,
     Persistence, Recorder, api_name, rules, say,
@@ -211,50 +212,40 @@ fn access_denied(context: &Context, range: ByteRange) -> Finding {
         right
     );
     let remedy = say!(
-        "Add {principal} to super.users on the controllers, or give it an ACL",
-        principal = principal(context)
+        "Give it an ACL for that. Alternatively, {how}",
+        how = super_user(context)
     );
     ACCESS_DENIED.at(range, cause, remedy)
 }
 
 fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
-    const REFORMAT: &str =
-        "Check its address, or empty a new node and format it with the cluster.id in the controller's meta.properties";
+    let state = context.state;
     let server = context.facts.server;
     let requested = match context.facts.request_info {
         RequestInfo::Registration(registration) => Some(registration.cluster),
         other => other.quorum_request().and_then(|request| request.cluster),
     };
-    let accepted = context.state.endpoints.servers.get(server).cluster;
-
-    let (cause, remedy) = match (requested, accepted) {
-        (Some(cluster), Some((known, _))) if cluster == known => (
-            say!(
-                "Controller {server} rejects cluster id {cluster}, which it accepted before",
-                server,
-                cluster
-            ),
-            "Check cluster.id in its meta.properties",
+    let accepted = state.endpoints.servers.get(server).cluster;
+    let cause = match (requested, accepted) {
+        (Some(cluster), Some((known, _))) if cluster == known => say!(
+            "Controller {server} rejects cluster id {cluster}, which it accepted before",
+            server,
+            cluster
         ),
-        (Some(cluster), Some((known, _))) => (
-            say!(
-                "Controller {server} belongs to another cluster: it has the id {known}, not {cluster}",
-                server,
-                known,
-                cluster
-            ),
-            "Check its address, or empty and format a new node with the controller's cluster id",
+        (Some(cluster), Some((known, _))) => say!(
+            "Controller {server} belongs to another cluster: it has the id {known}, not {cluster}",
+            server,
+            known,
+            cluster
         ),
-        (Some(cluster), None) => (
-            say!(
-                "Controller {server} belongs to another cluster: it rejects the id {cluster}",
-                server,
-                cluster
-            ),
-            REFORMAT,
+        (Some(cluster), None) => say!(
+            "Controller {server} belongs to another cluster: it rejects the id {cluster}",
+            server,
+            cluster
         ),
-        (None, _) => (say!("Controller {server} belongs to another cluster", server), REFORMAT),
+        (None, _) => say!("Controller {server} belongs to another cluster", server),
     };
+    let remedy = storage::for_wrong_cluster(requested.map(|id| state.cluster_key(id)), state);
     WRONG_CLUSTER
         .at(range, cause, remedy)
         .citing(accepted.map(|(_, pdu)| pdu))

@@ -16,6 +16,7 @@ mod planned;
 pub mod protocol;
 mod quorum;
 mod request;
+mod storage;
 mod twins;
 mod wait;
 mod words;

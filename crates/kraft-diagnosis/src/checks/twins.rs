@@ -5,8 +5,10 @@ use kraft_state::facts::RegistrationOrigin;
 
 use crate::{Sentence, say};
 
-/// The remedy for two brokers with one id.
-pub(crate) const CHANGE_ONE: &str = "Give the new broker another node.id, then empty and format its log directories";
+/// The remedy for two nodes with one id. The capture does not tell which of them has the data.
+pub(crate) const CHANGE_ONE: &str = "Stop the node that got this id by mistake. The id must stay with the node that \
+    has its data in log.dirs, even if that is the one being rejected. The other one needs its own node.id and new \
+    directories; keep its old ones, which may have records";
 
 /// The text for two brokers with one id, with their addresses if the capture tells them apart.
 pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {

@@ -19,11 +19,19 @@ pub(crate) fn sender_with_user(context: &Context) -> Sentence {
     )
 }
 
-/// The principal of a request, as super.users and ACLs name it.
-pub(super) fn principal(context: &Context) -> Sentence {
+/// A clause with the advice to make the sender of a request a super user, with its principal as far as the capture shows it.
+pub(super) fn super_user(context: &Context) -> Sentence {
     match context.facts.user {
-        Some(user) => say!("User:{user}", user),
-        None => say!("the principal (without SASL or mutual TLS: User:ANONYMOUS)"),
+        Some(user) => say!(
+            "add User:{user} to super.users on all controllers, but only if no application uses it: a super user \
+             bypasses all ACLs",
+            user
+        ),
+        None => say!(
+            "add the sender's principal to super.users on all controllers. With mutual TLS, that is by default the whole \
+             subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses all ACLs, so adding \
+             User:ANONYMOUS gives full access to anybody who can connect without authentication"
+        ),
     }
 }
 

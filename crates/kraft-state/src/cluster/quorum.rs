@@ -439,8 +439,12 @@ pub struct Quorum {
     /// The nodes that have taken part in elections. Only needed while the voters are unknown.
     electors: SmallVec<[i32; 8]>,
     leaderless: Option<LeaderlessPeriod>,
+    /// The last request for a vote or a pre-vote.
+    pub last_vote_request: Option<PduId>,
     /// The first response with UNKNOWN_SERVER_ERROR, as long as no leader is known.
     pub first_server_error: Option<PduId>,
+    /// The highest log end offset in a Fetch or Vote request with this cluster id; `None` if there was no such request.
+    pub longest_log: Option<i64>,
 }
 
 impl Quorum {
@@ -545,11 +549,6 @@ impl Quorum {
             .copied()
             .chain(other_leader.map(|leader| leader.node))
             .collect()
-    }
-
-    /// Whether no voters are known and no node has taken part in an election.
-    pub fn lacks_voters(&self) -> bool {
-        self.voters.is_empty() && self.electors.is_empty()
     }
 
     /// Replaces the voters with those that `pdu` lists.
@@ -794,6 +793,8 @@ impl Quorums {
         }
 
         let quorum = self.get_or_insert(cluster);
+        quorum.longest_log = quorum.longest_log.max(Some(vote.last_offset));
+        quorum.last_vote_request = Some(request);
         quorum.record_no_leader(vote.epoch, request, time);
         quorum.record_elector(vote.candidate);
         if let Some(voter) = vote.voter {
@@ -858,7 +859,9 @@ impl Quorums {
         request: PduId,
         time: Timestamp,
     ) -> Option<Change> {
-        let high_watermark = self.get_or_insert(cluster).high_watermark;
+        let quorum = self.get_or_insert(cluster);
+        quorum.longest_log = quorum.longest_log.max(Some(offset));
+        let high_watermark = quorum.high_watermark;
         let replica = self.record_message(cluster, node, request, time);
         let is_first = replica.log_end_offset.is_none();
         replica.is_candidate = false;

@@ -78,7 +78,8 @@ pub(super) fn finalized_levels(context: &Context) -> SmallVec<[(Name, i64, PduId
 }
 
 const TOO_OLD: &str = "Upgrade this broker";
-const TOO_NEW: &str = "Raise the level (kafka-features.sh upgrade), or downgrade this broker";
+const TOO_NEW: &str = "Run an older Kafka release on this broker. Alternatively, raise the level with \
+    kafka-features.sh upgrade, which usually cannot be undone";
 
 /// A finalized level that a broker does not support.
 pub(super) struct UnsupportedLevel {
@@ -169,7 +170,7 @@ fn missing_features(missing: &[(Name, i64, PduId)]) -> Option<UnsupportedLevel> 
 
 fn feature_range_inverted(context: &Context, out: &mut Recorder) {
     for (range, cause) in registration(context).into_iter().flat_map(inverted_ranges) {
-        let remedy = "Rejected with UNSUPPORTED_VERSION (35)";
+        let remedy = "Controllers reject this with UNSUPPORTED_VERSION (35)";
         out.report_for(context.api(), FEATURE_RANGE_INVERTED.at(range, cause, remedy));
     }
 }

@@ -75,7 +75,8 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
             who,
             target
         );
-        let remedy = "Check unclean.leader.election.enable, and why all in-sync replicas were down";
+        let remedy =
+            "Check that unclean.leader.election.enable is false, and find out why all in-sync replicas were down";
 
         let failure = Failure::new(&UNCLEAN_ELECTION, at)
             .saying(text, remedy)

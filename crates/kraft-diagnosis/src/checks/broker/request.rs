@@ -103,7 +103,8 @@ fn no_log_dirs(context: &Context, request: BrokerRegistrationRequest, out: &mut 
     let log_dirs = request.log_dirs();
     if let (WITH_LOG_DIRS.., Some(0), Some(place)) = (context.facts.version, log_dirs.declared_len(), log_dirs.range())
     {
-        let remedy = "Check the broker's log for failed directories. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
+        let remedy = "Check the broker's log for failed directories. From metadata.version 3.7-IV2 on, controllers \
+            reject this with INVALID_REGISTRATION (119)";
         let cause = "No log directories";
         out.report_for(context.api(), NO_LOG_DIRS.at(place, cause, remedy));
     }
@@ -116,7 +117,7 @@ fn no_log_dirs(context: &Context, request: BrokerRegistrationRequest, out: &mut 
             level,
             version
         );
-        let remedy = "Upgrade it. Likely rejected with INVALID_REGISTRATION (119)";
+        let remedy = "Upgrade it. The controller will likely reject the registration with INVALID_REGISTRATION (119)";
         out.report_for(context.api(), NO_LOG_DIRS.says(cause, remedy).citing(seen));
     }
 }
@@ -170,7 +171,8 @@ pub(super) fn foreign_directory(directory: [u8; 16], context: &Context) -> Optio
 fn reserved_log_dir(context: &Context, request: BrokerRegistrationRequest, out: &mut Recorder) {
     for (found, id) in directories(request) {
         if let Some(cause) = reserved_directory(id) {
-            let remedy = "Check directory.id in meta.properties. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
+            let remedy = "Check directory.id in meta.properties. From metadata.version 3.7-IV2 on, controllers \
+                reject this with INVALID_REGISTRATION (119)";
             out.report_for(context.api(), RESERVED_LOG_DIR.at(found.range(), cause, remedy));
         }
     }
@@ -189,7 +191,7 @@ fn duplicate_log_dir(context: &Context, request: BrokerRegistrationRequest, out:
         directories(request).map(|(found, id)| (found.range(), id)),
         |place, id| {
             let remedy = say!(
-                "{copied} Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+                "{copied} From metadata.version 3.7-IV2 on, controllers reject this with INVALID_REGISTRATION (119)",
                 copied = COPIED
             );
             out.report_for(
@@ -204,7 +206,7 @@ fn foreign_log_dir(context: &Context, request: BrokerRegistrationRequest, out: &
     for (found, directory) in directories(request) {
         if let Some((cause, evidence)) = foreign_directory(directory, context) {
             let remedy = say!(
-                "{copied} Likely rejected with INVALID_REGISTRATION (119)",
+                "{copied} The controller will likely reject the registration with INVALID_REGISTRATION (119)",
                 copied = COPIED
             );
             out.report_for(
@@ -240,7 +242,7 @@ fn level_not_supported(context: &Context, request: BrokerRegistrationRequest, ou
             say!("{remedy}", remedy = level.remedy)
         } else {
             say!(
-                "{remedy}: likely rejected with UNSUPPORTED_VERSION (35)",
+                "{remedy}. The controller will likely reject the registration with UNSUPPORTED_VERSION (35)",
                 remedy = level.remedy
             )
         };

@@ -288,8 +288,10 @@ fn duplicate(context: &Context) -> Finding {
     let timeout = timeout(context);
 
     let taken = say!(
-        "Change it if another broker has it; after a restart, wait until the old session times out ({timeout})",
-        timeout = timeout.clone()
+        "After a restart or a move, wait until the old session times out ({timeout}). If the broker is still \
+         rejected then, two are running. {change_one}",
+        timeout,
+        change_one = twins::CHANGE_ONE
     );
     let Some((_, waiting)) = waiting(context) else {
         let cause = say!("This node.id is taken").symptom();
@@ -318,34 +320,17 @@ fn duplicate(context: &Context) -> Finding {
         let cause = say!("node.id {id} is taken", id).symptom();
         return DUPLICATE_REGISTRATION.at(place, cause, taken);
     };
-    let (cause, remedy) = restart_or_second_broker(id, [here, other], timeout);
-    DUPLICATE_REGISTRATION.at(place, cause.likely(), remedy).citing(seen)
-}
-
-/// The likely cause and the remedy, if two processes with these origins have registered as one broker.
-fn restart_or_second_broker(id: i32, origins: [RegistrationOrigin; 2], timeout: Sentence) -> (Sentence, Sentence) {
-    match twins::pair(origins.map(|origin| origin.listener)) {
-        Some([one, other]) => (
-            say!(
-                "Two brokers {LIKELY}have node.id {id}: {one} and {other}",
-                LIKELY,
-                id,
-                one,
-                other
-            ),
-            say!(
-                "Give a new broker another id, then empty and format it. A moved broker must wait out its old session ({timeout})",
-                timeout
-            ),
+    let cause = match twins::pair([here.listener, other.listener]) {
+        Some([one, other]) => say!(
+            "Two brokers {LIKELY}have node.id {id}: {one} and {other}",
+            LIKELY,
+            id,
+            one,
+            other
         ),
-        None => (
-            say!("Broker {id} has {LIKELY}restarted", LIKELY, id),
-            say!(
-                "Wait until its old session times out ({timeout}). If it is still rejected then, look for a second broker with this node.id",
-                timeout
-            ),
-        ),
-    }
+        None => say!("Broker {id} has {LIKELY}restarted", LIKELY, id),
+    };
+    DUPLICATE_REGISTRATION.at(place, cause.likely(), taken).citing(seen)
 }
 
 fn session_lingers(context: &Context) -> Option<Finding> {
@@ -379,9 +364,14 @@ fn migration(context: &Context) -> Finding {
     };
     let remedy = match migrating {
         Some(_) => {
-            "Start empty, newly formatted controllers (3.4 to 3.9) with zookeeper.metadata.migration.enable=true and zookeeper.connect"
+            "Check zookeeper.metadata.migration.enable=true and zookeeper.connect on the controllers (Kafka 3.4 to \
+             3.9). They need both from their very first start. If they have run without them, set up a new quorum \
+             for the migration, and keep the directories of this one"
         }
-        None => "Complete the migration first, or check its zookeeper.metadata.migration.enable",
+        None => {
+            "Check zookeeper.metadata.migration.enable on the controller. During a migration, start KRaft brokers \
+             only after the controller has copied the metadata from ZooKeeper"
+        }
     };
     ID_NOT_REGISTERED
         .at(context.facts.error_range(), cause, remedy)

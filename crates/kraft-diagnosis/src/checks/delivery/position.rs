@@ -43,8 +43,9 @@ rules! {
         "Group without an offset starts at the end of a partition";
 }
 
-const START_EARLIER: &str =
-    "To consume them, set `auto.offset.reset` to the earliest offset, and reset the group's offsets";
+const START_EARLIER: &str = "To consume them, set `auto.offset.reset` to the earliest offset, and use a new group \
+    id. You can instead reset the offsets of this group, which overwrites its position. Either way, records that it \
+    has processed are consumed again";
 
 /// Checks a Fetch response to a consumer.
 pub(super) fn on_response(context: &Context, out: &mut Recorder) {

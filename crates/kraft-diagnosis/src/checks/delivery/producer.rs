@@ -188,7 +188,8 @@ fn check_retention(
     let remedy = if is_in_seconds(time) {
         "The producer likely passes seconds, but Kafka expects milliseconds"
     } else if is_deleted {
-        "Retention is based on the record timestamp: raise the topic's retention.ms, or set message.timestamp.type=LogAppendTime on it"
+        "Retention is based on the record timestamp: raise the topic's retention.ms. You can instead set \
+         message.timestamp.type=LogAppendTime on it, which overwrites the producers' timestamps"
     } else {
         return;
     };

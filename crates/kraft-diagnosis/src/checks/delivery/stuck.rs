@@ -530,7 +530,9 @@ impl<'a> RecordInspector<'a> {
                     at,
                     producer = self.producer_of(target, at)
                 );
-                let remedy = "Deserializers report this as \"Unknown magic byte\". Skip the record, and make its producer use the same serializer as the others";
+                let remedy = "Deserializers report this as \"Unknown magic byte\". Make its producer use the same \
+                    serializer as the others. Then let the consumer handle the error, or skip the record after \
+                    saving a copy: it will never be processed";
                 Some(MISSING_SCHEMA_PREFIX.says(cause.likely(), remedy))
             }
             RecordDefect::Compressed(codec) if at == offset && !knows_codecs => {

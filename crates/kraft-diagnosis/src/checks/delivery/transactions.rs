@@ -113,9 +113,11 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
             )
         });
         let remedy = if whose.is_some() {
-            "Have this producer commit or abort, or restart it. Otherwise the transaction ends after transaction.timeout.ms"
+            "Have this producer commit. If it is restarted, or transaction.timeout.ms passes, the coordinator aborts \
+             the transaction, which discards its records"
         } else {
-            "Find the producer with kafka-transactions.sh describe-producers, and restart it. A transaction that outlasts transaction.timeout.ms is hanging: use that tool's find-hanging and abort"
+            "Find the producer with kafka-transactions.sh describe-producers, and have it commit. Only if that \
+             tool's find-hanging lists the transaction, abort it there, which discards its records"
         };
         let text = say!(
             "An open transaction{whose} blocks {target} at offset {offset}: consumers with read_committed get no records after it",
@@ -155,7 +157,7 @@ fn ended_transaction(target: TopicPartition, open: RepeatedOffset, length: TimeD
         offset = measured(open.offset),
         seconds = measured(length.as_secs_f64() as i64)
     );
-    let remedy = "If that is too long, find out why its producer did not commit or abort it earlier";
+    let remedy = "If that is too long, find out why its producer did not end it earlier";
     with_stable_offset(Failure::new(&TRANSACTION_OPEN, end), target, open)
         .since(open.occurrences.first)
         .saying(text, remedy)

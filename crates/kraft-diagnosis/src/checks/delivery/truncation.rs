@@ -83,7 +83,8 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
                 from = measured(truncation.from),
                 to = measured(truncation.to)
             );
-            let remedy = "The capture does not show that both are in the same cluster. If they are, records were lost: check unclean.leader.election.enable, min.insync.replicas and acks";
+            let remedy = "The capture does not show that both are in the same cluster. If they are, records were \
+                lost: check that unclean.leader.election.enable is false, and check min.insync.replicas and acks";
             failure = failure.saying(text, remedy).given(Circumstance::PartialView);
         } else if truncation.is_acks_1 {
             let text = say!(
@@ -109,7 +110,7 @@ fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
         went_back = if to == 0 { "began again" } else { "ended" },
         to = measured(to)
     );
-    let remedy = "Check unclean.leader.election.enable, min.insync.replicas and acks";
+    let remedy = "Check that unclean.leader.election.enable is false, and check min.insync.replicas and acks";
     let reason = say!(
         "The log of {target} goes back from offset {from} to {to}",
         target,
@@ -130,7 +131,8 @@ fn unclean_election(leader: i32, target: TopicPartition, to: i64, is_proven: boo
         target,
         to = measured(to)
     );
-    let remedy = "Find out which records are missing. Check unclean.leader.election.enable, and why all in-sync replicas were down";
+    let remedy = "Find out which records are missing. Check that unclean.leader.election.enable is false, and find \
+        out why all in-sync replicas were down";
     LOST_IN_UNCLEAN_ELECTION
         .says(if is_proven { text } else { text.likely() }, remedy)
         .of(Component::Partition(target))

@@ -399,7 +399,8 @@ fn no_login(context: &EventContext, streak: Occurrences) -> Option<Finding> {
             connection.session.mechanism.is_none()
                 && !connection.usage.is_served
                 && is_closed_by_kafka(context, waited),
-            "Configure `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), and set `sasl.mechanism` and `sasl.jaas.config`",
+            "Set `sasl.mechanism` and `sasl.jaas.config`. Configure `security.protocol` for SASL_SSL if the listener \
+             uses TLS, or else for SASL_PLAINTEXT, which sends the authentication unencrypted",
         )
     };
     let cause = say!(
@@ -423,7 +424,8 @@ fn is_closed_by_kafka(context: &EventContext, waited: TimeDelta) -> bool {
 fn no_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let server = context.server;
     let known = context.known_server();
-    let remedy = "Check the port, or configure `security.protocol` for PLAINTEXT";
+    let remedy = "Use the port of a TLS listener, or enable TLS on this one. You can instead configure \
+        `security.protocol` for PLAINTEXT, which sends all data unencrypted";
     if known.is_plaintext {
         let cause = say!("{server} speaks plaintext, but the client speaks TLS", server);
         return Some(TLS_TO_PLAINTEXT_LISTENER.says(cause, remedy));

@@ -24,7 +24,7 @@ pub(super) fn cause(protocol: ForeignProtocol, server: Endpoint) -> Finding {
         ),
         ForeignProtocol::Http => HTTP_RESPONSE.says(
             say!("{server} is a web server, not Kafka", server),
-            "Check the address: `bootstrap.servers`",
+            "Check the host and the port in `bootstrap.servers`",
         ),
     }
 }

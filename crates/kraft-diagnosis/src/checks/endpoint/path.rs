@@ -42,8 +42,8 @@ rules! {
 }
 
 /// The remedy for idle connections that are dropped.
-const KEEP: &str =
-    "Likely a load balancer, NAT or firewall: set `connections.max.idle.ms` on the clients below its idle timeout";
+const KEEP: &str = "Look for a load balancer, NAT or firewall in between, and set `connections.max.idle.ms` on the \
+    clients below its idle timeout";
 
 /// Checks whether an event shows that data gets lost on its way. Returns the cause, which also explains a missing response.
 /// If the event `fails_setup`, the check of that step counts the failed connection.

@@ -83,7 +83,7 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
                 client,
                 server
             ),
-            "Its keystore has none, or none whose CA is in the server's truststore",
+            "Check that its keystore has a certificate whose CA is in the server's truststore",
         ),
         TlsFailureCause::NoCommonVersionOrCipher if failure.alert == Some(alert::PROTOCOL_VERSION) => (
             say!(
@@ -157,7 +157,7 @@ fn server_certificate(failure: &TlsFailure, context: &EventContext) -> (Sentence
     ) {
         (Some(alert::UNKNOWN_CA), ..) => (
             say!("{refuses}: unknown authority (CA)", refuses),
-            "Add its CA to ssl.truststore.location on the clients".into(),
+            "If this is the right server and you trust its CA, add that CA to ssl.truststore.location on the clients".into(),
         ),
         (_, Some(host), Some(Certificate { names, .. })) => {
             let more = if names.len() > 2 { " ..." } else { "" };

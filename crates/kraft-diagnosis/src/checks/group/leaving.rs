@@ -374,7 +374,7 @@ fn membership(client: ClientKey, state: &State) -> Option<Membership> {
     state.clients.get(client)?.membership
 }
 
-const FEWER: &str = "Process fewer records per poll (Java: max.poll.records), or raise the limit";
+const FEWER: &str = "Process fewer records per poll (Java: max.poll.records), or raise `max.poll.interval.ms`";
 
 /// ` (2.5 s)`, if it is known.
 fn shown(limit: Option<TimeDelta>) -> Option<Sentence> {

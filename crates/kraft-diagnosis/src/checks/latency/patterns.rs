@@ -183,7 +183,8 @@ fn each_record(client: ClientKey, it: &ProducePattern) -> Finding {
         records,
         why
     );
-    let remedy = "Do not flush or wait after each send: send asynchronously, or in batches";
+    let remedy = "Unless each record has to be acknowledged before the next, send asynchronously or in batches. \
+        Still check each result, and flush before the program exits";
     let is_sure = !it.cadence.is_needed;
     let cause = if is_sure {
         cause
@@ -255,7 +256,7 @@ fn each_commit(client: ClientKey, it: &CommitPattern) -> Finding {
         records,
         each
     );
-    let remedy = "Commit once per poll, or every few seconds";
+    let remedy = "Commit once per poll, or every few seconds. After a crash, more records are then consumed again";
     COMMIT_PER_RECORD.says(cause, remedy)
 }
 

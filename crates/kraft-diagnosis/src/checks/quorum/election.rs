@@ -9,6 +9,7 @@ use kraft_state::thresholds::STALE;
 use kraft_state::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
 
 use super::context::{QuorumContext, quorum_of};
+use crate::checks::storage::RESTORE_CONTROLLERS;
 use crate::{
     Argument, Component, Extent, Failure, FailureSink, JoinStep, LIKELY, Persistence, Recorder, Repeat, Sentence,
     rules, say,
@@ -321,9 +322,8 @@ fn metadata_lost(context: &QuorumContext, out: &mut Recorder) {
             id,
             log
         );
-        let remedy = "Stop the controllers, and start the one that has the old log";
         let finding = METADATA_LOST
-            .says(cause, remedy)
+            .says(cause, RESTORE_CONTROLLERS)
             .citing(node.last_pdu)
             .of(quorum_of(context.common));
         out.report(finding);
@@ -356,7 +356,10 @@ fn two_leaders(context: &QuorumContext, out: &mut Recorder) {
         let one = known.node.min(new.node);
         let other = known.node.max(new.node);
         let cause = say!("Nodes {one} and {other} are both leaders in the same epoch", one, other);
-        let remedy = "Compare controller.quorum.voters. In a new cluster, keep one --standalone node; empty the rest, format with --no-initial-controllers, and add them";
+        let remedy = "Compare controller.quorum.voters on all controllers. If several were set up with --standalone, \
+            each leads a separate quorum, and their metadata cannot be merged. Keep the one that has your topics \
+            running, stop the others, and keep their directories. Further controllers have to join it as new nodes \
+            (--no-initial-controllers, then kafka-metadata-quorum.sh add-controller)";
         let finding = TWO_LEADERS
             .says(cause, remedy)
             .citing(known.pdu)

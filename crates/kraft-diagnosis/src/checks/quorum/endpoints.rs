@@ -94,7 +94,8 @@ fn shared_address(context: &QuorumContext, out: &mut Recorder) {
         one,
         other
     );
-    let remedy = "Is it a load balancer or a service? List each controller in controller.quorum.voters or controller.quorum.bootstrap.servers";
+    let remedy = "If this is a load balancer or a service, list each controller's own address instead in \
+        controller.quorum.voters or controller.quorum.bootstrap.servers";
     let finding = SHARED_ADDRESS
         .says(cause, remedy)
         .of(quorum_of(context.common))

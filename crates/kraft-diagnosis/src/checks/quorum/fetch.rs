@@ -14,6 +14,7 @@ use super::election::{CANDIDATE_REJECTED, METADATA_LOST};
 use super::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::context::has_lasted;
 use crate::checks::controller;
+use crate::checks::storage::RESTORE_CONTROLLERS;
 use crate::{
     Argument, Component, Detail, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep, LIKELY, Persistence,
     Recorder, any_of, rules, say, seconds,
@@ -47,9 +48,6 @@ rules! {
     cause NEVER_REGISTERS = "never_registers", Note, Sequence,
         "Node fetches the metadata log but does not register", observation;
 }
-
-/// What to do if the controllers lack records that other nodes have.
-const KEEP_COPIES: &str = "Back up the brokers' metadata logs, and check when the controllers were formatted";
 
 /// Checks the response to a node that fetches the metadata log. Returns whether its error has got an expert item.
 pub(super) fn on_response(context: &QuorumContext, out: &mut Recorder) -> bool {
@@ -216,7 +214,7 @@ fn lost_log(context: &QuorumContext, out: &mut Recorder) -> Option<FindingId> {
         older = i64::from(leader.epoch)
     );
     let cause = if is_proven { cause } else { cause.likely() };
-    let finding = CONTROLLERS_LOST_LOG.at(context.raft.range, cause, KEEP_COPIES);
+    let finding = CONTROLLERS_LOST_LOG.at(context.raft.range, cause, RESTORE_CONTROLLERS);
     open.because(finding.once())
 }
 
@@ -245,12 +243,12 @@ fn cut_in_own_epoch(context: &QuorumContext, node: i32, out: &mut Recorder) -> O
         node
     );
     let failure = Failure::new(&METADATA_LOST, context.facts.pdu_ref())
-        .saying(seen, KEEP_COPIES)
+        .saying(seen, RESTORE_CONTROLLERS)
         .separate_for(node)
         .lasting(Persistence::Damage);
     out.failure(quorum_of(context.common), failure).because(
         CONTROLLERS_LOST_LOG
-            .says(cause, KEEP_COPIES)
+            .says(cause, RESTORE_CONTROLLERS)
             .citing(context.facts.request),
     )
 }
@@ -302,7 +300,8 @@ fn has_leader_id(context: &QuorumContext, node: i32, range: ByteRange) -> Findin
         host,
         node
     );
-    let remedy = "Give it an id that no controller has. If it is that controller, it has lost its storage";
+    let remedy = "If it is that controller, restart it with its original volume. Otherwise, it needs a node.id that \
+        no controller has, and new directories; keep its old ones, which may have records";
     NODE_HAS_LEADER_ID
         .at(range, cause.likely(), remedy)
         .citing(context.facts.request)

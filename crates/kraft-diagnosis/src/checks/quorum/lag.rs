@@ -144,7 +144,7 @@ fn node_id_twice(context: &QuorumContext, out: &mut Recorder) {
         Endpoint::host_only(rivals.endpoints[side as usize].host)
     });
     let clients = [other, Endpoint::host_only(context.facts.client.host)];
-    let remedy = "Both fetch the metadata log. Give one of them another node.id";
+
     let cause = match twins::pair(clients).or_else(|| registered(context, replica)) {
         Some([one, other]) => say!(
             "Two processes have node.id {replica}: {one} and {other}",
@@ -154,7 +154,7 @@ fn node_id_twice(context: &QuorumContext, out: &mut Recorder) {
         ),
         None => say!("Two processes have node.id {replica}", replica),
     };
-    out.report(DUPLICATE_NODE_ID.says(cause, remedy).citing(rival.request));
+    out.report(DUPLICATE_NODE_ID.says(cause, twins::CHANGE_ONE).citing(rival.request));
 }
 
 /// Reports a node that fetches the metadata log from a controller with the same `node.id`.
@@ -178,7 +178,8 @@ fn controller_id_twice(context: &QuorumContext, out: &mut Recorder) {
             server,
             client
         );
-        let remedy = "Change one of them: the ids of controllers and brokers must differ";
+        let remedy = "Controllers and brokers share one range of ids. Leave the controller as it is, and stop the \
+            other node. It needs its own node.id and new directories; keep its old ones, which may have records";
         let finding = DUPLICATE_CONTROLLER_ID
             .says(cause, remedy)
             .once_per((context.cluster_id, node));
@@ -299,7 +300,7 @@ fn removed_voter_goes_on(context: &QuorumContext, out: &mut Recorder) {
             replica
         );
         let finding = REMOVED_VOTER_RUNNING
-            .says(cause, "Stop it, or add it again")
+            .says(cause, "Stop it if it is no longer needed, or add it again")
             .citing(removed)
             .once_per(removed);
         out.report(finding);

@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 
 use foldhash::HashMap;
-use kraft_protocol::util::{Endpoint, Name, PduId};
+use kraft_protocol::util::{Endpoint, Name, Timestamp};
 use kraft_state::facts::QuorumContent;
 use kraft_state::raft::lost_leader;
 use kraft_state::thresholds::{MAX_NORMAL_WAIT, MIN_SUSTAINED_TIME, VOTER_SILENCE};
-use kraft_state::{ClusterKey, LeaderlessPeriod, LostLeader, Quorum, State, may_be_peer_name};
+use kraft_state::{ClusterKey, LostLeader, Quorum, State, may_be_peer_name};
 
 use super::context::{QuorumContext, quorum_of, quorum_state_of, self_addressed_node};
 use crate::checks::context::is_like_node;
 use crate::checks::endpoint::step::CANNOT_CONNECT;
 use crate::checks::endpoint::unidentified::NAME_UNRESOLVED;
+use crate::checks::storage::restore_or_format;
 use crate::checks::words::{NO_RESPONSE_OUTCOME, listed};
 use crate::{
     Argument, Certainty, Component, Engine, Episode, Extent, Failure, FailureSink, Finalizer, Finding, JoinStep,
@@ -157,69 +158,75 @@ fn path_to_controller(episode: &Episode, state: &State) -> Option<(Name, Endpoin
         .then_some((client_host, server))
 }
 
-/// The cause, once for each period without a leader.
+/// The cause, once for each period without a leader, and again if a better one is found.
 fn why_no_leader(context: &QuorumContext, lost: &LostLeader) -> Finding {
-    let LeaderlessPeriod {
-        since,
-        first_epoch,
-        last_epoch,
-        ..
-    } = lost.period;
-    let say = |evidence: PduId, cause: Sentence, remedy: &'static str| {
-        NO_LEADER_ELECTED
-            .says(cause, remedy)
-            .citing(evidence)
-            .of(quorum_of(context.common))
-            .once_per(since)
-    };
-
-    if !lost.silent_voters.is_empty() {
+    let period = lost.period;
+    let server_error = context.quorum.and_then(|quorum| quorum.first_server_error);
+    let has_election = context.quorum.and_then(|quorum| quorum.last_vote_request) >= Some(period.since)
+        || matches!(context.raft.content, QuorumContent::VoteRequest(_));
+    let is_one_epoch = period.first_epoch == period.last_epoch.max(epoch_of(context));
+    let finding = if !lost.silent_voters.is_empty() {
         let silent = Argument::nodes(lost.silent_voters.iter().copied());
         let cause = say!("No leader, because voters {silent} are silent", silent);
-        return say(
-            since,
+        NO_LEADER_ELECTED.says(
             cause,
             "Check that these controllers are running, and that the others can reach them",
-        );
-    }
-    if let Some(failed) = context.quorum.and_then(|quorum| quorum.first_server_error) {
-        let cause = say!("No leader, because the controllers respond to each other with errors");
-        return say(failed, cause, "See their logs. With an authorizer, check super.users");
-    }
-    let is_one_epoch = first_epoch == last_epoch.max(epoch_of(context));
-    if let (true, Some(node)) = (is_one_epoch, self_addressed_node(context.common)) {
+        )
+    } else if server_error.is_some() {
         let cause = say!(
-            "No leader, because controller {node} {LIKELY}knows no voters: it fetches from itself, and holds no election",
-            LIKELY,
-            node
+            "No leader, {LIKELY}because the controllers respond to each other with errors",
+            LIKELY
         );
-        let remedy =
-            "A static quorum (kraft.version 0) needs controller.quorum.voters, a dynamic one its initial controllers";
-        return NO_LEADER_ELECTED
-            .says(cause.likely(), remedy)
-            .citing(since)
-            .of(quorum_of(context.common))
-            .once_per((since, node));
-    }
-    let lacks_votes = context.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
-    if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(context)).flatten() {
-        return say(since, Sentence::from(cause).likely(), remedy);
-    }
-    let cause = if is_one_epoch {
-        "No leader"
+        NO_LEADER_ELECTED.says(cause.likely(), "See their logs. With an authorizer, check super.users")
+    } else if has_election || !is_one_epoch {
+        unexplained("No leader, because no candidate wins an election")
     } else {
-        "No leader, because no candidate wins an election"
+        why_no_election(context)
     };
-    say(
-        since,
-        Sentence::from(cause).symptom(),
-        "Check that most voters are running, and their addresses in controller.quorum.voters or advertised.listeners. Otherwise see their logs",
-    )
+    let key = (period.since, finding.certainty());
+    finding
+        .citing(server_error.unwrap_or(period.since))
+        .of(quorum_of(context.common))
+        .once_per(key)
 }
 
-/// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
-/// seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
-fn why_nobody_asks_for_votes(context: &QuorumContext) -> Option<(&'static str, &'static str)> {
+fn unexplained(text: &'static str) -> Finding {
+    let remedy = "Check that most voters are running, and their addresses in controller.quorum.voters or \
+        advertised.listeners. Otherwise see their logs";
+    NO_LEADER_ELECTED.says(Sentence::from(text).symptom(), remedy)
+}
+
+/// The cause if the capture has no Vote request. A controller that is no voter goes on fetching. A voter stops after a
+/// few seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
+fn why_no_election(context: &QuorumContext) -> Finding {
+    let Some(requested_at) = last_request_of_controller(context) else {
+        return unexplained("No leader");
+    };
+    if context.facts.now - requested_at >= VOTER_SILENCE {
+        let cause = say!("No leader, because no Vote requests are sent: the voters' host names do not resolve");
+        let remedy = "Check the names in --initial-controllers or controller.quorum.voters, and DNS";
+        return NO_LEADER_ELECTED.says(cause.likely(), remedy);
+    }
+    let cause = say!(
+        "No leader, {LIKELY}because the controllers know no voters: they keep fetching, and hold no election",
+        LIKELY
+    );
+    let remedy = restore_or_format(
+        "If the nodes have had controller.quorum.voters before, restore that setting on all of them, and restart them: \
+         a static quorum (kraft.version 0) needs it. Also check that each controller has its original volume",
+        "one controller",
+        "with --standalone. Then add the others with kafka-metadata-quorum.sh add-controller",
+        [context.common.cluster()],
+        context.state,
+    );
+    NO_LEADER_ELECTED.says(cause.likely(), remedy)
+}
+
+/// The time of the last request from a controller to itself or to another one; `None` if the capture has none.
+fn last_request_of_controller(context: &QuorumContext) -> Option<Timestamp> {
+    if self_addressed_node(context.common).is_some() {
+        return Some(context.facts.now);
+    }
     let state = context.state;
     // Controllers on different machines are clients of each other.
     let is_up = |server: Endpoint| state.endpoints.servers.get(server).is_up;
@@ -236,22 +243,9 @@ fn why_nobody_asks_for_votes(context: &QuorumContext) -> Option<(&'static str, &
     let of_peers = state
         .connections()
         .filter(|it| is_of_peers(it.endpoints[0], it.endpoints[1]) || is_of_peers(it.endpoints[1], it.endpoints[0]));
-    let last_at = of_peers
-        .map(|connection| connection.usage.activity.map(|work| work.last_request_at))
-        .max()?;
-    Some(
-        if last_at.is_some_and(|last_at| context.facts.now - last_at >= VOTER_SILENCE) {
-            (
-                "No leader, because no Vote requests are sent: the voters' host names do not resolve",
-                "Check the names in --initial-controllers or controller.quorum.voters, and DNS",
-            )
-        } else {
-            (
-                "No leader, because the cluster has no voters: the controllers wait for each other",
-                "If all had --no-initial-controllers, empty one and format it with --standalone. Run add-controller on the others",
-            )
-        },
-    )
+    of_peers
+        .filter_map(|connection| Some(connection.usage.activity?.last_request_at))
+        .max()
 }
 
 fn epoch_of(context: &QuorumContext) -> i32 {

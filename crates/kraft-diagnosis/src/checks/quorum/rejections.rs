@@ -22,7 +22,8 @@ use super::context::{has_had_leader, quorum_of, self_addressed_node};
 use super::leaderless::QUORUM_WITHOUT_LEADER;
 use crate::checks::context::Context;
 use crate::checks::controller::WRONG_CLUSTER;
-use crate::checks::words::{listed, principal};
+use crate::checks::storage;
+use crate::checks::words::{listed, super_user};
 use crate::{Argument, Component, FailureSink, Finalizer, Finding, JoinStep, LIKELY, rules, say};
 
 rules! {
@@ -80,7 +81,21 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
 pub(super) fn at_end(state: &State, out: &mut Finalizer) {
     // An authorizer is ready once there is a leader.
     out.resolve(&[&AUTHORIZER_NOT_READY], has_had_leader);
+    advise_on_cluster_ids(state, out);
     different_cluster_ids(state, out);
+}
+
+/// Updates the remedy for each rejected cluster id. A node that has data may only appear after the first rejection.
+fn advise_on_cluster_ids(state: &State, out: &mut Finalizer) {
+    let causes = out
+        .engine()
+        .log
+        .findings()
+        .filter(|cause| *cause.finding.rule == WRONG_CLUSTER);
+    for cause in Vec::from_iter(causes.cloned()) {
+        let remedy = storage::for_wrong_cluster(cause.origin.attributes.cluster, state);
+        out.reword(cause.id, cause.finding.text.clone(), remedy);
+    }
 }
 
 /// Names all cluster ids in one sentence, if voters reject each other's.
@@ -137,9 +152,9 @@ fn different_cluster_ids(state: &State, out: &mut Finalizer) {
             "The voters have different cluster ids: {claims}",
             claims = listed(&claims)
         );
-        let remedy = "Keep the id of the nodes that have data, if any do. Empty the log directories of the others, and format them with that id (kafka-storage.sh format --cluster-id)";
+        let remedy = storage::for_wrong_cluster(clusters, state);
         for cause in rejected.into_values().flatten() {
-            out.reword(cause, text.clone(), remedy);
+            out.reword(cause, text.clone(), remedy.clone());
         }
     }
 }
@@ -271,7 +286,7 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
         let remedy = if is_loopback(&context.state.names.bytes(server.host)) {
             "Give each its own address in controller.quorum.voters and advertised.listeners"
         } else {
-            "Is it a load balancer or a service? Give each its own address in controller.quorum.voters"
+            "Controllers cannot share a load balancer or a service: give each its own address in controller.quorum.voters"
         };
         return QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key);
     }
@@ -297,7 +312,9 @@ fn other_voter(server: Endpoint, answer: FetchOutcome) -> Finding {
                 directory
             );
             let cause = cause.symptom();
-            let remedy = "If it was reformatted, run kafka-metadata-quorum.sh remove-controller with this directory id, then add-controller";
+            let remedy = "Check that this is the voter's address, and that it runs with its original volume. If that \
+                volume is lost, run kafka-metadata-quorum.sh remove-controller with this directory id, then \
+                add-controller. In between, a majority of the remaining voters must keep running";
             QUORUM_VOTER_KEY.at(range, cause, remedy)
         }
         _ => {
@@ -325,8 +342,8 @@ fn authorizer_not_ready(context: &Context, answer: FetchOutcome) -> Finding {
     )
     .likely();
     let remedy = say!(
-        "Add {principal} to super.users on all controllers",
-        principal = principal(context)
+        "If their logs show AuthorizerNotReadyException, {how}",
+        how = super_user(context)
     );
     AUTHORIZER_NOT_READY
         .at(answer.range, cause, remedy)

@@ -92,7 +92,9 @@ fn key(context: &Context) -> (Endpoint, i16, Option<i32>) {
 fn duplicate_voter(context: &Context) -> Finding {
     let who = voter(context).map_or(say!("The voter"), |voter| say!("Voter {voter}", voter));
     let cause = say!("{who} is already in the voter set", who);
-    let remedy = "If its storage was reformatted, remove it with its old directory id first";
+    let remedy = "Compare its directory id with kafka-metadata-quorum.sh describe --replication. If they differ \
+        because its volume is lost, first run remove-controller with the old id. A majority of the remaining voters \
+        must keep running";
     VOTER_EXISTS
         .at(context.facts.error_range(), cause, remedy)
         .once_per(key(context))

@@ -59,8 +59,8 @@ const GROUP_RIGHTS: &[(i16, &str)] = &[
 ];
 
 const ADD: &str = "Check the ACLs on this resource (kafka-acls.sh --list): one must allow this, and none deny it";
-const IDEMPOTENT: &str =
-    "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no cluster ACL is needed";
+const IDEMPOTENT: &str = "If it should have this access, add an ACL (kafka-acls.sh --add). Kafka says \
+    CLUSTER_AUTHORIZATION_FAILED, but no cluster ACL is needed";
 
 /// Whether an error says that an ACL is missing. ACLs apply to whole topics.
 pub(super) fn is_denial(error: &ResponseError) -> bool {
@@ -114,7 +114,8 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
         // (`KafkaApis.handleFetchRequest`).
         TOPIC if context.state.role_of(context.facts.client) == ClientRole::Follower => (
             say!("cannot replicate: it is not authorized for ClusterAction on the cluster"),
-            "Grant ClusterAction on the cluster to the brokers' principal, or add it to super.users",
+            "Grant ClusterAction on the cluster to the brokers' principal. You can instead add it to super.users, \
+             but a super user bypasses all ACLs",
         ),
         TOPIC => {
             let right = right_for(key, TOPIC_RIGHTS).unwrap_or("DESCRIBE");
@@ -135,7 +136,7 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
             let api = schema::api(key).map_or("these", |api| api.name);
             (
                 say!("is not authorized to send {api} requests", api),
-                "Add an ACL on the cluster resource",
+                "If it should have this access, add an ACL on the cluster resource",
             )
         }
     }

@@ -81,7 +81,8 @@ pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurre
         brokers
     );
     let remedy = say!(
-        "Set {settings} to {count} on the brokers, or start the missing brokers",
+        "Start the missing brokers. If the cluster is meant to be this small, lower {settings} to {count} on the \
+         brokers. The topic then keeps that few replicas, which risks data loss",
         settings,
         count
     );
@@ -102,7 +103,8 @@ pub(super) fn not_created(error: &ResponseError) -> Option<Finding> {
         topic
     );
     let remedy = say!(
-        "Lower {settings} on the brokers, or start the missing brokers",
+        "Start the missing brokers. If the cluster is meant to be this small, lower {settings} on the brokers. The \
+         topic then keeps that few replicas, which risks data loss",
         settings
     );
     Some(
@@ -170,7 +172,8 @@ pub(super) fn instance_id_twice(context: &Context, error: &ResponseError) -> Opt
         group,
         id
     );
-    let remedy = "Give each a unique id, or the broker rejects one of them";
+    let remedy = "Give each consumer its own group.instance.id. If one has replaced the other, wait until the old \
+        one has stopped or timed out";
     Some(
         DUPLICATE_INSTANCE_ID
             .at(error.range, cause, remedy)

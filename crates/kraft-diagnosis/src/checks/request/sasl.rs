@@ -116,7 +116,8 @@ fn mechanism_refused(context: &Context) -> Finding {
 fn listener_without_sasl(facts: &Facts) -> Finding {
     let server = facts.server;
     let cause = say!("{server} does not use SASL, but a client tries to authenticate", server);
-    let remedy = "Check `security.protocol` on the client: this listener needs PLAINTEXT or SSL";
+    let remedy = "Use the port of a SASL listener. For this one, `security.protocol` has to be SSL or PLAINTEXT, so \
+        the client loses its SASL identity, and with PLAINTEXT its data is unencrypted";
     SASL_NOT_USED
         .at(facts.error_range(), cause, remedy)
         .once_per(facts.server)
@@ -137,8 +138,9 @@ fn enabled(context: &Context) -> Option<Name> {
 }
 
 /// SCRAM credentials are in the metadata log, which a controller only applies once there is a leader (KAFKA-15513).
-const NO_SCRAM_FOR_VOTERS: &str =
-    "Use mutual TLS, or PLAIN (sasl.mechanism.controller.protocol, sasl.enabled.mechanisms, JAAS)";
+const NO_SCRAM_FOR_VOTERS: &str = "Use mutual TLS between the controllers. Alternatively, use PLAIN: set it in \
+    sasl.mechanism.controller.protocol and sasl.enabled.mechanisms, with a JAAS configuration. Without TLS, it sends \
+    passwords unencrypted";
 
 /// Whether a client authenticates to a controller with SCRAM, whose credentials are stored in the metadata log.
 fn needs_log(session: &Session, state: &State) -> bool {

@@ -4,7 +4,7 @@ use kraft_protocol::schema::error_codes::{ClientReaction, ErrorCode, code};
 use kraft_protocol::schema::errors::client_reaction;
 use kraft_protocol::schema::messages::{
     ALTER_PARTITION_REQUEST, FIND_COORDINATOR_REQUEST, OFFSET_COMMIT_REQUEST, SYNC_GROUP_REQUEST,
-    TXN_OFFSET_COMMIT_REQUEST, UPDATE_FEATURES_REQUEST,
+    TXN_OFFSET_COMMIT_REQUEST,
 };
 use kraft_state::facts::{ResponseError, TopicPartition};
 use kraft_state::thresholds::LATE_RESPONSE;
@@ -168,7 +168,7 @@ fn absent_broker(context: &Context, rejection: &ResponseError) -> Option<i32> {
 /// Kafka's name of the error, by which people search, and where to look.
 fn remedy(context: &Context, rejection: &ResponseError, is_retriable: bool) -> Sentence {
     let advice = match absent_broker(context, rejection) {
-        Some(_) => "Try again when that broker is back, or choose a replication factor that the others can meet",
+        Some(_) => "Try again when that broker is back. A lower replication factor works now, but risks data loss",
         None => advice(
             context.facts.kind.key,
             rejection.code,
@@ -204,9 +204,7 @@ fn advice(api: i16, error: i64, target: Option<TopicPartition>, state: &State) -
         REBALANCE_IN_PROGRESS if api == SYNC_GROUP_REQUEST.key => {
             "If no member has joined or left, check that the coordinator can write to __consumer_offsets"
         }
-        INVALID_UPDATE_VERSION if api == UPDATE_FEATURES_REQUEST.key => {
-            "Upgrade or unregister the nodes that do not support it"
-        }
+
         INVALID_UPDATE_VERSION if api == ALTER_PARTITION_REQUEST.key => {
             "The partition changed before the leader's request arrived. Look for a follower that keeps leaving the ISR"
         }

@@ -87,7 +87,8 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Controller [::]:9093 belongs to another cluster: it has the id AAAAAAAAQACAAAAAAAAAAQ, not \
-               3iGUV1m1HTdSD1vw6s_3qA. Check its address, or empty and format a new node with the controller's cluster id",
+            3iGUV1m1HTdSD1vw6s_3qA. Check the controller's address, and compare cluster.id in meta.properties on all \
+            nodes. If a controller or broker has started without its volume, restart it with the original volume",
     },
     Pair {
         rule: "wrong_cluster",
@@ -95,7 +96,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_after_broker_of(scenario, CLUSTER, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Check cluster.id in its meta.properties",
+        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Check the \
+            controller's address, and compare cluster.id in meta.properties on all nodes. If a controller or broker \
+            has started without its volume, restart it with the original volume",
     },
     Pair {
         rule: "wrong_cluster",
@@ -103,8 +106,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_registration(scenario, &registration(2), &accepted(104)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster: it rejects the id 3iGUV1m1HTdSD1vw6s_3qA. Check its \
-               address, or empty a new node and format it with the cluster.id in the controller's meta.properties",
+        text: "Controller [::]:9093 belongs to another cluster: it rejects the id 3iGUV1m1HTdSD1vw6s_3qA. Check the \
+            controller's address, and compare cluster.id in meta.properties on all nodes. If a controller or broker \
+            has started without its volume, restart it with the original volume",
     },
     Pair {
         rule: "wrong_cluster",
@@ -112,8 +116,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_truncated(scenario, 0, "ClusterId"),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster. Check its address, or empty a new node and format it \
-               with the cluster.id in the controller's meta.properties",
+        text: "Controller [::]:9093 belongs to another cluster. Check the controller's address, and compare \
+            cluster.id in meta.properties on all nodes. If a controller or broker has started without its volume, \
+            restart it with the original volume",
     },
     Pair {
         rule: "controller_rejected",
@@ -180,7 +185,10 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Controller [::]:9093 belongs to another cluster: it has the id 3iGUV1m1HTdSD1vw6s_3qA, not \
-               AAAAAAAAQACAAAAAAAAAAQ. Check its address, or empty and format a new node with the controller's cluster id",
+            AAAAAAAAQACAAAAAAAAAAQ. Check the controller's address, and compare cluster.id in meta.properties on all \
+            nodes. If a controller or broker has started without its volume, restart it with the original volume. \
+            The cluster has data: a node's metadata log reaches offset 40. Do not format a node that has data, \
+            because that deletes its records",
     },
     Pair {
         rule: "wrong_cluster",
@@ -194,7 +202,10 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: Some(2),
-        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Check cluster.id in its meta.properties",
+        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Check the \
+            controller's address, and compare cluster.id in meta.properties on all nodes. If a controller or broker \
+            has started without its volume, restart it with the original volume. The cluster has data: a node's \
+            metadata log reaches offset 40. Do not format a node that has data, because that deletes its records",
     },
     Pair {
         // A broker's listener does not look at the cluster id.
@@ -209,8 +220,10 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster: it rejects the id AAAAAAAAQACAAAAAAAAAAQ. Check its \
-               address, or empty a new node and format it with the cluster.id in the controller's meta.properties",
+        text: "Controller [::]:9093 belongs to another cluster: it rejects the id AAAAAAAAQACAAAAAAAAAAQ. Check the \
+            controller's address, and compare cluster.id in meta.properties on all nodes. If a controller or broker \
+            has started without its volume, restart it with the original volume. The cluster has data: a node's \
+            metadata log reaches offset 40. Do not format a node that has data, because that deletes its records",
     },
     Pair {
         rule: "wrong_cluster",
@@ -218,8 +231,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log_truncated(scenario, &top_level_error(31)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster. Check its address, or empty a new node and format it \
-               with the cluster.id in the controller's meta.properties",
+        text: "Controller [::]:9093 belongs to another cluster. Check the controller's address, and compare \
+            cluster.id in meta.properties on all nodes. If a controller or broker has started without its volume, \
+            restart it with the original volume",
     },
     Pair {
         // A timeout is not a rejection.
@@ -270,7 +284,8 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Controller [::]:9093 belongs to another cluster: it has the id 3iGUV1m1HTdSD1vw6s_3qA, not \
-               AAAAAAAAQACAAAAAAAAAAQ. Check its address, or empty and format a new node with the controller's cluster id",
+            AAAAAAAAQACAAAAAAAAAAQ. Check the controller's address, and compare cluster.id in meta.properties on all \
+            nodes. If a controller or broker has started without its volume, restart it with the original volume",
     },
     Pair {
         rule: "wrong_cluster",
@@ -278,8 +293,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 belongs to another cluster. Check its address, or empty a new node and format it \
-               with the cluster.id in the controller's meta.properties",
+        text: "Controller [::]:9093 belongs to another cluster. Check the controller's address, and compare \
+            cluster.id in meta.properties on all nodes. If a controller or broker has started without its volume, \
+            restart it with the original volume",
     },
     Pair {
         rule: "controller_rejected",

@@ -53,7 +53,8 @@ const REGISTRATION_ERRORS: &[RegistrationError] = &[
         capture: "problem-fast-restart.pcap",
         log: "Another broker is registered with that broker id.",
         rule: "duplicate_registration",
-        text_part: "Broker 1 has likely restarted. Wait until its old session times out (default 9 s).",
+        text_part: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
+            (default 9 s).",
         evidence_info: Some("BrokerRegistration v4 Request, broker 1, "),
         predicted_by: &[],
     },
@@ -70,7 +71,7 @@ const REGISTRATION_ERRORS: &[RegistrationError] = &[
         capture: "problem-cluster-id.pcap",
         log: "Expected cluster ID {}, but got cluster ID {} (",
         rule: "wrong_cluster",
-        text_part: "Controller 127.0.0.1:9093 rejects cluster id {1}, which it accepted before. Check cluster.id",
+        text_part: "Controller 127.0.0.1:9093 rejects cluster id {1}, which it accepted before. Check the",
         evidence_info: Some("Fetch v"),
         predicted_by: &[],
     },

@@ -180,3 +180,38 @@ fn a_masked_report_has_no_host_name() {
     );
     assert!(!serde_json::to_string(&report).unwrap().contains("shop.example"));
 }
+
+#[test]
+fn nodes_that_have_data_are_told_what_to_restore_instead_of_being_formatted() {
+    let scenes = [
+        ("controller-without-volume", "restart it with the original volume", 50),
+        (
+            "voters-setting-lost",
+            "controller.quorum.voters before, restore that setting",
+            40,
+        ),
+    ];
+    for (scene, restore, offset) in scenes {
+        let report = report(scene);
+        let remedy = &only_alarm(&report).remedy;
+        assert!(remedy.contains(restore), "{report}");
+        assert!(
+            remedy.contains(&format!("reaches offset {offset}. Do not format")),
+            "{report}"
+        );
+        assert!(!remedy.contains("kafka-storage.sh"), "{report}");
+    }
+}
+
+#[test]
+fn formatting_is_the_last_step_for_nodes_with_empty_logs() {
+    let report = report("three-cluster-ids");
+    let (before, _) = only_alarm(&report)
+        .remedy
+        .split_once("kafka-storage.sh format")
+        .unwrap();
+    assert!(
+        before.contains("original volume. Formatting a node deletes its records"),
+        "{report}"
+    );
+}

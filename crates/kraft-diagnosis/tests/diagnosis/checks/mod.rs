@@ -18,6 +18,7 @@ pub(crate) mod pair;
 mod protocol;
 mod quorum;
 mod recordings;
+mod remedies;
 mod request;
 mod rules;
 

@@ -143,11 +143,11 @@ fn redissecting_in_any_order_changes_nothing() {
 
 #[test]
 fn no_text_is_longer_than_wireshark_shows() {
-    assert_no_failures(
-        pairs()
-            .filter(|pair| pair.text.len() > MAX_TEXT_LEN)
-            .map(|pair| format!("{}: {}", pair.rule, pair.text)),
-    );
+    let scenarios = pairs().map(Pair::triggering_scenario);
+    for (rule, words) in scenarios.flat_map(|scenario| scenario.analysis.fired_rules()) {
+        let has_item = expert_rules().any(|known| known.info.name == rule);
+        assert!(!has_item || words.text.len() <= MAX_TEXT_LEN, "{rule}: {}", words.text);
+    }
 }
 
 fn rule_name(finding: &ExpertItem) -> &'static str {

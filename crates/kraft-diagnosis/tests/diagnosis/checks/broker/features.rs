@@ -14,8 +14,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_feature(scenario, ("kraft.version", 1, 1)),
         field: "Features[1]",
         evidence_frame: None,
-        text: "kraft.version 1-0 has its minimum above its maximum, so no level is supported. Rejected with \
-               UNSUPPORTED_VERSION (35)",
+        text: "kraft.version 1-0 has its minimum above its maximum, so no level is supported. Controllers reject \
+            this with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "duplicate_feature",

@@ -14,8 +14,7 @@ pub(super) const PAIRS: &[Pair] = &[Pair {
     field: "",
     evidence_frame: Some(2),
     text: "Migration from ZooKeeper has not begun: the controller waits for brokers that have not registered. \
-               Restart each ZooKeeper broker with zookeeper.metadata.migration.enable=true. The controller's log \
-               names them",
+               The controller's log says what it waits for. All ZooKeeper brokers have to register: restart those that lack zookeeper.metadata.migration.enable=true with that setting, one at a time",
 }];
 
 /// The metadata log contains this ZooKeeper migration state, and then nothing else for 30 s.

@@ -56,8 +56,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_process_around_heartbeat(scenario, 1),
         field: "IncarnationId",
         evidence_frame: Some(1),
-        text: "Two brokers have node.id 1. Give the new broker another node.id, then empty and format its log \
-               directories",
+        text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
+            that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "second_process",
@@ -65,8 +66,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_second_process(scenario, "broker-2"),
         field: "IncarnationId",
         evidence_frame: Some(1),
-        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give the new broker another node.id, then \
-               empty and format its log directories",
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Stop the node that got this id by \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
+            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            records",
     },
     Pair {
         rule: "unclean_shutdown",
@@ -100,8 +103,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_in_turn(scenario, [1, 2, 2]),
         field: "IncarnationId",
         evidence_frame: Some(2),
-        text: "Two brokers have node.id 1. Give the new broker another node.id, then empty and format its log \
-               directories",
+        text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
+            that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "two_processes",
@@ -117,8 +121,10 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "IncarnationId",
         evidence_frame: Some(2),
-        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give the new broker another node.id, then \
-               empty and format its log directories",
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Stop the node that got this id by \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
+            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            records",
     },
     Pair {
         rule: "two_addresses",

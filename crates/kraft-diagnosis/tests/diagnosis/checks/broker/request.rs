@@ -20,7 +20,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| send_registration(scenario, &registration(1)),
         field: "LogDirs",
         evidence_frame: None,
-        text: "No log directories. Check the broker's log for failed directories. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+        text: "No log directories. Check the broker's log for failed directories. From metadata.version 3.7-IV2 on, \
+            controllers reject this with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "no_log_dirs",
@@ -28,7 +29,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_in_version(scenario, 1, 16),
         field: "",
         evidence_frame: Some(2),
-        text: "The broker is too old: metadata.version 17 (3.7-IV2) requires log directories, which registration v1 cannot list. Upgrade it. Likely rejected with INVALID_REGISTRATION (119)",
+        text: "The broker is too old: metadata.version 17 (3.7-IV2) requires log directories, which registration v1 \
+            cannot list. Upgrade it. The controller will likely reject the registration with INVALID_REGISTRATION \
+            (119)",
     },
     Pair {
         rule: "no_log_dirs",
@@ -36,7 +39,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_in_version(scenario, 2, 17),
         field: "",
         evidence_frame: Some(2),
-        text: "The broker is too old: metadata.version 17 (3.7-IV2) requires log directories, which registration v0 cannot list. Upgrade it. Likely rejected with INVALID_REGISTRATION (119)",
+        text: "The broker is too old: metadata.version 17 (3.7-IV2) requires log directories, which registration v0 \
+            cannot list. Upgrade it. The controller will likely reject the registration with INVALID_REGISTRATION \
+            (119)",
     },
     Pair {
         rule: "reserved_log_dir",
@@ -54,7 +59,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "LogDirs[1]",
         evidence_frame: None,
-        text: "Directory id AAAAAAAAAAAAAAAAAAAAYw is reserved. Check directory.id in meta.properties. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+        text: "Directory id AAAAAAAAAAAAAAAAAAAAYw is reserved. Check directory.id in meta.properties. From \
+            metadata.version 3.7-IV2 on, controllers reject this with INVALID_REGISTRATION (119)",
     },
     Pair {
         // The lower half is negative as Kafka reads it.
@@ -67,7 +73,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "LogDirs[0]",
         evidence_frame: None,
-        text: "Directory id AAAAAAAAAACAAAAAAAAAAA is reserved. Check directory.id in meta.properties. Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+        text: "Directory id AAAAAAAAAACAAAAAAAAAAA is reserved. Check directory.id in meta.properties. From \
+            metadata.version 3.7-IV2 on, controllers reject this with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "duplicate_log_dir",
@@ -85,8 +92,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "LogDirs[2]",
         evidence_frame: None,
-        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ is listed twice. Was it copied with its meta.properties? Rejected with \
-               INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ is listed twice. Was it copied with its meta.properties? From \
+            metadata.version 3.7-IV2 on, controllers reject this with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "foreign_log_dir",
@@ -94,8 +101,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_copied_directory(scenario, 2, 104),
         field: "LogDirs[1]",
         evidence_frame: Some(1),
-        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
-               rejected with INVALID_REGISTRATION (119)",
+        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? The \
+            controller will likely reject the registration with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "foreign_log_dir",
@@ -103,8 +110,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_copied_directory(scenario, 1, 0),
         field: "LogDirs[1]",
         evidence_frame: Some(1),
-        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
-               rejected with INVALID_REGISTRATION (119)",
+        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? The \
+            controller will likely reject the registration with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "many_log_dirs",
@@ -122,8 +129,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "Features[1]",
         evidence_frame: Some(2),
-        text: "The broker supports kraft.version 0-1, but the finalized level is 2. Upgrade this broker: likely rejected \
-               with UNSUPPORTED_VERSION (35)",
+        text: "The broker supports kraft.version 0-1, but the finalized level is 2. Upgrade this broker. The \
+            controller will likely reject the registration with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "level_not_supported",
@@ -135,8 +142,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "Features[0]",
         evidence_frame: Some(2),
-        text: "The broker supports metadata.version 1-25, but the finalized level is 26 (4.1-IV0). Upgrade this broker: \
-               likely rejected with UNSUPPORTED_VERSION (35)",
+        text: "The broker supports metadata.version 1-25, but the finalized level is 26 (4.1-IV0). Upgrade this \
+            broker. The controller will likely reject the registration with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "level_not_supported",
@@ -146,8 +153,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "Features",
         evidence_frame: Some(2),
-        text: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely rejected \
-               with UNSUPPORTED_VERSION (35)",
+        text: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker. The \
+            controller will likely reject the registration with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         // All features that a broker lacks are one finding.
@@ -167,7 +174,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "Features",
         evidence_frame: Some(2),
         text: "The broker does not support group.version, but level 1 is finalized. It lacks 2 finalized features in \
-               total. Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)",
+               total. Upgrade this broker. The controller will likely reject the registration with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "level_not_supported",
@@ -177,8 +184,9 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "Features[1]",
         evidence_frame: Some(2),
-        text: "The broker supports group.version 2-3, but the finalized level is 1. Raise the level (kafka-features.sh \
-               upgrade), or downgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)",
+        text: "The broker supports group.version 2-3, but the finalized level is 1. Run an older Kafka release on \
+            this broker. Alternatively, raise the level with kafka-features.sh upgrade, which usually cannot be \
+            undone. The controller will likely reject the registration with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         // Without log directories, the controller rejects the request with another error first.
@@ -200,8 +208,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "Features",
         evidence_frame: Some(2),
-        text: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely rejected \
-               with UNSUPPORTED_VERSION (35)",
+        text: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker. The \
+            controller will likely reject the registration with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "nonstandard_cluster_id",

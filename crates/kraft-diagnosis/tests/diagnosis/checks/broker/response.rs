@@ -83,8 +83,11 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, Some(7), None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Broker 1 has likely restarted. Wait until its old session times out (default 9 s). If it is still rejected \
-               then, look for a second broker with this node.id",
+        text: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
+            (default 9 s). If the broker is still rejected then, two are running. Stop the node that got this id by \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
+            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            records",
     },
     Pair {
         rule: "duplicate_registration",
@@ -92,8 +95,11 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, None, None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Broker 1 has likely restarted. Wait until its old session times out (default 9 s). If it is still rejected \
-               then, look for a second broker with this node.id",
+        text: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
+            (default 9 s). If the broker is still rejected then, two are running. Stop the node that got this id by \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
+            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            records",
     },
     Pair {
         rule: "duplicate_registration",
@@ -101,8 +107,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(101)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "node.id 1 is taken. Change it if another broker has it; after a restart, wait until the old session times \
-               out (default 9 s)",
+        text: "node.id 1 is taken. After a restart or a move, wait until the old session times out (default 9 s). If \
+            the broker is still rejected then, two are running. Stop the node that got this id by mistake. The id \
+            must stay with the node that has its data in log.dirs, even if that is the one being rejected. The other \
+            one needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "duplicate_registration",
@@ -110,8 +118,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, Some(7), Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
-        text: "Two brokers have node.id 1. Give the new broker another node.id, then empty and format its log \
-               directories",
+        text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
+            that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         // A heartbeat with another epoch is not from the registered process.
@@ -120,8 +129,11 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_processes(scenario, Some(7), Some(6), 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Broker 1 has likely restarted. Wait until its old session times out (default 9 s). If it is still rejected \
-               then, look for a second broker with this node.id",
+        text: "Broker 1 has likely restarted. After a restart or a move, wait until the old session times out \
+            (default 9 s). If the broker is still rejected then, two are running. Stop the node that got this id by \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
+            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            records",
     },
     Pair {
         rule: "duplicate_registration",
@@ -129,8 +141,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_as_one_of_two(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(19),
-        text: "Two brokers have node.id 1. Give the new broker another node.id, then empty and format its log \
-               directories",
+        text: "Two brokers have node.id 1. Stop the node that got this id by mistake. The id must stay with the node \
+            that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "duplicate_registration",
@@ -138,8 +151,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_hosts(scenario, Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
-        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Give the new broker another node.id, then \
-               empty and format its log directories",
+        text: "Two brokers have node.id 1: broker-1:9092 and broker-2:9092. Stop the node that got this id by \
+            mistake. The id must stay with the node that has its data in log.dirs, even if that is the one being \
+            rejected. The other one needs its own node.id and new directories; keep its old ones, which may have \
+            records",
     },
     Pair {
         rule: "duplicate_registration",
@@ -147,8 +162,11 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_two_hosts(scenario, None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Two brokers likely have node.id 1: broker-1:9092 and broker-2:9092. Give a new broker another id, then \
-               empty and format it. A moved broker must wait out its old session (default 9 s)",
+        text: "Two brokers likely have node.id 1: broker-1:9092 and broker-2:9092. After a restart or a move, wait \
+            until the old session times out (default 9 s). If the broker is still rejected then, two are running. \
+            Stop the node that got this id by mistake. The id must stay with the node that has its data in log.dirs, \
+            even if that is the one being rejected. The other one needs its own node.id and new directories; keep \
+            its old ones, which may have records",
     },
     Pair {
         // Only the rejected broker's machine is in the capture. The metadata log that it fetched shows who has its id.
@@ -157,8 +175,11 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_after_reading_log(scenario, 2, 0),
         field: "ErrorCode",
         evidence_frame: Some(2),
-        text: "Two brokers likely have node.id 1: broker-9:9092 and broker-1:9092. Give a new broker another id, then \
-               empty and format it. A moved broker must wait out its old session (default 9 s)",
+        text: "Two brokers likely have node.id 1: broker-9:9092 and broker-1:9092. After a restart or a move, wait \
+            until the old session times out (default 9 s). If the broker is still rejected then, two are running. \
+            Stop the node that got this id by mistake. The id must stay with the node that has its data in log.dirs, \
+            even if that is the one being rejected. The other one needs its own node.id and new directories; keep \
+            its old ones, which may have records",
     },
     Pair {
         // The log names the process itself.
@@ -167,8 +188,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_after_reading_log(scenario, 1, 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "node.id 1 is taken. Change it if another broker has it; after a restart, wait until the old session times out \
-               (default 9 s)",
+        text: "node.id 1 is taken. After a restart or a move, wait until the old session times out (default 9 s). If \
+            the broker is still rejected then, two are running. Stop the node that got this id by mistake. The id \
+            must stay with the node that has its data in log.dirs, even if that is the one being rejected. The other \
+            one needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "session_not_expired",
@@ -186,8 +209,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_truncated(scenario, 0, "IncarnationId"),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "This node.id is taken. Change it if another broker has it; after a restart, wait until the old session times \
-               out (default 9 s)",
+        text: "This node.id is taken. After a restart or a move, wait until the old session times out (default 9 s). \
+            If the broker is still rejected then, two are running. Stop the node that got this id by mistake. The id \
+            must stay with the node that has its data in log.dirs, even if that is the one being rejected. The other \
+            one needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "id_not_registered",
@@ -207,8 +232,10 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "The broker is migrating from ZooKeeper, but the controller is not in migration. Start empty, newly \
-               formatted controllers (3.4 to 3.9) with zookeeper.metadata.migration.enable=true and zookeeper.connect",
+        text: "The broker is migrating from ZooKeeper, but the controller is not in migration. Check \
+            zookeeper.metadata.migration.enable=true and zookeeper.connect on the controllers (Kafka 3.4 to 3.9). \
+            They need both from their very first start. If they have run without them, set up a new quorum for the \
+            migration, and keep the directories of this one",
     },
     Pair {
         rule: "id_not_registered",
@@ -217,7 +244,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 \
-               to 3.9). Complete the migration first, or check its zookeeper.metadata.migration.enable",
+               to 3.9). Check zookeeper.metadata.migration.enable on the controller. During a migration, start KRaft brokers only after the controller has copied the metadata from ZooKeeper",
     },
     Pair {
         rule: "id_not_registered",
@@ -226,7 +253,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 \
-               to 3.9). Complete the migration first, or check its zookeeper.metadata.migration.enable",
+               to 3.9). Check zookeeper.metadata.migration.enable on the controller. During a migration, start KRaft brokers only after the controller has copied the metadata from ZooKeeper",
     },
     Pair {
         rule: "invalid_registration",

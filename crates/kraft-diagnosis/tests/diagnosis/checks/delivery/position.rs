@@ -16,7 +16,9 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "Responses[0].Partitions[0].HighWatermark",
         evidence_frame: None,
         text: "Group billing has no offset for orders-0, so it starts at the end and skips 20 older records. To \
-               consume them, set auto.offset.reset to the earliest offset, and reset the group's offsets",
+            consume them, set auto.offset.reset to the earliest offset, and use a new group id. You can instead \
+            reset the offsets of this group, which overwrites its position. Either way, records that it has \
+            processed are consumed again",
     },
     Pair {
         rule: "consumer_lag_growing",

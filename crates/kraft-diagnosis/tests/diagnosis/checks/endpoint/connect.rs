@@ -255,7 +255,7 @@ fn no_text_about_a_connection_is_longer_than_wireshark_shows() {
         ["connection_refused", "controller_unreachable", "controller_unreachable"]
     );
     for item in client.expert_items() {
-        assert!(item.text.len() <= MAX_TEXT_LEN, "{item}");
+        assert!(item.label.len() <= MAX_TEXT_LEN, "{item}");
     }
 }
 

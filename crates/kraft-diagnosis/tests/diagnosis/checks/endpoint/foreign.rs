@@ -31,8 +31,8 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: None,
-        text: "[::]:9093 is a web server, not Kafka. Check the address: controller.quorum.voters or \
-               controller.quorum.bootstrap.servers",
+        text: "[::]:9093 is a web server, not Kafka. Check the host and the port in controller.quorum.voters or \
+            controller.quorum.bootstrap.servers",
     },
 ];
 

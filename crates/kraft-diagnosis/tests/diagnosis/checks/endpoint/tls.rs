@@ -57,7 +57,7 @@ fn warning_text(failure: &TlsFailure) -> String {
         [Severity::Warn]
     );
     for item in &items {
-        assert!(item.text.len() <= MAX_TEXT_LEN, "{item}");
+        assert!(item.label.len() <= MAX_TEXT_LEN, "{item}");
     }
     items.remove(0).text
 }

@@ -23,8 +23,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| join_and_leave(scenario, "the consumer is being closed"),
         field: "Members[0].Reason",
         evidence_frame: Some(1),
-        text: "Consumer worker-2 left group billing: it did not call poll() within max.poll.interval.ms (2.5 s). Process fewer records per poll \
-               (Java: max.poll.records), or raise the limit",
+        text: "Consumer worker-2 left group billing: it did not call poll() within max.poll.interval.ms (2.5 s). \
+            Process fewer records per poll (Java: max.poll.records), or raise max.poll.interval.ms",
     },
     Pair {
         rule: "rejoin_loop",
@@ -32,7 +32,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| rejoin_repeatedly(scenario, 2, 2500),
         field: "",
         evidence_frame: None,
-        text: "Consumer worker-2 likely exceeds max.poll.interval.ms (2.5 s) between calls of poll(), so its library leaves group billing. Process fewer records per poll (Java: max.poll.records), or raise the limit",
+        text: "Consumer worker-2 likely exceeds max.poll.interval.ms (2.5 s) between calls of poll(), so its library \
+            leaves group billing. Process fewer records per poll (Java: max.poll.records), or raise \
+            max.poll.interval.ms",
     },
     Pair {
         rule: "rejoin_loop",
@@ -40,7 +42,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| rejoin_repeatedly(scenario, 3, 2499),
         field: "",
         evidence_frame: None,
-        text: "Consumer worker-2 likely exceeds max.poll.interval.ms (2.5 s) between calls of poll(), so its library leaves group billing. Process fewer records per poll (Java: max.poll.records), or raise the limit",
+        text: "Consumer worker-2 likely exceeds max.poll.interval.ms (2.5 s) between calls of poll(), so its library \
+            leaves group billing. Process fewer records per poll (Java: max.poll.records), or raise \
+            max.poll.interval.ms",
     },
     Pair {
         rule: "member_session_expired",
@@ -64,7 +68,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| commit_after_leave(scenario, 2499),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Consumer worker-2 has left group billing before its commit: it likely exceeds max.poll.interval.ms between calls of poll(). Process fewer records per poll (Java: max.poll.records), or raise the limit",
+        text: "Consumer worker-2 has left group billing before its commit: it likely exceeds max.poll.interval.ms \
+            between calls of poll(). Process fewer records per poll (Java: max.poll.records), or raise \
+            max.poll.interval.ms",
     },
     Pair {
         rule: "member_exited",

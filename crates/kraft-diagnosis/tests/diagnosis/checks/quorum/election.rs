@@ -226,8 +226,11 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "Nodes 1 and 2 are both leaders in the same epoch. Compare controller.quorum.voters. \
-               In a new cluster, keep one --standalone node; empty the rest, format with --no-initial-controllers, and add them",
+        text: "Nodes 1 and 2 are both leaders in the same epoch. Compare controller.quorum.voters on all \
+            controllers. If several were set up with --standalone, each leads a separate quorum, and their metadata \
+            cannot be merged. Keep the one that has your topics running, stop the others, and keep their \
+            directories. Further controllers have to join it as new nodes (--no-initial-controllers, then \
+            kafka-metadata-quorum.sh add-controller)",
     },
     Pair {
         rule: "metadata_lost",
@@ -235,8 +238,11 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| elect_after_commit(scenario, 42),
         field: "",
         evidence_frame: Some(3),
-        text: "Node 2 leads with a shorter metadata log: the cluster has lost its metadata. Stop the controllers, and \
-               start the one that has the old log",
+        text: "Node 2 leads with a shorter metadata log: the cluster has lost its metadata. Check whether the \
+            controllers run with their original volumes. If not, stop the brokers, and back up log.dirs and \
+            metadata.log.dir on all nodes: a broker can delete the partitions that the controllers do not know. Then \
+            restart the controllers with their original volumes, and start the brokers. Do not format a broker, \
+            because that deletes its records",
     },
 ];
 

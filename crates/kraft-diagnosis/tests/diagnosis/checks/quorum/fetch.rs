@@ -38,8 +38,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| name_fetcher_as_leader(scenario, 3000),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(1),
-        text: "The node at ::1 likely has the same node.id as the active controller, 1. Give it an id that no controller has. If it \
-               is that controller, it has lost its storage",
+        text: "The node at ::1 likely has the same node.id as the active controller, 1. If it is that controller, \
+            restart it with its original volume. Otherwise, it needs a node.id that no controller has, and new \
+            directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "controllers_lost_log",
@@ -48,7 +49,10 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "The controllers have lost the metadata log of node 1, or never had it: it is in epoch 2, their leader \
-               in 1. Back up the brokers' metadata logs, and check when the controllers were formatted",
+            in 1. Check whether the controllers run with their original volumes. If not, stop the brokers, and back \
+            up log.dirs and metadata.log.dir on all nodes: a broker can delete the partitions that the controllers \
+            do not know. Then restart the controllers with their original volumes, and start the brokers. Do not \
+            format a broker, because that deletes its records",
     },
     Pair {
         rule: "controllers_lost_log",
@@ -57,7 +61,10 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "The controllers have likely lost the metadata log of node 1, or never had it: it is in epoch 2, their \
-               leader in 1. Back up the brokers' metadata logs, and check when the controllers were formatted",
+            leader in 1. Check whether the controllers run with their original volumes. If not, stop the brokers, \
+            and back up log.dirs and metadata.log.dir on all nodes: a broker can delete the partitions that the \
+            controllers do not know. Then restart the controllers with their original volumes, and start the \
+            brokers. Do not format a broker, because that deletes its records",
     },
 ];
 
@@ -84,7 +91,7 @@ fn controllers_need_not_register_as_brokers() {
 fn a_controller_that_fetches_from_itself_is_told_so() {
     assert_eq!(
         cause_of(only_alarm(&report_of_recording("controller-without-voters"))),
-        "No leader, because controller 1 likely knows no voters: it fetches from itself, and holds no election"
+        "No leader, likely because the controllers know no voters: they keep fetching, and hold no election"
     );
 }
 

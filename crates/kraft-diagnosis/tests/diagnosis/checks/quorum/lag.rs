@@ -46,7 +46,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_as_two_processes(scenario, 9, 1),
         field: "",
         evidence_frame: Some(17),
-        text: "Two processes have node.id 9. Both fetch the metadata log. Give one of them another node.id",
+        text: "Two processes have node.id 9. Stop the node that got this id by mistake. The id must stay with the \
+            node that has its data in log.dirs, even if that is the one being rejected. The other one needs its own \
+            node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "duplicate_node_id",
@@ -54,7 +56,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_as_two_processes_from(scenario, [HOST_1, HOST_2], 9, 1),
         field: "",
         evidence_frame: Some(17),
-        text: "Two processes have node.id 9: ::1 and ::2. Both fetch the metadata log. Give one of them another node.id",
+        text: "Two processes have node.id 9: ::1 and ::2. Stop the node that got this id by mistake. The id must \
+            stay with the node that has its data in log.dirs, even if that is the one being rejected. The other one \
+            needs its own node.id and new directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "removed_voter_running",
@@ -62,7 +66,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_after_removal(scenario, 4999),
         field: "",
         evidence_frame: Some(3),
-        text: "Node 4 was removed from the voters but is still running, as an observer. Stop it, or add it again",
+        text: "Node 4 was removed from the voters but is still running, as an observer. Stop it if it is no longer \
+            needed, or add it again",
     },
     Pair {
         rule: "majority_not_fetching",
@@ -86,7 +91,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_from_controller_1(scenario, 2),
         field: "",
         evidence_frame: None,
-        text: "Two nodes have node.id 1: controller [::]:9093 and a node at ::2. Change one of them: the ids of controllers and brokers must differ",
+        text: "Two nodes have node.id 1: controller [::]:9093 and a node at ::2. Controllers and brokers share one \
+            range of ids. Leave the controller as it is, and stop the other node. It needs its own node.id and new \
+            directories; keep its old ones, which may have records",
     },
     Pair {
         rule: "exits_on_leader_discovery",

@@ -72,9 +72,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_vote(scenario, 1, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 is not voter 3002 with directory id AAAAAA0eAAAAAAAAAAAAAg. If it was \
-               reformatted, run kafka-metadata-quorum.sh remove-controller with this directory id, then \
-               add-controller",
+        text: "Controller [::]:9093 is not voter 3002 with directory id AAAAAA0eAAAAAAAAAAAAAg. Check that this is \
+            the voter's address, and that it runs with its original volume. If that volume is lost, run \
+            kafka-metadata-quorum.sh remove-controller with this directory id, then add-controller. In between, a \
+            majority of the remaining voters must keep running",
     },
     Pair {
         rule: "quorum_voter_key",
@@ -165,8 +166,11 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "The controllers likely cannot authorize requests before there is a leader. Add the principal (without \
-               SASL or mutual TLS: User:ANONYMOUS) to super.users on all controllers",
+        text: "The controllers likely cannot authorize requests before there is a leader. If their logs show \
+            AuthorizerNotReadyException, add the sender's principal to super.users on all controllers. With mutual \
+            TLS, that is by default the whole subject of its certificate, such as User:CN=kafka-1,O=Example. A super \
+            user bypasses all ACLs, so adding User:ANONYMOUS gives full access to anybody who can connect without \
+            authentication",
     },
 ];
 

@@ -18,8 +18,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Voter 3001 is already in the voter set. If its storage was reformatted, remove it with its old \
-               directory id first",
+        text: "Voter 3001 is already in the voter set. Compare its directory id with kafka-metadata-quorum.sh \
+            describe --replication. If they differ because its volume is lost, first run remove-controller with the \
+            old id. A majority of the remaining voters must keep running",
     },
     Pair {
         rule: "duplicate_voter",
@@ -27,8 +28,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter(scenario, true, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The voter is already in the voter set. If its storage was reformatted, remove it with its old directory \
-               id first",
+        text: "The voter is already in the voter set. Compare its directory id with kafka-metadata-quorum.sh \
+            describe --replication. If they differ because its volume is lost, first run remove-controller with the \
+            old id. A majority of the remaining voters must keep running",
     },
     Pair {
         rule: "voter_not_found",

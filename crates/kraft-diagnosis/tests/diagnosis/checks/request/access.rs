@@ -29,8 +29,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(31)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Add the principal (without SASL or \
-               mutual TLS: User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
+        text: "The sender is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
+            Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
+            default the whole subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses \
+            all ACLs, so adding User:ANONYMOUS gives full access to anybody who can connect without authentication",
     },
     Pair {
         rule: "access_denied",
@@ -44,8 +46,9 @@ pub(super) const PAIRS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Add User:alice to \
-               super.users on the controllers, or give it an ACL",
+        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
+            Alternatively, add User:alice to super.users on all controllers, but only if no application uses it: a \
+            super user bypasses all ACLs",
     },
     Pair {
         rule: "access_denied",
@@ -53,8 +56,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(0)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Add the principal (without SASL or \
-               mutual TLS: User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
+        text: "The sender is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
+            Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
+            default the whole subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses \
+            all ACLs, so adding User:ANONYMOUS gives full access to anybody who can connect without authentication",
     },
     Pair {
         rule: "access_denied",
@@ -62,8 +67,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log_truncated(scenario, &top_level_error(104)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Add the principal (without SASL or \
-               mutual TLS: User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
+        text: "The sender is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
+            Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
+            default the whole subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses \
+            all ACLs, so adding User:ANONYMOUS gives full access to anybody who can connect without authentication",
     },
     Pair {
         rule: "access_denied",
@@ -71,8 +78,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_as_alice(scenario, 7),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Add User:alice to \
-               super.users on the controllers, or give it an ACL",
+        text: "The sender (user alice) is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
+            Alternatively, add User:alice to super.users on all controllers, but only if no application uses it: a \
+            super user bypasses all ACLs",
     },
     Pair {
         rule: "access_denied",
@@ -80,8 +88,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter_as_alice(scenario, 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender (user alice) is not authorized for Alter on the cluster. Add User:alice to super.users on \
-               the controllers, or give it an ACL",
+        text: "The sender (user alice) is not authorized for Alter on the cluster. Give it an ACL for that. \
+            Alternatively, add User:alice to super.users on all controllers, but only if no application uses it: a \
+            super user bypasses all ACLs",
     },
     Pair {
         rule: "access_denied",
@@ -89,8 +98,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for Alter on the cluster. Add the principal (without SASL or mutual TLS: \
-               User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
+        text: "The sender is not authorized for Alter on the cluster. Give it an ACL for that. Alternatively, add \
+            the sender's principal to super.users on all controllers. With mutual TLS, that is by default the whole \
+            subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses all ACLs, so adding \
+            User:ANONYMOUS gives full access to anybody who can connect without authentication",
     },
     Pair {
         rule: "access_denied",
@@ -98,8 +109,10 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| register_controller(scenario, true, 7),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The sender is not authorized for ClusterAction on the cluster. Add the principal (without SASL or \
-               mutual TLS: User:ANONYMOUS) to super.users on the controllers, or give it an ACL",
+        text: "The sender is not authorized for ClusterAction on the cluster. Give it an ACL for that. \
+            Alternatively, add the sender's principal to super.users on all controllers. With mutual TLS, that is by \
+            default the whole subject of its certificate, such as User:CN=kafka-1,O=Example. A super user bypasses \
+            all ACLs, so adding User:ANONYMOUS gives full access to anybody who can connect without authentication",
     },
     Pair {
         rule: "access_denied",
@@ -131,7 +144,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| init_producer_id(scenario, "shop", None, 14),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for WRITE on its topic. Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but \
+        text: "Client shop is not authorized for WRITE on its topic. If it should have this access, add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but \
                no cluster ACL is needed",
     },
     Pair {
@@ -156,7 +169,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| create_topic(scenario, 36),
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized to send CreateTopics requests. Add an ACL on the cluster resource",
+        text: "Client shop is not authorized to send CreateTopics requests. If it should have this access, add an \
+            ACL on the cluster resource",
     },
 ];
 

@@ -24,8 +24,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| find_unavailable_coordinator(scenario, &[9092, 9094, 9096]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Client shop finds no coordinator: __consumer_offsets likely cannot be created on 1 broker. Set \
-               offsets.topic.replication.factor to 1 on the brokers, or start the missing brokers",
+        text: "Client shop finds no coordinator: __consumer_offsets likely cannot be created on 1 broker. Start the \
+            missing brokers. If the cluster is meant to be this small, lower offsets.topic.replication.factor to 1 \
+            on the brokers. The topic then keeps that few replicas, which risks data loss",
     },
     Pair {
         rule: "too_few_brokers",
@@ -33,8 +34,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| create_topic_with_too_few_brokers(scenario, "orders"),
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "Clients get no coordinator: the cluster has too few brokers to create __consumer_offsets. Lower \
-               offsets.topic.replication.factor on the brokers, or start the missing brokers",
+        text: "Clients get no coordinator: the cluster has too few brokers to create __consumer_offsets. Start the \
+            missing brokers. If the cluster is meant to be this small, lower offsets.topic.replication.factor on the \
+            brokers. The topic then keeps that few replicas, which risks data loss",
     },
     Pair {
         rule: "commit_by_non_member",
@@ -57,8 +59,8 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| share_instance_id(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(3),
-        text: "pod-1 and pod-2 have the same group.instance.id in group billing: instance-1. Give each a unique id, \
-               or the broker rejects one of them",
+        text: "pod-1 and pod-2 have the same group.instance.id in group billing: instance-1. Give each consumer its \
+            own group.instance.id. If one has replaced the other, wait until the old one has stopped or timed out",
     },
     Pair {
         rule: "no_common_assignor",

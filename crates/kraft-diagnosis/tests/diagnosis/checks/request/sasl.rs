@@ -115,8 +115,9 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| client_sasl_handshake(scenario, 33),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "[::]:9093 does not use SASL, but a client tries to authenticate. Check security.protocol on the \
-               client: this listener needs PLAINTEXT or SSL",
+        text: "[::]:9093 does not use SASL, but a client tries to authenticate. Use the port of a SASL listener. For \
+            this one, security.protocol has to be SSL or PLAINTEXT, so the client loses its SASL identity, and with \
+            PLAINTEXT its data is unencrypted",
     },
 ];
 

@@ -46,7 +46,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "Results[0].ErrorCode",
         evidence_frame: None,
         text: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. The error \
-               is INVALID_UPDATE_VERSION (95). Upgrade or unregister the nodes that do not support it",
+            is INVALID_UPDATE_VERSION (95). See the active controller log",
     },
     Pair {
         rule: "request_failed",
@@ -79,7 +79,7 @@ pub(super) const PAIRS: &[Pair] = &[
         field: "ResponseData..Topics[0].ErrorCode",
         evidence_frame: None,
         text: "Client admin (user alice) cannot create topic orders: Replication factor: 3 larger than available \
-               brokers: 1. The error is INVALID_REPLICATION_FACTOR (38). Choose 1 to the number of running brokers",
+               brokers: 1. The error is INVALID_REPLICATION_FACTOR (38). Check that all brokers are running: the factor must be between 1 and their number",
     },
     Pair {
         rule: "expected_error",
