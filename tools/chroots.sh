@@ -23,11 +23,18 @@ readonly WITH_STATIC=4.4 # the static kraftshark is built in the chroot of this 
 readonly HOME_THERE=/srv/kraft # our folder, as seen inside a chroot
 readonly SOURCE=$HOME_THERE/source
 
+# Exits unless a folder is empty or does not exist.
+require_empty() {
+    [[ ! -e $1 || -z $(ls -A -- "$1/" 2>&1) ]] || { echo "$1 is not an empty folder. Name another one." >&2 && exit 1; }
+}
+
 # Prepares the folder for chroots and logs, and the environment of programs in them. Sets `folder` and `environment`.
 open_folder() {
     local lock
     umask 022 # apt and tshark run as other users, who must be able to read what root creates
     folder=${KRAFT_CHROOTS:-${TMPDIR:-/tmp}/kraft-chroots}
+    # Parts of the folder are deleted, so it must be ours: each run leaves an empty lock file.
+    [[ -f $folder/lock && ! -s $folder/lock ]] || require_empty "$folder"
     mkdir -p "$folder"
     folder=$(realpath "$folder")
     exec {lock}>"$folder/lock"

@@ -329,6 +329,36 @@ fn uninstalling_removes_only_empty_folders_of_wireshark() {
 }
 
 #[test]
+fn a_release_refuses_folders_with_other_files() {
+    let folder = empty_folder("release-folder");
+    let file = folder.join("plugins");
+    fs::write(&file, "mine").expect("a file can be written");
+    let stubs = format!(
+        "git() {{ :; }}; each_version() {{ exit; }}; named='{}'",
+        folder.display()
+    );
+    let release = |command: &str| in_script("packaging/release", &format!("{stubs}; {command}"));
+
+    for command in [
+        r#"KRAFT_CHROOTS=$named/new main "$named""#,
+        r#"KRAFT_CHROOTS=$named main "$named/new""#,
+    ] {
+        let run = release(command);
+        let error = String::from_utf8_lossy(&run.stderr);
+        assert!(
+            !run.status.success() && error.contains("is not an empty folder"),
+            "{run:?}"
+        );
+        assert!(file.is_file());
+    }
+    // The second run finds the chroots of the first.
+    for _ in 0..2 {
+        let run = release(r#"KRAFT_CHROOTS=$named/chroots main "$named/new""#);
+        assert!(run.status.success(), "{run:?}");
+    }
+}
+
+#[test]
 fn a_package_has_the_maintainer_name_verbatim() {
     let run = in_script("packaging/package", "control 4.0");
     let control = String::from_utf8(run.stdout).expect("a description is UTF-8");
