@@ -49,6 +49,9 @@ pub trait PduObserver {
     /// Learns what a frame contains, before any of its PDUs. This is not called for frames of other protocols.
     fn on_frame(&mut self, _: u32, _: FrameContent) {}
 
+    /// Learns that a frame has a DNS message, with its sender and its receiver.
+    fn on_dns(&mut self, _: u32, _: &[u8], _: [IpAddr; 2]) {}
+
     /// Learns which TLS secrets belong to the TCP connection with this index. This may be called for each of its records.
     fn on_secrets(&mut self, _: u32, _: SecretsId) {}
 }
@@ -65,8 +68,6 @@ pub enum FrameContent {
         /// The address and port of the other end.
         server: SocketAddr,
     },
-    /// A DNS message.
-    Dns,
     /// A fragment of an IP datagram.
     Fragment {
         /// The later frame that completes the datagram, and has its content.

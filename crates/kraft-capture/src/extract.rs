@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind, Write};
+use std::net::IpAddr;
 use std::ops::ControlFlow;
 use std::task::Poll;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use foldhash::{HashMap, HashSet};
 use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_diagnosis::{Argument, Component, Diagnosis, EntryGroup, JudgedCapture, JudgedEpisode};
 use kraft_protocol::bytes::Tape;
+use kraft_protocol::util::NameKind;
 use kraft_report::{Entry, Labels, Narrowing, Report, Scope, TappedPdu, UnfilteredTap};
 use kraft_state::State;
 use pcap_file::pcapng::PcapNgWriter;
@@ -51,7 +53,13 @@ pub struct Extract {
     pub connections: usize,
     /// The number of connections whose TLS secrets were written.
     pub connections_with_secrets: usize,
-    /// The number of topics that only have an id, because the other clients' connections that name them use SASL or TLS.
+    /// The users whose SASL exchanges were written.
+    pub sasl_users: BTreeSet<String>,
+    /// Whether a SASL exchange was written whose user is unknown, as with OAUTHBEARER and GSSAPI.
+    pub has_unknown_sasl_user: bool,
+    /// The number of related connections that were left out, because they may reveal the secrets of others.
+    pub omitted_connections: usize,
+    /// The number of topics that only have an id, because the connections that name them may reveal such secrets.
     pub unnamed_topics: usize,
     /// The report of the whole captures.
     pub source: Report,
@@ -123,6 +131,7 @@ pub(crate) struct ExtractPlanner {
 
 impl PduObserver for ExtractPlanner {
     fn on_pdu(&mut self, dissection: &Dissection, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        self.map.add_secrets(dissection, pdu, tape);
         if let Some(tapped) = TappedPdu::new(dissection, pdu, tape, analysis.state()) {
             self.tap.add_pdu(&tapped, analysis);
             self.map.add_pdu(&tapped, dissection, pdu, tape, analysis.state());
@@ -131,6 +140,10 @@ impl PduObserver for ExtractPlanner {
 
     fn on_frame(&mut self, frame: u32, content: FrameContent) {
         self.map.add_frame(frame, content);
+    }
+
+    fn on_dns(&mut self, frame: u32, message: &[u8], hosts: [IpAddr; 2]) {
+        self.map.add_dns(frame, message, hosts);
     }
 
     fn on_secrets(&mut self, stream: u32, secrets: SecretsId) {
@@ -152,19 +165,24 @@ pub(crate) fn run(
     let source = pipeline.report(|planner, analysis| planner.tap.report(analysis));
     let sink = &pipeline.processor.sink;
     let judged = sink.analysis.judge();
+    let map = &sink.observer.map;
     let mut selection = StreamSelection {
-        map: &sink.observer.map,
+        map,
         judged: &judged,
         state: sink.analysis.state(),
         streams: StreamSet::default(),
+        own: StreamSet::default(),
+        host_names: HashSet::default(),
     };
     let problems = selection.add_target(target, &source)?;
-    let unnamed_topics = sink.observer.map.add_topic_namers(&mut selection.streams);
-    let connections = selection.streams.connections();
-    let frames = sink.observer.map.frames_of(&selection.streams);
+    let mut streams = selection.streams;
+    let omitted_connections = map.remove_bystanders(&mut streams, &selection.own);
+    map.add_lookups(&mut streams, &selection.host_names);
+    let unnamed_topics = map.add_topic_namers(&mut streams);
+    let frames = map.frames_of(&streams);
 
     let mut secrets = sink.observer.secrets.clone();
-    secrets.retain(|stream, _| selection.streams.contains(*stream));
+    secrets.retain(|stream, _| streams.contains(stream));
     let mut writer = PacketWriter::new(out)?;
     for id in BTreeSet::from_iter(secrets.values()) {
         writer.write_secrets(&sink.secrets.lines_of(*id))?;
@@ -173,7 +191,10 @@ pub(crate) fn run(
         frames: copy_frames(again, &frames, on_progress, writer)?,
         connections_with_secrets: secrets.len(),
         unnamed_topics,
-        connections,
+        omitted_connections,
+        sasl_users: map.sasl_users_of(&streams).flatten().cloned().collect(),
+        has_unknown_sasl_user: map.sasl_users_of(&streams).any(BTreeSet::is_empty),
+        connections: map.count_connections(&streams),
         source,
         problems,
     })
@@ -191,7 +212,12 @@ struct StreamSelection<'a> {
     map: &'a ConnectionMap,
     judged: &'a JudgedCapture<'a>,
     state: &'a State,
+    /// The connections that help to show the target.
     streams: StreamSet,
+    /// The connections of those whom the target is about. Only these may reveal secrets.
+    own: StreamSet,
+    /// The host names that the entries mention, in lower case.
+    host_names: HashSet<Vec<u8>>,
 }
 
 impl StreamSelection<'_> {
@@ -209,6 +235,7 @@ impl StreamSelection<'_> {
             ExtractTarget::Names(narrowing) => {
                 let scope = Scope::new(narrowing, self.state)?;
                 self.add_clients_in(&scope);
+                self.map.add_clients(&mut self.own, |client| scope.has_client(client));
                 for (group, entry) in diagnosis.problems.iter().zip(&report.problems) {
                     if self.is_own_problem(group, &scope) {
                         self.add_components(group);
@@ -233,7 +260,46 @@ impl StreamSelection<'_> {
         };
         self.add_components(group);
         self.add_proof(group, entry);
+        self.find_own(group, entry);
         Ok(entry.clone())
+    }
+
+    /// Finds the connections of the clients, nodes and users that an entry is about.
+    fn find_own(&mut self, group: &EntryGroup, entry: &Entry) {
+        let map = self.map;
+        let members = group.members.iter();
+        let all_labels: HashSet<Labels> = members
+            .flat_map(|member| Labels::of_problem(member, self.state))
+            .collect();
+        let clients: HashSet<_> = all_labels.iter().filter_map(|labels| labels.client).collect();
+        // A label without a client id stands for a whole host.
+        map.add_clients(&mut self.own, |client| client.id.is_some() && clients.contains(&client));
+        let groups: HashSet<_> = all_labels.iter().filter_map(|labels| labels.group).collect();
+        for scope in groups
+            .into_iter()
+            .filter_map(|group| Scope::around(Labels::group(group), self.state))
+        {
+            map.add_clients(&mut self.own, |client| scope.has_client(client));
+        }
+
+        let mut failing = self.occurrences(group);
+        if map.clients_of(&failing).is_empty() {
+            // A failed connection or lookup names no client. The evidence from the same host shows who has tried.
+            let hosts: HashSet<_> = clients.iter().map(|client| client.host).collect();
+            let mut of_hosts = StreamSet::default();
+            map.add_clients(&mut of_hosts, |client| hosts.contains(&client.host));
+            failing.extend(self.evidence(entry).intersection(&of_hosts));
+        }
+        map.add_with_siblings(&mut self.own, &failing);
+        map.remove_other_users(&mut self.own, &failing);
+
+        if all_labels
+            .iter()
+            .any(|labels| labels.client.is_none() && labels.group.is_none())
+        {
+            map.add_nodes(&mut self.own);
+        }
+        map.add_same_users(&mut self.own);
     }
 
     /// Whether an entry is about something in the scope, as opposed to the cluster.
@@ -253,6 +319,8 @@ impl StreamSelection<'_> {
     /// Adds the connections of all clients and nodes that an entry is about.
     fn add_components(&mut self, group: &EntryGroup) {
         let mut clients = HashSet::default();
+        // Connections that fail before their first request would do so for any client of the host.
+        let affects_all_clients = self.map.clients_of(&self.occurrences(group)).is_empty();
         let mut shared = HashSet::default();
         for member in &group.members {
             for labels in Labels::of_problem(member, self.state) {
@@ -266,7 +334,7 @@ impl StreamSelection<'_> {
                     });
                 }
             }
-            self.add_path(member.component);
+            self.add_path(member.component, affects_all_clients);
             self.add_mentioned(member);
         }
         self.map
@@ -286,42 +354,64 @@ impl StreamSelection<'_> {
     fn add_cluster(&mut self) {
         self.map.add_nodes(&mut self.streams);
         for failed in &self.judged.failed_connections {
-            self.add_path(failed.episode.component);
+            self.add_path(failed.episode.component, false);
         }
     }
 
-    /// If the component is a pair of a client host and a server, adds all connections between the two. They are
-    /// selected by address, because most of them have no Kafka message.
-    fn add_path(&mut self, component: Component) {
-        if let Component::Endpoint { client_host, server } = component {
-            self.map
-                .add_path(&mut self.streams, client_host, server, &self.state.names);
+    /// If the component is a pair of a client host and a server, adds the connections between the two. Those with a client
+    /// id may belong to other applications, so they are only added `with_identified`.
+    fn add_path(&mut self, component: Component, with_identified: bool) {
+        let Component::Endpoint { client_host, server } = component else {
+            return;
+        };
+        let Some(path) = self.map.path(client_host, server, &self.state.names) else {
+            return;
+        };
+        for &stream in path {
+            if with_identified || !self.map.is_identified(stream) {
+                self.streams.insert(stream);
+            }
         }
+        self.map.add_nodes_if_on(&mut self.streams, client_host);
     }
 
-    /// Adds the connections between the nodes if the problem's headline mentions a node, and the DNS messages if it
-    /// mentions an address.
+    /// Adds the connections between the nodes if the problem's headline mentions a node, and notes its host names.
     fn add_mentioned(&mut self, problem: &JudgedEpisode) {
+        let mut hosts = Vec::new();
         for (_, argument) in problem.headline.finding.text.values() {
-            match argument {
+            match *argument {
                 Argument::Node(_) | Argument::Nodes(_) => self.map.add_nodes(&mut self.streams),
-                Argument::Machine(_) => self.streams.add_dns(),
+                Argument::Machine(server) => hosts.push(self.state.host_name_of(server).unwrap_or(server.host)),
+                Argument::Name(name) if name.kind() == NameKind::Host => hosts.push(name),
                 _ => {}
             }
         }
+        for host in hosts {
+            self.host_names
+                .insert(self.state.names.bytes(host).to_ascii_lowercase());
+        }
     }
 
-    /// Adds the connections that have the evidence and the occurrences of an entry, and all other connections of their
-    /// clients. A client with only some of its connections would look as if it had stopped halfway.
+    /// Adds the connections that have the evidence and the occurrences of an entry, and all others of their clients.
     fn add_proof(&mut self, group: &EntryGroup, entry: &Entry) {
-        let mut frames: Vec<u32> = entry.proof.iter().map(|item| item.frame).collect();
+        let mut streams = self.occurrences(group);
+        streams.extend(self.evidence(entry));
+        self.map.add_with_siblings(&mut self.streams, &streams);
+    }
+
+    fn evidence(&self, entry: &Entry) -> StreamSet {
+        self.map.streams_of(entry.proof.iter().map(|item| item.frame))
+    }
+
+    fn occurrences(&self, group: &EntryGroup) -> StreamSet {
+        let mut frames = Vec::new();
         for member in &group.members {
             for finding in member.symptom.iter().chain([&member.headline]) {
                 frames.extend([finding.occurrences.first.frame, finding.occurrences.last.frame]);
                 frames.extend(finding.frames.numbers().into_iter().flatten());
             }
         }
-        self.map.add_senders(&mut self.streams, &frames);
+        self.map.streams_of(frames)
     }
 }
 

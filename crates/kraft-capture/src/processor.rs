@@ -164,7 +164,7 @@ fn dispatch(payload: PacketPayload, frame: FrameRef, streams: &mut StreamTable, 
     match payload.transport {
         Transport::Tcp(header) => streams.on_segment(&header, payload.captured, frame, sink),
         Transport::Dns(hosts) => {
-            sink.observer.on_frame(frame.frame, FrameContent::Dns);
+            sink.observer.on_dns(frame.frame, payload.captured, hosts);
             sink.analysis.on_dns_message(payload.captured, Some(hosts), frame);
         }
         Transport::Other => {}

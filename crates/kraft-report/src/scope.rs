@@ -67,7 +67,8 @@ impl Labels {
         }
     }
 
-    pub(crate) fn group(group: Name) -> Labels {
+    /// The labels of something that is only about this group.
+    pub fn group(group: Name) -> Labels {
         Labels {
             group: Some(group),
             ..Labels::default()
@@ -422,6 +423,14 @@ impl Scope {
     /// Whether something with these labels is in the scope.
     pub fn contains(&self, labels: Labels) -> bool {
         self.parts.iter().all(|(kind, set)| set.contains(labels, *kind))
+    }
+
+    /// Whether a client is in the scope. Here, one without an id does not stand for its host.
+    pub fn has_client(&self, client: ClientKey) -> bool {
+        match client.id {
+            Some(_) => self.contains(Labels::client(client)),
+            None => self.parts.iter().all(|(_, set)| set.clients.contains(&client)),
+        }
     }
 
     /// Whether a component counts for the scope. That a follower reads a partition says nothing about its clients.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use indicatif::DecimalBytes;
-use kraft_capture::{ExtractTarget, ReadStep, Reader};
+use kraft_capture::{Extract, ExtractTarget, ReadStep, Reader};
 use kraft_report::Report;
 use tempfile::NamedTempFile;
 
@@ -64,6 +64,17 @@ pub(crate) fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
     for sentence in extract.differences(&written) {
         print_message(sentence);
     }
+    describe_secrets(&extract);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Says which secrets the file has, and what was left out to protect those of others.
+fn describe_secrets(extract: &Extract) {
+    if let count @ 1.. = extract.omitted_connections {
+        print_message(format_args!(
+            "Left out {count} of the related connections, which may reveal the passwords or TLS secrets of others."
+        ));
+    }
     if let count @ 1.. = extract.unnamed_topics {
         print_message(format_args!(
             "The file lacks the names of {count} of its topics. Only other clients' connections have them, and those \
@@ -75,8 +86,14 @@ pub(crate) fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
             "The file has the TLS secrets of {count} of its connections, so whoever gets it can decrypt them."
         ));
     }
+    let mut users: Vec<String> = extract.sasl_users.iter().map(|user| format!("user {user:?}")).collect();
+    if extract.has_unknown_sasl_user {
+        users.push("at least one unknown user".to_owned());
+    }
+    if !users.is_empty() {
+        print_message(format_args!("The file has the SASL exchanges of {}.", users.join(", ")));
+    }
     print_message(NOT_MASKED);
-    Ok(ExitCode::SUCCESS)
 }
 
 /// Makes the report of the new file, unless the user presses Ctrl+C.
