@@ -47,13 +47,7 @@ pub fn apply_identity(facts: &Facts, state: &mut State) {
 /// response.
 pub fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     if let Some(request) = facts.message.cast::<ProduceRequest>() {
-        return RequestInfo::Produce(ProduceInfo::read(
-            request,
-            facts.partitions,
-            facts.length,
-            facts.now,
-            &state.names,
-        ));
+        return RequestInfo::Produce(ProduceInfo::read(request, facts, &state.names));
     }
     let has_deleted_topic_error = facts.errors.with_code(DELETED_TOPIC_ERRORS).next().is_some();
     if facts.kind.id == DELETE_TOPICS_RESPONSE.id || has_deleted_topic_error {

@@ -416,8 +416,21 @@ impl<'a> GroupResponse<'a> {
         members.filter_map(|member| MemberId::of(member.member_id()?)).collect()
     }
 
-    /// The partitions that are assigned to the member, sorted. Returns `None` if the response has no such assignment.
+    /// Whether the response is incomplete, and of a type that can assign partitions.
+    pub(crate) fn may_hide_assignment(&self) -> bool {
+        let can_assign = matches!(
+            Body::new(self.view),
+            Body::SyncGroupResponse(_) | Body::ConsumerGroupHeartbeatResponse(_) | Body::ShareGroupHeartbeatResponse(_)
+        );
+        can_assign && !self.is_complete
+    }
+
+    /// The partitions that are assigned to the member, sorted. Returns `None` if the response has no such assignment, or
+    /// is incomplete.
     pub fn assigned_partitions(&self, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+        if !self.is_complete {
+            return None;
+        }
         match Body::new(self.view) {
             Body::SyncGroupResponse(response) => classic_assignment(self.view, response.assignment(), names),
             Body::ConsumerGroupHeartbeatResponse(response) => sorted_partitions(response.assignment()?.into(), names),

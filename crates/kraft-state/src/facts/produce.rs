@@ -5,6 +5,7 @@ use kraft_protocol::decode::records::{BatchHeader, CompressedBatch};
 use kraft_protocol::util::{Name, NameKind, NameTable, TimeDelta, Timestamp};
 use kraft_protocol::views::{ProduceRequest, View, produce_response};
 
+use super::Facts;
 use super::partitions::PartitionEntry;
 
 /// A request of at least this many bytes may exceed a size limit. Smaller limits are only ever set on purpose.
@@ -24,7 +25,9 @@ pub struct BatchSize {
 /// The content of a Produce request that its response does not repeat.
 #[derive(Clone, Copy, Debug)]
 pub struct ProduceInfo {
-    /// The largest batch; `None` if the request is too small to exceed a size limit.
+    /// Whether the request is large enough to exceed a size limit.
+    pub is_large: bool,
+    /// The largest batch; `None` unless the request is large and was captured completely.
     pub largest_batch: Option<BatchSize>,
     /// The newest timestamp in the first batch, if it is so old that the default retention deletes the records soon.
     pub(crate) expired_timestamp: Option<Timestamp>,
@@ -40,19 +43,13 @@ pub struct ProduceInfo {
 }
 
 impl ProduceInfo {
-    /// Reads a Produce request that has `length` bytes on the wire and was captured at `now`.
-    pub(crate) fn read(
-        request: ProduceRequest,
-        partitions: &[PartitionEntry],
-        length: u32,
-        now: Timestamp,
-        names: &NameTable,
-    ) -> ProduceInfo {
+    /// Reads the Produce request that `facts` describes.
+    pub(crate) fn read(request: ProduceRequest, facts: &Facts, names: &NameTable) -> ProduceInfo {
         const ACKS_ALL: i16 = -1;
 
         let mut records: u32 = 0;
         let mut largest = BatchSize::default();
-        for partition in partitions {
+        for partition in facts.partitions {
             let size = BatchSize {
                 bytes: partition.size,
                 records: partition.record_count(),
@@ -61,12 +58,18 @@ impl ProduceInfo {
             largest = largest.max(size);
         }
 
-        let first_batch = partitions.first().and_then(PartitionEntry::first_batch);
+        let first_batch = facts.partitions.first().and_then(PartitionEntry::first_batch);
         let newest_timestamp = first_batch.and_then(|batch| record_timestamp(batch.max_timestamp()?));
         let transactional_id = request.transactional_id().filter(|id| !id.is_empty());
+        let is_large = facts.length >= LARGE_REQUEST;
         ProduceInfo {
-            largest_batch: if length >= LARGE_REQUEST { Some(largest) } else { None },
-            expired_timestamp: newest_timestamp.filter(|timestamp| now - *timestamp > DEFAULT_RETENTION),
+            is_large,
+            largest_batch: if is_large && facts.is_complete {
+                Some(largest)
+            } else {
+                None
+            },
+            expired_timestamp: newest_timestamp.filter(|timestamp| facts.now - *timestamp > DEFAULT_RETENTION),
             records,
             first_timestamp: first_batch.and_then(|batch| record_timestamp(batch.base_timestamp()?)),
             transactional_id: transactional_id.map(|id| names.intern(NameKind::Id, id)),

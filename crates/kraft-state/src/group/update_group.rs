@@ -231,13 +231,10 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
     }
     if error == 0 {
         let assigned = response.assigned_partitions(&state.names);
-        let has_assignment = assigned.is_some();
-        // An incomplete response may have only a part of the assignment.
-        let assigned = if facts.is_complete { assigned } else { None };
         update_rebalance::on_success(facts, request, response, assigned.as_ref(), state);
         on_success(facts, request, response, state);
         record_protocol(facts, request, response, state);
-        if has_assignment {
+        if assigned.is_some() || response.may_hide_assignment() {
             if let Some(id) = request.member.or_else(|| MemberId::of(response.member_id)) {
                 let is_shared = facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id;
                 let at = if is_shared { None } else { Some(facts.pdu_ref()) };

@@ -335,9 +335,10 @@ fn on_epoch(
         return;
     }
 
-    let previous = state
-        .member(request.group, Some(id))
-        .and_then(|member| member.partitions.clone());
+    let previous = match state.member(request.group, Some(id)) {
+        Some(member) if !response.may_hide_assignment() => member.partitions.clone(),
+        _ => None,
+    };
     let has_new_epoch = request.generation.map(i64::from) != Some(epoch);
     if has_new_epoch || has_more(assigned, previous.as_ref()) {
         assign(facts, request.group, epoch, id, assigned.cloned().or(previous), state);

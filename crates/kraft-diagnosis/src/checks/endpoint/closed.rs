@@ -360,7 +360,7 @@ fn rejected_size(context: &EventContext) -> Option<u32> {
         return unfinished_request_size(context);
     }
     let request = request_of_client(context)?;
-    let is_large = request.fact.info.produce()?.largest_batch.is_some();
+    let is_large = request.fact.info.produce()?.is_large;
     if is_large { Some(request.length) } else { None }
 }
 

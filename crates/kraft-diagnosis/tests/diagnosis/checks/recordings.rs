@@ -8,7 +8,7 @@ use kraft_diagnosis::{Certainty, ComponentKind};
 use kraft_report::{Entry, Verdict};
 use kraft_testing::accidents::addresses;
 use kraft_testing::corpus::bundled;
-use kraft_testing::frames::{ETHERNET_HEADER_LEN, Frame, frames_in, pcap};
+use kraft_testing::frames::{ETHERNET_HEADER_LEN, Frame, frames, frames_in, pcap};
 use kraft_testing::random::Random;
 use kraft_testing::recordings::{
     alarms, recording, relocated, report_of_case, report_of_file, report_of_frames, report_of_recording, rules,
@@ -441,6 +441,19 @@ fn healthy_captures_have_no_problem_wherever_they_are_cut() {
             assert!(report.problems.is_empty(), "{name} up to byte {end}: {report}");
         }
     }
+}
+
+#[test]
+fn what_a_snap_length_cuts_off_is_not_empty() {
+    let report_of_cut =
+        |path, length| report_from(&with_snap_length(&frames(path), length)[..]).expect("the capture should be valid");
+    let report = report_of_cut("captures/healthy/rebalance-848.pcap", 128);
+    assert_eq!(alarms(&report).count(), 0, "{report}");
+    let report = report_of_cut("captures/healthy/healthy-batches-split.pcap", 256);
+    assert!(
+        report.to_string().contains("A batch from thumb-uploader is too large"),
+        "{report}"
+    );
 }
 
 /// The rules of the planted faults that a report of the crowd has.

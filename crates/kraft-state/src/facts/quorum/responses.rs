@@ -1,6 +1,6 @@
 //! Reads the responses of the quorum.
 
-use kraft_protocol::bytes::{ByteRange, FoundValue, StructView};
+use kraft_protocol::bytes::{FoundValue, StructView};
 use kraft_protocol::schema::error_codes;
 use kraft_protocol::views::{
     AnyMessage, Body, DescribeQuorumResponse, FetchResponse, LogResponse, ReplicaProgress, UpdateRaftVoterResponse,
@@ -29,8 +29,8 @@ pub(super) fn read(message: StructView<'_>, has_quorum_request: bool) -> Option<
         Body::ControllerRegistrationResponse(_) => (RegistrationResponse, None),
         _ => return read_log_response(message.cast()?, has_quorum_request),
     };
-    let error = AnyMessage::from(message).error_code_field();
-    Some(new_response(content, leader, error))
+    let error = AnyMessage::from(message).error_code_field()?;
+    new_response(content, leader, error)
 }
 
 fn read_update_voter_leader(response: UpdateRaftVoterResponse) -> Option<LeaderAndEpoch> {
@@ -38,46 +38,40 @@ fn read_update_voter_leader(response: UpdateRaftVoterResponse) -> Option<LeaderA
     LeaderAndEpoch::new(leader.leader_id(), leader.leader_epoch())
 }
 
-/// Creates a response. An error code that was not captured counts as 0.
 fn new_response<'a>(
     content: QuorumContent,
     leader: Option<LeaderAndEpoch>,
-    error: Option<FoundValue>,
-) -> QuorumMessage<'a> {
-    let code_and_range = error.and_then(|error| Some((error.int()?, error.range())));
-    let (error, range) = code_and_range.unwrap_or((0, ByteRange::WHOLE_PDU));
-    QuorumMessage {
+    error: FoundValue,
+) -> Option<QuorumMessage<'a>> {
+    Some(QuorumMessage {
         content,
         cluster: None,
         leader,
-        error,
-        range,
+        error: error.int()?,
+        range: error.range(),
         details: QuorumRequestDetails::default(),
-    }
+    })
 }
 
 /// Reads a response that has the partition of the metadata log, unless it is a rejection.
 fn read_log_response(response: LogResponse<'_>, has_quorum_request: bool) -> Option<QuorumMessage<'_>> {
     let Some(partition) = log_partition(response.topics()) else {
         let error = find_rejection(response, has_quorum_request)?;
-        return Some(new_response(QuorumContent::Rejected, None, Some(error)));
+        return new_response(QuorumContent::Rejected, None, error);
     };
 
     let content = read_content(partition)?;
-    let partition_error = partition.error_code_field();
-    let error = response
-        .error_code_field()
-        .filter(is_error)
-        .or(partition_error.filter(is_error));
+    let top_level_error = response.error_code_field().filter(is_error);
+    let error = top_level_error.or(partition.error_code_field())?;
     // Other errors name the leader. This one leaves all fields at 0 (`DescribeQuorumResponse.singletonErrorResponse`).
-    if error.is_some() && matches!(content, QuorumContent::DescribeResponse { .. }) {
-        return Some(new_response(QuorumContent::Rejected, None, error));
+    if is_error(&error) && matches!(content, QuorumContent::DescribeResponse { .. }) {
+        return new_response(QuorumContent::Rejected, None, error);
     }
     let leader = match partition.current_leader() {
         Some(leader) => LeaderAndEpoch::new(leader.leader_id(), leader.leader_epoch()),
         None => LeaderAndEpoch::new(partition.leader_id(), partition.leader_epoch()),
     };
-    Some(new_response(content, leader, error.or(partition_error)))
+    new_response(content, leader, error)
 }
 
 /// The error of a response that lacks the partition of the metadata log, if it is an error of the quorum.
