@@ -7,6 +7,9 @@ use std::sync::LazyLock;
 
 use kraft_protocol::schema::{FIELDS, FieldType};
 use kraft_testing::corpus::{captures, in_parallel, is_well_formed, name, sample};
+use kraft_testing::frames::frames_in;
+use kraft_testing::recordings::with_snap_length;
+use kraft_testing::scenes::producers::producers;
 
 use crate::harness::pdml::{self, Item, Pdus};
 use crate::harness::tshark::tshark;
@@ -45,6 +48,17 @@ fn truncated_packets_are_not_reported_as_malformed() {
     });
     let compared: usize = compared.into_iter().sum();
     assert!(compared > 10_000, "only {compared} items were compared");
+}
+
+#[test]
+fn a_cut_struct_has_no_label() {
+    let capture = with_snap_length(&frames_in(&producers(&[("shop", 0)])), 120);
+    let file = tshark().write("cut-struct.pcap", &capture);
+    let tree = tshark().run(&["-r", &file, "-O", "kraft", "-Y", "frame.number == 4"]);
+    assert!(
+        tree.contains("Name: orders\n") && !tree.contains("orders [0]"),
+        "{tree}"
+    );
 }
 
 /// Client captures use non-default ports, where the heuristic needs more than the first bytes of a request.

@@ -287,9 +287,25 @@ impl Scenario {
         version: i16,
         response: &R,
     ) {
+        self.truncated_response(handle, version, response, usize::MAX);
+    }
+
+    /// Like [`Self::respond_in_version`], but at most `captured` bytes are captured.
+    pub fn truncated_response<R: Encodable + HeaderVersion>(
+        &mut self,
+        handle: ConnectionHandle,
+        version: i16,
+        response: &R,
+        captured: usize,
+    ) {
         let header = ResponseHeader::default().with_correlation_id(self.connections[handle.0].correlation_id);
-        let bytes = framed(&header, R::header_version(version), response, version);
-        self.dissect(bytes, self.pdu_template(handle, Side::B));
+        let mut bytes = framed(&header, R::header_version(version), response, version);
+        let pdu = Pdu {
+            length: bytes.len() as u32,
+            ..self.pdu_template(handle, Side::B)
+        };
+        bytes.truncate(captured);
+        self.dissect(bytes, pdu);
     }
 
     /// Like [`Self::respond`], but applies `change` to the encoded bytes.

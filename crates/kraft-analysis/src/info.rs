@@ -3,6 +3,7 @@
 use kraft_diagnosis::{Claim, ExpertItem};
 use kraft_net::PduKind;
 use kraft_protocol::bytes::{Fault, Severity, StructView, Tape};
+use kraft_protocol::schema::MessageSpec;
 use kraft_protocol::schema::messages::PRODUCE_RESPONSE;
 use kraft_protocol::summary::{self, SentRecords, SummaryContext};
 use kraft_protocol::util::Direction;
@@ -92,7 +93,7 @@ fn write_message_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, state: &
     };
     if let Some(body) = dissection.body {
         let view = StructView::new(tape.body(), pdu, body.id);
-        summary::write_message_summary(body, &view, &context, out);
+        write_summary(body, &view, tape, &context, out);
         summary::write_throttle(&view, out);
     }
     write_forwarded_info(dissection, pdu, tape, &context, out);
@@ -114,7 +115,22 @@ fn write_forwarded_info(dissection: &Dissection, pdu: &[u8], tape: &Tape, contex
     summary::write_api(inner.api, out);
     out.push(' ');
     out.push_str(direction_name(dissection.direction));
-    summary::write_message_summary(inner.message, &view, context, out);
+    write_summary(inner.message, &view, tape, context, out);
+}
+
+/// Writes the summary of a body. The specific summaries would take a field that was not decoded for zero or empty.
+fn write_summary(
+    message: &'static MessageSpec,
+    view: &StructView,
+    tape: &Tape,
+    context: &SummaryContext,
+    out: &mut String,
+) {
+    if tape.stop().is_some() {
+        summary::generic::write_incomplete_message(view, context.names, out);
+    } else {
+        summary::write_message_summary(message, view, context, out);
+    }
 }
 
 fn direction_name(direction: Direction) -> &'static str {

@@ -123,11 +123,6 @@ impl<'a, T> Array<'a, T> {
         }
     }
 
-    /// Whether the message has the field, even if it is null.
-    pub fn is_present(&self) -> bool {
-        self.start.is_some()
-    }
-
     /// Whether the message has the field, and it is null.
     pub fn is_null(&self) -> bool {
         matches!(self.start, Some(TapeEvent::Leaf { .. }))

@@ -71,7 +71,11 @@ pub(super) fn set_label(
             let is_labeled = summary::records::write_item(node.id, &view, is_produced(pdu), pdu.names(), out);
             if !is_labeled {
                 out.push_str(title);
-                summary::write_label(node.id, &view, topic, pdu.names(), out);
+                // The label of an incomplete struct would take its missing fields for empty.
+                let end = node.range.at + node.range.len;
+                if pdu.tape.stop().is_none_or(|stop| stop.at > end) {
+                    summary::write_label(node.id, &view, topic, pdu.names(), out);
+                }
             }
         }),
         (_, FieldType::Records) if node.value.is_none() => item.set_value_label(title, |out| {

@@ -132,6 +132,12 @@ fn try_decode_version_error(api: &'static Api, requested: i16, reader: &mut Byte
     let events = &tape.events()[tape_start..];
     let view = StructView::new(events, reader.captured(), message.id);
     let error = AnyMessage::from(view).error_code().map(i64::from);
+    let is_cut = tape
+        .stop()
+        .is_some_and(|stop| matches!(stop.reason, StopReason::NotCaptured { .. }));
+    if is_cut && api.quirks.error_response_in_v0 && error == Some(UNSUPPORTED_VERSION) {
+        return true;
+    }
     if result.is_ok() && error == Some(UNSUPPORTED_VERSION) {
         let count = reader.remaining();
         if count == 0 {

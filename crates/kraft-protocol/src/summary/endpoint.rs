@@ -22,7 +22,7 @@ pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, 
     }
 }
 
-/// Writes `, CONTROLLER://host:9093`. Writes nothing if the listener is cut off.
+/// Writes `, CONTROLLER://host:9093`.
 pub(crate) fn write_controller_listener(listener: ControllerListener, out: &mut String) {
     if let (Some(name), Some(host), Some(port)) = (listener.name(), listener.host(), listener.port()) {
         let protocol = listener.security_protocol().map(i64::from);

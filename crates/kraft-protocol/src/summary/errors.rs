@@ -53,6 +53,18 @@ pub(crate) fn write_error_name(code: i64, out: &mut String) {
     }
 }
 
+/// Writes the first error at any depth, with the server's message. Returns whether there is one.
+pub(crate) fn write_first_error(view: &StructView, out: &mut String) -> bool {
+    let message = MESSAGES[usize::from(view.message())];
+    let Some(error) = error_codes(message, view).find(|error| error.code != 0) else {
+        return false;
+    };
+    out.push_str(", ");
+    write_error_name(error.code, out);
+    write_reason(error_message(message, view), out);
+    true
+}
+
 /// How often one error code field occurs in a message, and how often it is not 0.
 #[derive(Clone, Copy, Default)]
 struct ErrorCount {

@@ -104,10 +104,9 @@ pub(crate) fn write_records(records: Option<BytesField>, out: &mut String) {
 
 /// Writes `, 1234 bytes` or `, no records`.
 pub(crate) fn write_size(records: Option<BytesField>, out: &mut String) {
-    match records.map(|batches| batches.length) {
-        None => {}
-        Some(0) => out.push_str(", no records"),
-        Some(bytes) => phrases::write_bytes(bytes.into(), out),
+    match records.unwrap_or_default().length {
+        0 => out.push_str(", no records"),
+        bytes => phrases::write_bytes(bytes.into(), out),
     }
 }
 
@@ -122,9 +121,7 @@ pub(crate) fn write_all<'a, T: TopicView<'a>>(
 ) {
     out.push_str(", ");
     phrases::write_count(partitions::count(topics.clone()), "partition", "partitions", out);
-    let Some(totals) = partitions::totals(topics.clone(), &records) else {
-        return;
-    };
+    let totals = partitions::totals(topics.clone(), &records);
     if totals.bytes == 0 {
         out.push_str(", no records");
         return;

@@ -2,13 +2,14 @@
 
 use std::fmt::Write;
 
-use super::errors::{write_error_name, write_errors};
+use super::errors::{write_error_name, write_errors, write_first_error};
 use super::partition_sets::write_partitions_of;
 use super::phrases::{self, write_short};
 use super::{endpoint, feature};
 use crate::bytes::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
+use crate::schema::subject::subject_of;
 use crate::schema::values::{self, ValueNames, enum_name};
-use crate::schema::{self, FieldSpec, FieldStyle, FieldType, MessageSpec};
+use crate::schema::{self, FieldSpec, FieldStyle, FieldSubject, FieldType, MessageSpec};
 use crate::util::NameTable;
 use crate::util::text::{bytes_equal, kafka_uuid, write_number, write_text};
 
@@ -71,6 +72,23 @@ pub(crate) fn write_message(message: &'static MessageSpec, view: &StructView, na
     let failed = write_errors(*view, out);
     if !failed {
         write_first_array(message, view, names, out);
+    }
+}
+
+/// Summarizes a message that was not decoded to its end by its identifying fields, and its first error or else its first
+/// topic: `, replica 2, topic orders`. It counts nothing, and draws no conclusion from a missing field.
+pub fn write_incomplete_message(view: &StructView, names: &NameTable, out: &mut String) {
+    write_identifying_fields(*view, names, out);
+    if write_first_error(view, out) {
+        return;
+    }
+    for (id, value) in view.all_values() {
+        let is_topic = schema::field(id).and_then(subject_of) == Some(FieldSubject::Topic);
+        if is_topic && id.message == view.message() && is_set(&value) {
+            out.push_str(", topic ");
+            phrases::write_topic(&value, names, out);
+            break;
+        }
     }
 }
 

@@ -158,15 +158,12 @@ pub(crate) fn sync_response(response: SyncGroupResponse, context: &SummaryContex
     if write_errors(response.untyped(), out) {
         return;
     }
-    let Some(assignment) = response.assignment_bytes() else {
-        return;
-    };
     if let Some(assigned) = assigned_partitions(response.untyped()) {
         out.push_str(", assigned ");
         assigned.write(context.names, out);
         return;
     }
-    match assignment.length {
+    match response.assignment_bytes().unwrap_or_default().length {
         0 => out.push_str(", empty assignment"),
         length => {
             out.push_str(", assignment of ");

@@ -13,6 +13,9 @@ use crate::views::{
     PartitionRecord, RegisterBrokerRecord,
 };
 
+/// The `Leader` of a PartitionChangeRecord that keeps the leader.
+const NO_LEADER_CHANGE: i32 = -2;
+
 /// Writes the summary of a metadata record. Most summaries start with a comma.
 pub(super) fn write(view: StructView, names: &NameTable, out: &mut String) {
     match Body::new(view) {
@@ -109,7 +112,9 @@ fn write_partition(record: PartitionRecord, names: &NameTable, out: &mut String)
 fn write_partition_change(record: PartitionChangeRecord, names: &NameTable, out: &mut String) {
     write_topic(record.topic_id_field(), names, out);
     let _ = write!(out, "-{}", record.partition_id().unwrap_or(-1));
-    phrases::write_leader(record.leader(), None, out);
+    if record.leader() != Some(NO_LEADER_CHANGE) {
+        phrases::write_leader(record.leader(), None, out);
+    }
     write_list("isr", record.isr(), out);
     write_list("replicas", record.replicas(), out);
     write_list("removing", record.removing_replicas(), out);

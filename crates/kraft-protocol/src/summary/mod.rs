@@ -47,7 +47,7 @@ use crate::util::text::write_number;
 use crate::views::{self, AnyMessage, Body, View};
 
 /// Writes the fields that identify a message, or its result. In the Info column, this follows the API, version and
-/// direction.
+/// direction. The message must be complete; for others, see [`generic::write_incomplete_message`].
 pub fn write_message_summary(
     message: &'static MessageSpec,
     view: &StructView,

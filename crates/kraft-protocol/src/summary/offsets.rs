@@ -71,9 +71,7 @@ pub(crate) fn fetch_response(response: OffsetFetchResponse, context: &SummaryCon
     }
 
     let Some(first) = partitions::write_first(group.topics(), context.names, out) else {
-        if group.topics().declared_len() == Some(0) {
-            out.push_str(", no committed offsets");
-        }
+        out.push_str(", no committed offsets");
         return;
     };
     match first.committed_offset() {

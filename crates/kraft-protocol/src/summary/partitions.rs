@@ -57,18 +57,16 @@ pub(crate) struct RecordTotals {
     pub(crate) tally: Option<RecordTally>,
 }
 
-/// Adds up the `records` of all partitions. Returns `None` if decoding has stopped before the last.
+/// Adds up the `records` of all partitions.
 pub(crate) fn totals<'a, T: TopicView<'a>>(
     topics: Array<'a, T>,
     records: impl Fn(&T::Partition) -> Option<BytesField<'a>>,
-) -> Option<RecordTotals> {
+) -> RecordTotals {
     let mut totals = RecordTotals {
         bytes: 0,
         tally: Some(RecordTally::default()),
     };
-    let mut partitions = 0;
-    for batches in topics.clone().partitions().filter_map(|partition| records(&partition)) {
-        partitions += 1;
+    for batches in topics.partitions().filter_map(|partition| records(&partition)) {
         totals.bytes += u64::from(batches.length);
         match (&mut totals.tally, RecordTally::from_headers(batches.captured)) {
             (Some(total), Some(tally)) => {
@@ -78,14 +76,7 @@ pub(crate) fn totals<'a, T: TopicView<'a>>(
             _ => totals.tally = None,
         }
     }
-
-    let decoded_topics = topics.clone().filter(|topic| topic.partition_array().is_present());
-    let has_all_topics = decoded_topics.count() as u64 == phrases::array_length(topics.clone());
-    if has_all_topics && partitions == count(topics) {
-        Some(totals)
-    } else {
-        None
-    }
+    totals
 }
 
 /// The declared number of partitions in all topics.
@@ -123,15 +114,15 @@ pub(crate) fn write_topics<'a, T: View<'a>>(
     names: &NameTable,
     out: &mut String,
 ) {
-    let Some(count) = topics.declared_len() else { return };
+    let count = phrases::array_length(topics.clone());
     let Some(first) = topics.next() else {
         return;
     };
     out.push_str(", ");
     let Some(name) = topic_name(name_and_id(first)) else {
-        phrases::write_count(count.into(), "topic", "topics", out);
+        phrases::write_count(count, "topic", "topics", out);
         return;
     };
     phrases::write_topic(&name, names, out);
-    phrases::write_and_more(count.into(), "topic", "topics", out);
+    phrases::write_and_more(count, "topic", "topics", out);
 }

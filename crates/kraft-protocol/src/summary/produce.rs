@@ -15,8 +15,8 @@ pub(crate) fn request(request: ProduceRequest, context: &SummaryContext, out: &m
     phrases::write_named("transaction", request.transactional_id(), out);
     let first = partitions::write_first(request.topic_data(), context.names, out);
     partitions::write_more(request.topic_data(), out);
-    let totals = partitions::totals(request.topic_data(), |partition| partition.records());
-    if let (Some(_), Some(totals)) = (first, totals) {
+    if first.is_some() {
+        let totals = partitions::totals(request.topic_data(), |partition| partition.records());
         if let Some(tally) = totals.tally {
             out.push_str(", ");
             write_record_count(&tally, out);

@@ -92,14 +92,20 @@ pub(crate) fn describe_response(response: DescribeQuorumResponse, out: &mut Stri
     };
     phrases::write_leader(partition.leader_id(), partition.leader_epoch(), out);
     phrases::write_number("high watermark", partition.high_watermark(), out);
-    let voters = partition.current_voters().declared_len();
-    let observers = partition.observers().declared_len();
-    for (count, one, many) in [(voters, "voter", "voters"), (observers, "observer", "observers")] {
-        if let Some(count) = count {
-            out.push_str(", ");
-            phrases::write_count(count.into(), one, many, out);
-        }
-    }
+    out.push_str(", ");
+    phrases::write_count(
+        phrases::array_length(partition.current_voters()),
+        "voter",
+        "voters",
+        out,
+    );
+    out.push_str(", ");
+    phrases::write_count(
+        phrases::array_length(partition.observers()),
+        "observer",
+        "observers",
+        out,
+    );
 }
 
 /// Writes `, voter 4 (directory kqCUtTXAR5Gh7VKPM7LZLQ)`.

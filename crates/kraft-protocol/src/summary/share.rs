@@ -67,8 +67,7 @@ pub(crate) fn fetch_response(response: ShareFetchResponse, context: &SummaryCont
         return;
     }
     match partitions::count(response.responses()) {
-        0 if response.responses().declared_len() == Some(0) => out.push_str(", nothing new"),
-        0 => {}
+        0 => out.push_str(", nothing new"),
         1 => {
             if let Some(partition) = partitions::write_first(response.responses(), context.names, out) {
                 fetch::write_records(partition.records(), out);

@@ -85,8 +85,7 @@ pub(crate) fn metadata_request(request: MetadataRequest, context: &SummaryContex
             context.names,
             out,
         ),
-        None if request.topics().is_null() => out.push_str(", all topics"),
-        None => {}
+        None => out.push_str(", all topics"),
     }
 }
 
@@ -99,11 +98,10 @@ pub(crate) fn metadata_response(response: MetadataResponse, context: &SummaryCon
         Some(0) => out.push_str(", no topics"),
         _ => write_topics(response.topics(), TopicView::name_and_id, context.names, out),
     }
-    match response.brokers().declared_len() {
-        Some(0) => out.push_str(", no brokers"),
-        Some(1) => out.push_str(", broker "),
-        Some(_) => out.push_str(", brokers "),
-        None => {}
+    match phrases::array_length(response.brokers()) {
+        0 => out.push_str(", no brokers"),
+        1 => out.push_str(", broker "),
+        _ => out.push_str(", brokers "),
     }
     write_brokers(response.brokers(), out);
 }

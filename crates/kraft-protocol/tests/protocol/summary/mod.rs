@@ -1,5 +1,6 @@
 //! Tests of the Info column and the labels.
 
+mod incomplete;
 mod recordings;
 mod registration;
 mod texts;
