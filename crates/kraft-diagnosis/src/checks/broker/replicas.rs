@@ -8,9 +8,7 @@ use kraft_state::{ClusterKey, IsrSource, MAX_BROKERS, NodeId, OutOfSyncReplica, 
 
 use crate::checks::context::Context;
 use crate::checks::words::counted;
-use crate::{
-    Circumstance, Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, rules, say,
-};
+use crate::{Component, Detail, Extent, Failure, FailureSink, Finalizer, Persistence, Recorder, any_of, rules, say};
 
 rules! {
     /// Fires when a change in the metadata log leaves a partition without a leader for more than a brief period.
@@ -20,16 +18,16 @@ rules! {
     /// leader elected from outside the ISR. No records are lost if that replica had them all.
     problem UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader", restates("lost_in_unclean_election");
     /// Fires when the metadata log or AlterPartition responses show the same broker joining the ISR of a partition
-    /// repeatedly within minutes. Several intended restarts of that broker look the same.
+    /// repeatedly within minutes. Several intended restarts of that broker, or reassignments, look the same.
     problem ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";
-    /// Fires when Metadata responses, AlterPartition responses or the metadata log show a replica outside the ISR,
-    /// either for a sustained period or when last seen, and its broker has announced no shutdown. The replica may just
-    /// be catching up after a restart or a reassignment.
+    /// Fires when a partition leader removes a follower from the ISR, or when Metadata responses or the metadata log
+    /// show a replica outside the ISR for a sustained period after it was in sync or its broker was down. A broker
+    /// that has announced a shutdown, or is catching up after a planned restart, does not count.
     problem REPLICA_OUT_OF_SYNC = "replica_out_of_sync", "Broker is outside the in-sync replicas", state, outage;
     /// Fires when an AlterPartition response or the metadata log shrinks a partition's ISR, the ISR does not grow again
     /// soon, and the missing replicas are not identified. Reassignments do not count, nor do the controller's own
     /// changes if a broker was last seen stopped or fenced.
-    warning ISR_SHRUNK = "isr_shrunk", "Partition's ISR has shrunk and has not recovered", state, consequence;
+    warning ISR_SHRUNK = "isr_shrunk", "Partition's ISR has shrunk", state, consequence;
 }
 
 /// Checks a change of the leader or the ISR of a partition.
@@ -91,7 +89,7 @@ pub(super) fn on_change(change: &PartitionChange, cluster: ClusterKey, out: &mut
             target,
             often = Extent::HowOften
         );
-        let remedy = "Each time, it had been fenced or had lagged for replica.lag.time.max.ms. Check it for pauses, and check its link to the leader";
+        let remedy = "Unless the broker was restarted or the partition reassigned, check the broker for pauses, and its link to the leader";
 
         let failure = Failure::new(&ISR_FLAPS, at).saying(text, remedy).in_cluster(cluster);
         out.past_failure(partition, failure.separate_for(broker).setback());
@@ -160,7 +158,7 @@ pub(super) fn at_end(state: &State, out: &mut Finalizer) {
 
 fn shrunk_isr(shrunk: &ShrunkIsr) -> Failure {
     let text = say!(
-        "The in-sync replicas (ISR) of {target} shrank to {size}, and have not recovered for {seconds} s",
+        "The in-sync replicas (ISR) of {target} shrank to {size}, and did not recover for {seconds} s",
         target = shrunk.target,
         size = counted(shrunk.size as u64, "replica"),
         seconds = Extent::Seconds
@@ -180,16 +178,15 @@ fn shrunk_isr(shrunk: &ShrunkIsr) -> Failure {
 
 /// The partitions whose ISR lacks one broker.
 struct Absences {
-    /// The partition that shows it best.
+    /// The partition that has lacked it the longest.
     target: TopicPartition,
     replica: OutOfSyncReplica,
-    count: usize,
+    /// Whether other partitions lack it, too. The capture may not show all of them, so they are not counted.
+    has_others: bool,
 }
 
-/// For each broker that is outside of any ISR and has not shut down, one failure for all its partitions.
+/// For each broker that has dropped out of any ISR and has not shut down, one failure for all its partitions.
 fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (NodeId, Failure)> {
-    let rank =
-        |node, replica: &OutOfSyncReplica| (!has_dropped_out(node, replica, state), replica.occurrences.first.pdu);
     let mut brokers: BTreeMap<NodeId, Absences> = BTreeMap::new();
     for ((topic_id, index), partition) in state.partitions.replicas.under_replicated() {
         let Some(server) = partition.server else { continue };
@@ -203,16 +200,17 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (NodeId, Failure)>
         };
         for &replica in &partition.out_of_sync {
             let node = cluster.node(replica.broker);
-            if brokers.len() == MAX_BROKERS && !brokers.contains_key(&node) {
+            let has_room = brokers.len() < MAX_BROKERS || brokers.contains_key(&node);
+            if !has_room || !has_dropped_out(node, &replica, state) {
                 continue;
             }
             let absences = brokers.entry(node).or_insert(Absences {
                 target,
                 replica,
-                count: 0,
+                has_others: false,
             });
-            absences.count += 1;
-            if rank(node, &replica) < rank(node, &absences.replica) {
+            absences.has_others |= absences.target != target;
+            if replica.occurrences.first.pdu < absences.replica.occurrences.first.pdu {
                 absences.target = target;
                 absences.replica = replica;
             }
@@ -222,35 +220,27 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (NodeId, Failure)>
     brokers.retain(|node, _| !state.has_announced_shutdown(*node));
     brokers
         .into_iter()
-        .map(|(node, absences)| (node, out_of_sync(node, absences, state)))
+        .map(|(node, absences)| (node, out_of_sync(node.id, &absences)))
 }
 
-fn out_of_sync(node: NodeId, Absences { target, replica, count }: Absences, state: &State) -> Failure {
-    let id = node.id;
-    let more = (count > 1).then(|| say!(" and {others} more", others = count - 1));
-    let reason = say!("The ISR of {target} lacks broker {id}", target, id);
-    let failure = Failure::repeated(&REPLICA_OUT_OF_SYNC, replica.occurrences)
-        .shown_by(replica.occurrences.first, reason.clone())
-        .shown_by(replica.occurrences.last, reason)
-        .lasting(Persistence::Final);
-    if has_dropped_out(node, &replica, state) {
-        let text = say!(
-            "Broker {id} has dropped out of the in-sync replicas (ISR) of {target}{more}, and has not returned",
-            id,
-            target,
-            more
-        );
-        let remedy = "Check that it is running, and its log for ReplicaFetcher messages";
-        return failure.saying(text, remedy);
-    }
+fn out_of_sync(id: i32, absences: &Absences) -> Failure {
+    let target = absences.target;
+    let seen = absences.replica.occurrences;
     let text = say!(
-        "Broker {id} was last seen outside the in-sync replicas (ISR) of {target}{more}",
+        "Broker {id} has dropped out of the in-sync replicas (ISR) of {target}{more}, and has not returned",
         id,
         target,
-        more
+        more = absences.has_others.then(|| say!(" and other partitions"))
     );
-    let remedy = "It may be down, or catching up. See kafka-topics.sh --describe --under-replicated-partitions";
-    failure.saying(text, remedy).given(Circumstance::Inconclusive)
+    let reason = say!("The ISR of {target} lacks broker {id}", target, id);
+    Failure::repeated(&REPLICA_OUT_OF_SYNC, seen)
+        .shown_by(seen.first, reason.clone())
+        .shown_by(seen.last, reason)
+        .saying(
+            text,
+            "Check that it is running, and its log for ReplicaFetcher messages",
+        )
+        .lasting(Persistence::Final)
 }
 
 /// Whether the capture shows that a replica has been behind for long, and still is.

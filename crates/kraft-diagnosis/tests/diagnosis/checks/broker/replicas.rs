@@ -5,6 +5,7 @@ use kafka_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, Ap
 use kraft_diagnosis::{ComponentKind, Status};
 use kraft_testing::files::in_repository;
 use kraft_testing::recordings::report_of_recording;
+use kraft_testing::reports::report;
 use kraft_testing::scenario::{HOST_2, Scenario};
 use kraft_testing::scenes::progress::{NOTHING, TOPIC_ID, ids, report_isr, report_isr_of, reported_rules};
 use kraft_testing::sections::ReportSection::Warnings;
@@ -23,13 +24,10 @@ fn a_replica_that_leaves_the_isr_has_to_return() {
         rules_for(&[(0, &[1, 2, 3]), (1, &[1, 2]), (30, &[1, 2])]),
         ["replica_out_of_sync"]
     );
-    assert_eq!(
-        rules_for(&[(0, &[1, 2, 3]), (1, &[1, 2]), (29, &[1, 2])]),
-        ["(replica_out_of_sync)"]
-    );
+    assert_eq!(rules_for(&[(0, &[1, 2, 3]), (1, &[1, 2]), (29, &[1, 2])]), NOTHING);
     assert_eq!(
         rules_for(&[(0, &[1, 2]), (30, &[1, 2])]),
-        ["(replica_out_of_sync)"],
+        NOTHING,
         "it may be a new one"
     );
     assert_eq!(
@@ -113,5 +111,18 @@ fn two_distant_sightings_are_not_one_outage_if_the_broker_was_back_in_another_pa
         reported_rules(&scenario)
     };
     assert_eq!(rules(&[1, 2]), ["replica_out_of_sync"]);
-    assert_eq!(rules(&[1, 2, 3]), ["(replica_out_of_sync)"]);
+    assert_eq!(rules(&[1, 2, 3]), NOTHING);
+}
+
+#[test]
+fn the_isrs_that_lack_a_broker_are_not_counted() {
+    let mut scenario = Scenario::new();
+    for (seconds, in_sync) in [(0, &[1, 2, 3][..]), (1, &[1, 2]), (30, &[1, 2])] {
+        report_isr(&mut scenario, seconds, in_sync);
+        report_isr_of(&mut scenario, uuid::Uuid::from_u128(77), 0, in_sync);
+    }
+    assert_eq!(
+        report(&scenario).problems[0].text,
+        "Broker 3 has dropped out of the in-sync replicas (ISR) of orders-0 and other partitions, and has not returned"
+    );
 }
