@@ -130,11 +130,11 @@ pub(crate) fn judge(
     let over_time = with_open.as_ref().or(past).and_then(|total| {
         let past = total.past.as_ref()?;
         Some(Judgment {
-            status: status_over_time(&total.failure, past, has_worked, now),
+            status: status_over_time(total, past, has_worked, now),
             episode: Rc::clone(total),
             length: past.longest,
             is_ongoing: at_end.is_some()
-                || (keeps_recurring(&total.failure, past, now) && !has_faded(&total.failure, has_worked, now)),
+                || (keeps_recurring(total, now) && !has_faded(&total.failure, has_worked, now)),
         })
     });
 
@@ -173,14 +173,15 @@ fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Ti
 }
 
 /// The status for all episodes together.
-fn status_over_time(total: &Failure, past: &PastEpisodes, has_worked: bool, now: Timestamp) -> Status {
+fn status_over_time(sum: &Episode, past: &PastEpisodes, has_worked: bool, now: Timestamp) -> Status {
+    let total = &sum.failure;
     let is_unended = (total.fades() || total.has(Effect::LastSeen))
         && total.persistence() == Persistence::Final
         && past.recovered_at.is_none();
     let still_counts = (past.recurring_for.is_some() || is_unended) && !has_faded(total, has_worked, now);
     if !total.is_excused() && !total.is_pause() && (still_counts || past.has_lasted()) {
         Status::Warning
-    } else if past.recovered_at.is_some() && !keeps_recurring(total, past, now) {
+    } else if past.recovered_at.is_some() && !keeps_recurring(sum, now) {
         Status::Resolved
     } else {
         Status::Note
@@ -188,8 +189,15 @@ fn status_over_time(total: &Failure, past: &PastEpisodes, has_worked: bool, now:
 }
 
 /// Whether episodes have come back until the end of the capture, so that the next one was not due yet.
-fn keeps_recurring(total: &Failure, past: &PastEpisodes, now: Timestamp) -> bool {
-    past.count >= REPEATED && now - total.last.at.time < total.seen().duration() / i64::from(past.count - 1)
+fn keeps_recurring(sum: &Episode, now: Timestamp) -> bool {
+    // After a recovery, an earlier incident is no reason to expect another one.
+    let recent = match sum.parts.last() {
+        Some(latest) if sum.recovered_at().is_some() => latest,
+        _ => sum,
+    };
+    let count = recent.past.as_ref().map_or(1, |past| past.count);
+    let seen = recent.failure.seen();
+    count >= REPEATED && now - seen.last.time < seen.duration() / i64::from(count - 1)
 }
 
 /// Whether a failure that passes by itself has stopped long ago. For a sender that has never worked, it has not passed.
@@ -329,6 +337,16 @@ mod tests {
         assert_eq!(status_of_loop(5, 10, true), Some(Status::Warning));
         assert_eq!(status_of_loop(20, 1, true), None);
         assert_eq!(status_of_loop(20, 60, true), None);
+    }
+
+    #[test]
+    fn an_earlier_incident_does_not_outweigh_a_recovery() {
+        let soon_after = |starts: [i64; 3]| {
+            let blips = starts.map(|start| (vec![attempt(start)], Some(start + 1)));
+            status_after(&blips, true, 205)
+        };
+        assert_eq!(soon_after([0, 10, 200]), Some(Status::Resolved));
+        assert_eq!(soon_after([180, 190, 200]), Some(Status::Note));
     }
 
     #[test]
