@@ -915,8 +915,13 @@ impl Episode {
     fn add_ended(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
         let latest = next.map_or(&self.failure, |next| &next.failure);
         let past = self.past.get_or_insert_default();
-        past.recurring_for = past.recurring_for.max(past.window.add(latest, length));
-        past.count = past.count.saturating_add(1);
+        // Several parties may show the same state at once, as the members of one generation show its rebalance.
+        let is_counted =
+            next.is_some() && latest.symptom.is_state && latest.first.at.frame < self.failure.last.at.frame;
+        if !is_counted {
+            past.recurring_for = past.recurring_for.max(past.window.add(latest, length));
+            past.count = past.count.saturating_add(1);
+        }
         past.longest = past.longest.max(length);
         past.recovered_at = recovery;
 

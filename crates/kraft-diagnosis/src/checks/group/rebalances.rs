@@ -23,7 +23,7 @@ rules! {
     /// Fires when a group's rebalance has lasted for a sustained period and is unfinished at the end of the capture,
     /// and the joining client's last JoinGroup response has an error other than MEMBER_ID_REQUIRED,
     /// REBALANCE_IN_PROGRESS or UNKNOWN_MEMBER_ID.
-    problem JOIN_REJECTED = "join_rejected", "JoinGroup requests of a member keep failing", state;
+    problem JOIN_REJECTED = "join_rejected", "Member's last JoinGroup request has failed", state;
     /// Fires when a group rebalances many times in close succession over a sustained period, not counting rebalances in
     /// which the capture shows only first joins. A rolling deployment of its consumers can look the same.
     problem REBALANCE_STORM = "rebalance_storm", "Group keeps rebalancing", state, consequence;
@@ -36,7 +36,8 @@ const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that has not 
 const SEE_LOGS: &str = "Check the logs of the member and of the group coordinator";
 const NO_ASSIGNMENT: &str = "Members have joined, but none gets an assignment: check the group leader's log";
 
-/// Checks how long a successful JoinGroup request has waited.
+/// Checks how long a successful JoinGroup request has waited. The waits for one generation overlap, so they count
+/// as one rebalance.
 pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
     let facts = context.facts;
     let sent = facts.request.and_then(|pdu| context.state.capture.pdus.pdu_ref(pdu));
@@ -44,8 +45,7 @@ pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
         return;
     };
     let text = say!(
-        "{who} waited for a rebalance of group {group} {long}",
-        who = member_of(group, facts.client, context.state),
+        "Group {group} waited for a rebalance {long}",
         group,
         long = Extent::HowLong
     );

@@ -152,6 +152,37 @@ fn the_leader_of_a_group_is_not_suspected_before_a_join_has_completed() {
     assert!(remedy.starts_with("The coordinator waits for a member"), "{remedy}");
 }
 
+#[test]
+fn the_waits_for_one_generation_are_one_rebalance() {
+    let text_after = |generations| {
+        let mut scenario = Scenario::new();
+        let members = ["a", "b", "c"].map(|id| (id, scenario.connect(HOST_1)));
+        for generation in 1..=generations {
+            for (id, connection) in members {
+                scenario.request(connection, 5, &join_request().with_member_id(id.into()));
+                scenario.pause(2000);
+            }
+            scenario.pause(20_000);
+            for (id, connection) in members.into_iter().rev() {
+                scenario.respond(connection, &join_response(id, 0).with_generation_id(generation));
+            }
+            for (id, connection) in members {
+                let sync = SyncGroupRequest::default()
+                    .with_group_id(billing())
+                    .with_member_id(id.into());
+                scenario.request(connection, 3, &sync.with_generation_id(generation));
+                scenario.respond(connection, &SyncGroupResponse::default());
+            }
+        }
+        report(&scenario).warnings[0].text.to_string()
+    };
+    assert_eq!(text_after(1), "Group billing waited for a rebalance for 26 s");
+    assert_eq!(
+        text_after(2),
+        "Group billing waited for a rebalance 2 times in 52 s, for up to 26 s"
+    );
+}
+
 fn leave(scenario: &mut Scenario, connection: ConnectionHandle, member: i32) {
     let identity = MemberIdentity::default().with_member_id(member.to_string().into());
     let request = LeaveGroupRequest::default()
