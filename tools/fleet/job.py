@@ -19,7 +19,7 @@ from datetime import datetime
 COMMAND = "kraftshark"
 KEY_LOG = "kraftshark.keys"
 PASSED_ON = "--port", "--controller-port", "--session-timeout"
-REPORT_FORMAT = 3
+REPORT_FORMAT = 4
 CAPTURES_IN_A_PARQUET_FILE = 10_000
 SUMMARY_LINES = 5
 

@@ -41,14 +41,14 @@ const EXCERPTS: &[Excerpt] = &[
         section: "producers",
         sorted_by: Some("Sent"),
         main: &["Client", "Status", "Topic", "Cluster", "Sent"],
-        further: &["Compression", "Batch size", "Got error", "Acks", "Acked", "Sent again", "Age at send", "Latency"],
+        further: &["Compression", "Batch size", "Got error", "Acks", "Acked", "Age at send", "Latency"],
         verbose: &["Bytes", "Records/request", "Last", "Client address"],
     },
     Excerpt {
         section: "produced",
         sorted_by: Some("Sent"),
         main: &["Client", "Partition", "Cluster", "Sent"],
-        further: &["Acked", "Got error", "Sent again"],
+        further: &["Acked", "Got error"],
         verbose: &[],
     },
     Excerpt {
@@ -97,7 +97,7 @@ const EXCERPTS: &[Excerpt] = &[
         section: "topics",
         sorted_by: Some("Bytes sent"),
         main: &["Topic", "Cluster", "Status", "Bytes sent"],
-        further: &["Records produced", "Records consumed", "Errors", "Under-replicated", "Offline", "Partitions", "Replicas"],
+        further: &["Records produced", "Records consumed", "Errors", "Offline", "Partitions", "Replicas"],
         verbose: &["Produced/s", "Bytes consumed", "Produce to fetch", "Max produce to fetch", "Leaders", "Producers", "Consumers"],
     },
     Excerpt {
@@ -125,7 +125,7 @@ const EXCERPTS: &[Excerpt] = &[
         section: "replication",
         sorted_by: Some("Lag"),
         main: &["Follower", "Status", "Leader", "Lag"],
-        further: &["Furthest behind", "Partitions", "Last fetch"],
+        further: &["Furthest behind", "Last fetch"],
         verbose: &[],
     },
     Excerpt {

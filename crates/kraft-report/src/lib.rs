@@ -52,7 +52,7 @@ pub use timeline::{GroupLag, Interval, Lane, LaneSegment, LaneState, Timeline};
 pub use unnamed_topics::describe_first_unnamed_topic;
 pub use updates::{ProblemTracker, ProblemUpdate};
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::{fmt, io};
 
 use kraft_analysis::Analysis;
@@ -68,7 +68,7 @@ use self::tables::table::Table;
 use self::timeline::TimelineBuilder;
 
 /// The version of the JSON format.
-const FORMAT: u32 = 3;
+const FORMAT: u32 = 4;
 
 /// The key in [`Report::rows_omitted`] for the notes and resolved problems that exceed the limit of entries.
 const OMITTED_NOTES: &str = "notes";
@@ -171,10 +171,6 @@ pub struct CaptureSummary {
     pub records_produced: u64,
     /// The number of records that consumers have fetched. Replication does not count.
     pub records_consumed: u64,
-    /// The number of voters in the controller quorum, or else of the controllers that were seen.
-    pub controllers: usize,
-    /// The number of brokers in their table, which has those that register or send heartbeats.
-    pub brokers: usize,
     /// The number of clients in their table, without brokers and controllers.
     pub clients: usize,
     /// The number of groups.
@@ -439,11 +435,6 @@ impl CaptureSummary {
         let rows = |table: &str| tables.get(table).into_iter().flatten();
         let omitted = |table: &str| rows_omitted.get(table).map_or(0, |count| *count as usize);
         let applications = rows("clients").filter(|client| !overview::is_node(client));
-        // Each process of a broker has a row.
-        let mut brokers = BTreeSet::new();
-        for process in rows("brokers") {
-            brokers.insert(["broker", "cluster"].map(|key| process.get(key).map(ToString::to_string)));
-        }
         let Coverage { start, frames, .. } = state.capture.coverage;
         CaptureSummary {
             start: if frames > 0 { Some(start) } else { None },
@@ -453,8 +444,6 @@ impl CaptureSummary {
             messages_decrypted: selection.messages_decrypted,
             records_produced: selection.records_produced,
             records_consumed: selection.records_consumed,
-            controllers: state.count_controllers(),
-            brokers: brokers.len(),
             clients: applications.count() + omitted("clients"),
             groups: rows("groups").count() + omitted("groups"),
         }

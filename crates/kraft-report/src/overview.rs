@@ -66,7 +66,7 @@ fn is_first_epoch_error(error: &Cells) -> bool {
     is_fenced && is_of_log && error.number("responses") == Some(1)
 }
 
-/// Whether a topic is only listed in Metadata responses, and has all its replicas.
+/// Whether a topic is only listed in Metadata responses, and has no offline partition.
 fn is_unused(topic: &Cells) -> bool {
     let has_no_clients = ["producers", "consumers"]
         .iter()
@@ -74,12 +74,7 @@ fn is_unused(topic: &Cells) -> bool {
     let has_no_records = ["records_produced", "records_consumed"]
         .iter()
         .all(|key| topic.number(key) <= Some(0));
-    has_no_clients && has_no_records && !lacks_replicas(topic)
-}
-
-/// Whether a topic had under-replicated or offline partitions in the last Metadata response.
-fn lacks_replicas(topic: &Cells) -> bool {
-    topic.number("under_replicated") > Some(0) || topic.number("offline") > Some(0)
+    has_no_clients && has_no_records && topic.number("offline") <= Some(0)
 }
 
 /// One section of the overview.

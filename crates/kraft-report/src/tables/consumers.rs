@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kraft_diagnosis::Argument;
-use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, Timestamp};
+use kraft_protocol::util::{ConnectionId, Direction, Name, OrderBy, TimeDelta, Timestamp};
 use kraft_state::facts::{ClientKey, FetchConfig, TopicPartition};
 use kraft_state::{ReaderAccount, ReaderId, State, is_fetch_api};
 
-use super::counters::{ClientTimes, TopicCounters, TopicsByClient, sum_of};
+use super::counters::{Durations, TopicCounters, TopicsByClient, sum_of};
 use super::replication::ReaderPosition;
 use super::table::Table;
 use crate::cell::ColumnType;
@@ -31,8 +31,10 @@ struct Fetches {
     last_request: Option<(Timestamp, Option<FetchConfig>)>,
     /// The number of responses.
     responses: u32,
-    /// The fetch latencies, and the client's pauses after responses with records.
-    times: ClientTimes,
+    /// The latencies, excluding long polls.
+    latency: Durations,
+    /// The times from a response with records to the first byte of the next request.
+    pause: Durations,
 }
 
 impl Fetches {
@@ -42,7 +44,8 @@ impl Fetches {
             self.last_request = other.last_request;
         }
         self.responses = self.responses.saturating_add(other.responses);
-        self.times.merge(&other.times);
+        self.latency.merge(other.latency);
+        self.pause.merge(other.pause);
     }
 
     fn config(&self) -> Option<FetchConfig> {
@@ -56,6 +59,8 @@ struct FetchingConnection {
     fetches: Fetches,
     /// The topics that any message has named.
     topics: BTreeSet<Name>,
+    /// The time of the last response, if it had records.
+    delivered_at: Option<Timestamp>,
 }
 
 /// The counts of delivered records. A count is `None` if it is unknown.
@@ -119,8 +124,8 @@ impl Row for ConsumerRow {
         data("With records", ColumnType::Integer, |row, context| {
             context.observed(to_integer(row.received.messages))
         }),
-        duration("Latency", |row| row.fetches?.times.latency.mean()),
-        duration("Pause", |row| row.fetches?.times.pause.mean()),
+        duration("Latency", |row| row.fetches?.latency.mean()),
+        duration("Pause", |row| row.fetches?.pause.mean()),
         timestamp("Last record", |row| Some(row.received.period?.last)),
         timestamp("Last fetch", |row| row.fetches?.last_request.map(|(time, _)| time)),
         text("Isolation", |row, _, out| {
@@ -181,24 +186,11 @@ impl Row for ConsumedPartitionRow {
         integer("Aborted", |row, _| row.deliveries.aborted),
         integer("Position", |row, _| row.position?.next_offset),
         integer("Log end", |row, _| row.position?.end_offset),
-        integer("Committed offset", ConsumedPartitionRow::committed_offset),
         cluster(),
     ];
 
     fn labels(&self, state: &State) -> Labels {
         Labels::reader(self.reader).with_topic(self.target.topic, state)
-    }
-}
-
-impl ConsumedPartitionRow {
-    /// The last offset that the consumer's group has committed in the partition.
-    fn committed_offset(&self, state: &State) -> Option<i64> {
-        let ReaderId::Consumer(client) = self.reader else {
-            return None;
-        };
-        let group = state.group_of_consumer(client, self.target)?;
-        let progress = state.groups.all.get(&group)?.partitions.all().get(&self.target)?;
-        Some(progress.committed?.offset)
     }
 }
 
@@ -338,8 +330,16 @@ impl Table for ConsumerTable {
         }
 
         fetches.responses += 1;
-        let has_records = pdu.traffic.topics.iter().any(|traffic| traffic.records > 0);
-        fetches.times.add_response(pdu, has_records);
+        if let Some(latency) = pdu.latency() {
+            fetches.latency.add(latency);
+        }
+        if let Some(delivered_at) = connection.delivered_at.take() {
+            // A pipelined request was sent before the previous response.
+            fetches.pause.add((pdu.began_at() - delivered_at).max(TimeDelta::ZERO));
+        }
+        if pdu.traffic.topics.iter().any(|traffic| traffic.records > 0) {
+            connection.delivered_at = Some(pdu.frame_ref.time);
+        }
     }
 
     fn omit_evicted(&mut self, state: &State) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kraft_protocol::util::{ConnectionId, Name, TimeDelta, Timestamp};
+use kraft_protocol::util::{Name, TimeDelta, Timestamp};
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, TopicTraffic};
 
@@ -66,39 +66,6 @@ impl Durations {
     pub(super) fn mean(&self) -> Option<TimeDelta> {
         self.max?;
         Some(self.sum / self.count.into())
-    }
-}
-
-/// The latency of a client's Produce or Fetch requests, and its pauses between them.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct ClientTimes {
-    /// The latencies, excluding long polls.
-    pub(super) latency: Durations,
-    /// The times from a response to the first byte of the next request, if that uses the same connection.
-    pub(super) pause: Durations,
-    /// The last response, if the pause after it counts.
-    last_response: Option<(ConnectionId, Timestamp)>,
-}
-
-impl ClientTimes {
-    /// Adds the times of other requests.
-    pub(super) fn merge(&mut self, other: &ClientTimes) {
-        self.latency.merge(other.latency);
-        self.pause.merge(other.pause);
-    }
-
-    /// Counts a response. `counts_pause` says whether the pause after it is of interest.
-    pub(super) fn add_response(&mut self, response: &TappedPdu, counts_pause: bool) {
-        if let Some(latency) = response.latency() {
-            self.latency.add(latency);
-        }
-        if let Some((_, previous_at)) = self.last_response.take_if(|(id, _)| *id == response.connection) {
-            // A pipelined request was sent before the previous response.
-            self.pause.add((response.began_at() - previous_at).max(TimeDelta::ZERO));
-        }
-        if counts_pause {
-            self.last_response = Some((response.connection, response.frame_ref.time));
-        }
     }
 }
 

@@ -9,7 +9,7 @@ use kraft_state::facts::{ClientKey, TopicPartition};
 use kraft_state::{ProducerAccount, State};
 
 use super::clients::write_acks;
-use super::counters::{ClientTimes, Durations, TopicCounters, TopicsByClient, sum_of};
+use super::counters::{Durations, TopicCounters, TopicsByClient, sum_of};
 use super::table::Table;
 use crate::cell::ColumnType;
 use crate::row_entries::RowOwner;
@@ -27,7 +27,7 @@ struct Producer {
     acks: Option<i16>,
     /// The age of the first record of each request when it was sent. This compares two clocks, so it may be negative.
     record_age: Durations,
-    times: ClientTimes,
+    latency: Durations,
     /// The codec of the last compressed batch. A library may leave small batches uncompressed.
     codec: Option<Codec>,
     /// The number of batches. A request has one for each partition.
@@ -40,7 +40,7 @@ impl Producer {
         self.codec = later.codec.or(self.codec);
         self.batches += later.batches;
         self.record_age.merge(later.record_age);
-        self.times.merge(&later.times);
+        self.latency.merge(later.latency);
     }
 }
 
@@ -49,7 +49,6 @@ impl Producer {
 struct Outcomes {
     acknowledged: Option<i64>,
     failed: Option<i64>,
-    sent_again: Option<i64>,
 }
 
 impl Outcomes {
@@ -57,7 +56,6 @@ impl Outcomes {
         Outcomes {
             acknowledged: sum_of(accounts.iter().map(|account| account.acknowledged)),
             failed: sum_of(accounts.iter().map(|account| account.failed)),
-            sent_again: sum_of(accounts.iter().map(|account| account.sent_again)),
         }
     }
 }
@@ -92,9 +90,6 @@ impl Row for ProducerRow {
         data("Got error", ColumnType::Integer, |row, context| {
             context.observed(row.outcomes.failed)
         }),
-        data("Sent again", ColumnType::Integer, |row, context| {
-            context.observed(row.outcomes.sent_again)
-        }),
         integer("Bytes", |row, _| to_integer(row.sent.bytes)),
         integer("Records/request", |row, _| row.sent.records_per_message()),
         text("Compression", |row, _, out| {
@@ -111,9 +106,8 @@ impl Row for ProducerRow {
             }
         }),
         duration("Age at send", |row| row.producer.record_age.mean()),
-        duration("Latency", |row| row.producer.times.latency.mean()),
-        duration("Max latency", |row| row.producer.times.latency.max),
-        duration("Pause", |row| row.producer.times.pause.mean()),
+        duration("Latency", |row| row.producer.latency.mean()),
+        duration("Max latency", |row| row.producer.latency.max),
         timestamp("First", |row| Some(row.sent.period?.first)),
         timestamp("Last", |row| Some(row.sent.period?.last)),
         data("Filter", ColumnType::Text, |row, context| {
@@ -159,9 +153,6 @@ impl Row for ProducedPartitionRow {
         data("Got error", ColumnType::Integer, |row, context| {
             context.observed(row.outcomes.failed)
         }),
-        data("Sent again", ColumnType::Integer, |row, context| {
-            context.observed(row.outcomes.sent_again)
-        }),
         cluster(),
     ];
 
@@ -205,12 +196,13 @@ impl ProducerTable {
     }
 
     fn add_response(&mut self, response: &TappedPdu) {
+        let Some(latency) = response.latency() else { return };
         for &topic in &response.traffic.named_topics {
             if let Some(producer) = self
                 .producers
                 .get_or_insert_with((response.client, topic), Producer::default)
             {
-                producer.times.add_response(response, true);
+                producer.latency.add(latency);
             }
         }
     }

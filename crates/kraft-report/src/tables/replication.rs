@@ -67,7 +67,6 @@ impl ReaderPosition {
 #[derive(Clone, Copy)]
 struct FollowerRow {
     follower: i32,
-    partitions: u32,
     target: TopicPartition,
     position: ReaderPosition,
 }
@@ -81,7 +80,6 @@ impl Row for FollowerRow {
         text("Leader", |row, state, out| {
             state.names.write_endpoint(row.position.server, out);
         }),
-        integer("Partitions", |row, _| to_integer(row.partitions)),
         text("Furthest behind", |row, state, out| {
             Argument::Target(row.target).write(&state.names, out);
         }),
@@ -143,16 +141,13 @@ impl Table for ReplicationTable {
             }
             let candidate = FollowerRow {
                 follower,
-                partitions: 0,
                 target,
                 position,
             };
             let row = rows.entry((follower, position.server)).or_insert(candidate);
-            let partitions = row.partitions + 1;
             if candidate.rank(context) > row.rank(context) {
                 *row = candidate;
             }
-            row.partitions = partitions;
         }
         vec![context.section::<FollowerRow>(rows.into_values(), 0)]
     }

@@ -7,6 +7,7 @@ use kraft_protocol::util::text::rfc4122;
 use kraft_protocol::util::{Cache, FrameRef, Name, NameKind, RedactableText, TextSink, Timestamp};
 use kraft_state::State;
 use kraft_state::facts::{ClientKey, TopicLayout, TopicTraffic, TopicUse};
+use kraft_state::thresholds::METADATA_AGE;
 
 use super::counters::Durations;
 use super::table::Table;
@@ -149,8 +150,10 @@ impl Row for TopicRow {
             };
             leaders.iter().map(|id| Cell::Number((*id).into())).collect()
         }),
-        integer("Under-replicated", |row, _| Some(row.layout()?.under_replicated.into())),
-        integer("Offline", |row, _| Some(row.layout()?.offline.into())),
+        integer("Offline", |row, state| {
+            let (layout, seen_at) = row.layout.as_deref()?;
+            (state.now - *seen_at <= METADATA_AGE).then_some(layout.offline.into())
+        }),
         timestamp("Last metadata", |row| row.layout.as_deref().map(|(_, time)| *time)),
         problem(),
         text("Filter", TopicRow::write_filter),

@@ -27,14 +27,12 @@ const OPEN_ENDED: [&str; 2] = ["Assignment", "Message"];
 const MIN_OPEN_WIDTH: usize = 20;
 
 /// The columns that count rare events. They are left out if they are 0 in all rows.
-const RARE: [&str; 9] = [
+const RARE: [&str; 7] = [
     "Errors",
     "Got error",
-    "Sent again",
     "Delivered again",
     "Skipped",
     "Aborted",
-    "Under-replicated",
     "Offline",
     "Votes requested",
 ];

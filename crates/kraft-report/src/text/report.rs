@@ -15,7 +15,7 @@ use crate::events::{Event, Importance, ShownEvent, split_by_importance};
 use crate::headline::Headline;
 use crate::overview::{MAX_OVERVIEW_ROWS, OverviewSection};
 use crate::tables::clients::format_requests;
-use crate::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict, menu};
+use crate::{EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict, menu};
 
 /// The maximum number of entries in each list on a terminal.
 const MAX_ENTRIES_ON_SCREEN: usize = 10;
@@ -186,7 +186,7 @@ impl Report {
         }
     }
 
-    /// Describes the capture: `Kafka, 2026-12-25 12:04:10 to 12:05:12 UTC: 1 broker, 67 records produced, 3 consumed`.
+    /// Describes the capture: `Kafka, 2026-12-25 12:04:10 to 12:05:12 UTC: 1 client, 67 records produced, 3 consumed`.
     /// Returns `None` if it has no frames.
     pub(crate) fn capture_line(&self) -> Option<String> {
         let capture = &self.capture;
@@ -201,7 +201,7 @@ impl Report {
         let counts = if capture.messages == 0 {
             pluralize(capture.frames.into(), "frame")
         } else {
-            let participants = participants(capture);
+            let participants = join_counts(&[(capture.clients, "client"), (capture.groups, "group")], ", ");
             let comma = if participants.is_empty() { "" } else { ", " };
             format!("{participants}{comma}{}", self.record_counts())
         };
@@ -654,18 +654,6 @@ pub(super) fn add_not_read(report: &Report, lines: &mut Lines) {
             lines.paragraph(NORMAL, INDENT, &with_full_stop(&item.remedy));
         }
     }
-}
-
-/// The counts of the participants: `3 controllers`, `2 brokers`. A count of 0 is left out, because a capture at a
-/// client does not show how many brokers there are.
-fn participants(capture: &CaptureSummary) -> String {
-    let counts = [
-        (capture.controllers, "controller"),
-        (capture.brokers, "broker"),
-        (capture.clients, "client"),
-        (capture.groups, "group"),
-    ];
-    join_counts(&counts, ", ")
 }
 
 /// Joins the counts that are not 0, each with its noun.

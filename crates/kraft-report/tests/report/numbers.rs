@@ -1,6 +1,5 @@
 //! Tests that each number has one definition: in the first line of the report, in the tables, and in the records.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use kraft_capture::Reader;
@@ -26,10 +25,6 @@ fn compare_participants(report: &Report) {
     let rows = |table| report.tables.get(table).into_iter().flatten();
     let applications = rows("clients").filter(|client| client["role"] != "cluster");
     assert_eq!(report.capture.clients, applications.count());
-    let brokers: BTreeSet<_> = rows("brokers")
-        .map(|process| ["cluster", "broker"].map(|key| process[key].to_string()))
-        .collect();
-    assert_eq!(report.capture.brokers, brokers.len());
     assert_eq!(report.capture.groups, row_count(report, "groups"));
 }
 

@@ -22,7 +22,7 @@ fn only_a_whole_report_of_this_format_is_read_back() {
             .expect_err("the JSON should be rejected")
             .to_string()
     };
-    assert!(error(&json.replace("\"format\": 3", "\"format\": 1")).contains("has format 1"));
+    assert!(error(&json.replace("\"format\": 4", "\"format\": 1")).contains("has format 1"));
     assert!(error(&json.replace("\"verdict\"", "\"answer\"")).contains("verdict"));
     assert!(error(&json[..json.len() / 2]).contains("EOF"));
     assert!(Report::from_json(json.replacen('{', "{\"new_key\": 1,", 1).as_bytes()).is_ok());

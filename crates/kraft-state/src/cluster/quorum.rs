@@ -538,19 +538,6 @@ impl Quorum {
             || self.leader().is_some_and(|leader| leader.node == node)
     }
 
-    /// The ids of the voters. If the capture does not list them, those of the nodes that were seen to lead or to vote.
-    pub(crate) fn controllers(&self) -> Vec<i32> {
-        if !self.voters.is_empty() {
-            return self.voters.to_vec();
-        }
-        let other_leader = self.leader().filter(|leader| !self.electors.contains(&leader.node));
-        self.electors
-            .iter()
-            .copied()
-            .chain(other_leader.map(|leader| leader.node))
-            .collect()
-    }
-
     /// Replaces the voters with those that `pdu` lists.
     pub(crate) fn set_voters(&mut self, voters: impl Iterator<Item = i32>, pdu: PduId) {
         self.voters.clear();

@@ -187,35 +187,6 @@ impl State {
                     .is_some_and(|quorum| quorum.is_controller(node.id))
         })
     }
-
-    /// The number of controllers: those of each quorum, or else the hosts that have responded as controllers.
-    pub fn count_controllers(&self) -> usize {
-        let mut voters = 0;
-        let mut counted = HashSet::default();
-        let (working, others): (Vec<_>, Vec<_>) = self
-            .cluster
-            .quorums
-            .clusters()
-            .partition(|(_, quorum)| quorum.leader().is_some());
-        for (cluster, quorum) in working.into_iter().chain(others) {
-            let hosts = self.host_in(self.cluster_key(cluster)).map(|host| self.host_set(host));
-            for id in quorum.controllers() {
-                // A cluster that never had a leader may just be the wrong cluster id of a misconfigured node. Its
-                // controllers are then already counted in the real cluster.
-                let is_new = counted.insert((hosts, id));
-                voters += usize::from(is_new || quorum.leader().is_some());
-            }
-        }
-        let hosts: HashSet<Name> = self
-            .endpoints
-            .servers
-            .all
-            .iter()
-            .filter(|(_, server)| server.is_controller)
-            .map(|(address, _)| address.host)
-            .collect();
-        if voters > 0 { voters } else { hosts.len() }
-    }
 }
 
 /// Whether a newer process has taken over the broker id of `process`.

@@ -212,8 +212,6 @@ pub struct TopicLayout {
     pub leaders: Option<SmallVec<[i32; 4]>>,
     /// The number of partitions without a leader.
     pub offline: u32,
-    /// The number of partitions with a replica outside the ISR.
-    pub under_replicated: u32,
 }
 
 /// The topics with partitions in a Metadata response.
@@ -229,7 +227,6 @@ pub(crate) fn topic_layouts(response: MetadataResponse, names: &NameTable) -> Ve
             replicas: 0,
             leaders: Some(SmallVec::new()),
             offline: 0,
-            under_replicated: 0,
         };
         for partition in topic.partitions() {
             layout.add_partition(partition);
@@ -244,12 +241,8 @@ impl TopicLayout {
         const MAX_LEADERS: usize = 256;
 
         let replicas = partition.replica_nodes().declared_len().unwrap_or(0);
-        let in_sync = partition.isr_nodes().declared_len().unwrap_or(0);
         self.partitions += 1;
         self.replicas = self.replicas.max(replicas);
-        if in_sync < replicas {
-            self.under_replicated += 1;
-        }
         let Some(leader @ 0..) = partition.leader_id() else {
             self.offline += 1;
             return;

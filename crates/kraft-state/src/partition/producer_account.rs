@@ -47,8 +47,6 @@ pub struct ProducerAccount {
     pub acknowledged: Option<u64>,
     /// The records in responses with an error. `None` like `acknowledged`.
     pub failed: Option<u64>,
-    /// The records that had been sent before. `None` if earlier attempts had to be forgotten.
-    pub sent_again: Option<u64>,
     /// The request of the last acknowledged records.
     pub last_acknowledged: Option<PduId>,
     /// The records that may be in the log twice.
@@ -78,7 +76,6 @@ impl ProducerAccount {
             sent: 0,
             acknowledged: Some(0),
             failed: Some(0),
-            sent_again: Some(0),
             last_acknowledged: None,
             duplicated: 0,
             open: VecDeque::new(),
@@ -90,7 +87,6 @@ impl ProducerAccount {
         self.sent += other.sent;
         self.acknowledged = sum(self.acknowledged, other.acknowledged);
         self.failed = sum(self.failed, other.failed);
-        self.sent_again = sum(self.sent_again, other.sent_again);
         self.last_acknowledged = self.last_acknowledged.max(other.last_acknowledged);
         self.duplicated += other.duplicated;
         self.open.extend(other.open);
@@ -125,7 +121,6 @@ impl ProducerAccount {
         let earlier = self.take_repeated(&batch, connections);
         while self.open.len() >= MAX_OPEN_BATCHES {
             self.open.pop_front();
-            self.sent_again = None;
         }
         self.open.reserve_exact(1);
         self.open.push_back(match &earlier {
@@ -135,7 +130,6 @@ impl ProducerAccount {
         });
 
         let earlier = earlier?;
-        self.sent_again = self.sent_again.map(|count| count + u64::from(earlier.records));
         if earlier.is_too_late || request.is_too_late {
             return None;
         }

@@ -68,9 +68,9 @@ fn deliveries_are_accounted_for() {
         numbers(
             "symptom-retry-duplicates",
             "produced",
-            ["sent", "acknowledged", "sent_again"]
+            ["sent", "acknowledged", "failed"]
         ),
-        ["154", "136", "18"]
+        ["154", "136", "0"]
     );
     let [_, again, aborted] = numbers(
         "symptom-reads-aborted",
