@@ -167,8 +167,9 @@ pub struct CaptureSummary {
     /// The number of those messages that were decrypted from TLS.
     #[serde(default)]
     pub messages_decrypted: u64,
-    /// The number of records that producers have sent, excluding those that were rejected.
-    pub records_produced: u64,
+    /// The number of records that were acknowledged, or sent with `acks=0`. `None` instead of 0 if records were sent
+    /// whose result is unknown, as in a capture without responses.
+    pub records_produced: Option<u64>,
     /// The number of records that consumers have fetched. Replication does not count.
     pub records_consumed: u64,
     /// The number of clients in their table, without brokers and controllers.
@@ -442,7 +443,7 @@ impl CaptureSummary {
             frames,
             messages: selection.messages,
             messages_decrypted: selection.messages_decrypted,
-            records_produced: selection.records_produced,
+            records_produced: selection.records_produced.count(),
             records_consumed: selection.records_consumed,
             clients: applications.count() + omitted("clients"),
             groups: rows("groups").count() + omitted("groups"),

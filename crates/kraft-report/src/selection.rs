@@ -8,11 +8,11 @@ use kraft_analysis::{Analysis, Dissection, Pdu};
 use kraft_diagnosis::{Episode, PduOrFrame};
 use kraft_net::{ForwardedHeader, PduKind, api_waits_for_group};
 use kraft_protocol::bytes::{StructView, Tape};
-use kraft_protocol::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST};
+use kraft_protocol::schema::messages::{FETCH_REQUEST, OFFSET_FETCH_REQUEST, PRODUCE_RESPONSE};
 use kraft_protocol::util::{ConnectionId, Direction, Endpoint, FrameRef, Name, PduId, TimeDelta, Timestamp};
 use kraft_state::facts::group::is_member_api;
-use kraft_state::facts::{ClientKey, MessageTraffic, PartitionEntry, TopicUse};
-use kraft_state::{Change, ProcessId, QuorumNodeId, Requester, State, Timing};
+use kraft_state::facts::{ClientKey, MessageTraffic, PartitionEntry, ProducedRecords, TopicUse};
+use kraft_state::{Change, ProcessId, QuorumNodeId, RequestAppends, Requester, State, Timing};
 
 /// The data about a PDU that taps need.
 #[derive(Clone, Debug)]
@@ -229,6 +229,7 @@ fn read_traffic(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) 
             &body,
             is_complete,
             &[],
+            &RequestAppends(&[]),
             |_| None,
             &state.names,
         ));
@@ -236,22 +237,25 @@ fn read_traffic(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) 
     let id = dissection.id?;
     let dropped = state.capture.pdus.dropped_partitions(id);
     let fetch_offset_of = |entry: &PartitionEntry| state.partitions.lags.fetch_offset(id, entry.range.at, entry.offset);
+    let kind = dissection.body?;
+    let sent = match dissection.request {
+        Some(request) if kind.id == PRODUCE_RESPONSE.id => state.partitions.appends.of_request(request),
+        _ => &[],
+    };
     let mut traffic = MessageTraffic::read(
-        dissection.body?,
+        kind,
         &body,
         is_complete,
         dropped,
+        &RequestAppends(sent),
         fetch_offset_of,
         &state.names,
     );
     if !dissection.has_credible_throttle(tape, state.connection(pdu.connection)) {
         traffic.throttle = TimeDelta::ZERO;
     }
-    let has_failed = traffic.topics.iter().any(|topic| !topic.failed_partitions.is_empty());
     if dissection.direction == Direction::Response && pdu.is_too_late(state.connection(pdu.connection)) {
         traffic.discard_records();
-    } else if let (Some(request), true) = (dissection.request, has_failed) {
-        state.partitions.appends.count_rejected(request, &mut traffic.topics);
     }
     Some(traffic)
 }
@@ -269,8 +273,8 @@ pub(crate) struct Selection {
     pub(crate) messages: u64,
     /// The number of those PDUs that were decrypted from TLS.
     pub(crate) messages_decrypted: u64,
-    /// The number of records that producers have sent, excluding those that were rejected.
-    pub(crate) records_produced: u64,
+    /// The records that producers have sent.
+    pub(crate) records_produced: ProducedRecords,
     /// The number of records that consumers have fetched.
     pub(crate) records_consumed: u64,
 }
@@ -303,9 +307,7 @@ impl Selection {
         }
         for traffic in &pdu.traffic.topics {
             match traffic.usage {
-                TopicUse::Produce => {
-                    self.records_produced = self.records_produced.saturating_add_signed(traffic.produced_delta());
-                }
+                TopicUse::Produce => self.records_produced.add(traffic.produced),
                 TopicUse::Consume if pdu.is_replica => {}
                 TopicUse::Consume => self.records_consumed += u64::from(traffic.records),
             }

@@ -99,17 +99,6 @@ impl Tap {
     }
 
     fn count_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        // If the filter has excluded the Produce request, its records were never counted, so the rejected ones must not
-        // be subtracted.
-        let rejects_records = pdu.traffic.topics.iter().any(|topic| topic.rejected_records > 0);
-        if rejects_records && !self.selection.contains(pdu.request_id()) {
-            let mut response = pdu.clone();
-            for topic in &mut response.traffic.topics {
-                topic.rejected_records = 0;
-            }
-            return self.count_pdu(&response, analysis);
-        }
-
         let is_new = self.selection.add(pdu);
         if !is_new {
             return;

@@ -116,11 +116,11 @@ fn figure(chart: &Chart, timeline: &Timeline, axis: &TimeAxis) -> DrawResult<Mar
 }
 
 fn throughput_chart(timeline: &Timeline) -> Chart {
-    let has_records = |interval: &Interval| interval.records_produced > 0 || interval.records_consumed > 0;
+    let has_records = |interval: &Interval| interval.records_produced > Some(0) || interval.records_consumed > 0;
     let mut lines = Vec::new();
     if timeline.intervals.iter().any(has_records) {
         lines.push(ChartLine::new("produced", COLORS[0], timeline, |interval| {
-            Some(interval.records_produced as f64)
+            Some(interval.records_produced? as f64)
         }));
         lines.push(ChartLine::new("consumed", COLORS[1], timeline, |interval| {
             Some(interval.records_consumed as f64)

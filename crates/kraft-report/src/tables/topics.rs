@@ -4,9 +4,9 @@ use std::fmt::Write;
 
 use foldhash::HashSet;
 use kraft_protocol::util::text::rfc4122;
-use kraft_protocol::util::{Cache, FrameRef, Name, NameKind, RedactableText, TextSink, Timestamp};
+use kraft_protocol::util::{Cache, Name, NameKind, RedactableText, TextSink, Timestamp};
 use kraft_state::State;
-use kraft_state::facts::{ClientKey, TopicLayout, TopicTraffic, TopicUse};
+use kraft_state::facts::{ClientKey, ProducedRecords, TopicLayout, TopicUse};
 use kraft_state::thresholds::METADATA_AGE;
 
 use super::counters::Durations;
@@ -31,26 +31,11 @@ struct TopicThroughput {
     clients: HashSet<Name>,
     /// Whether a client has not fitted into the list.
     lacks_clients: bool,
-    records: i64,
     bytes: i64,
-    /// The first message.
-    first: Option<FrameRef>,
-    /// The last message.
-    last: Option<FrameRef>,
 }
 
 impl TopicThroughput {
-    fn add(&mut self, traffic: &TopicTraffic, records: i64, at: FrameRef) {
-        self.first.get_or_insert(at);
-        self.last = Some(at);
-        self.records += records;
-        self.bytes += i64::from(traffic.bytes);
-    }
-
     fn merge_earlier(&mut self, earlier: TopicThroughput) {
-        self.first = earlier.first.or(self.first);
-        self.last = self.last.or(earlier.last);
-        self.records += earlier.records;
         self.bytes += earlier.bytes;
         self.clients.extend(earlier.clients);
         self.lacks_clients |= earlier.lacks_clients;
@@ -69,16 +54,14 @@ impl TopicThroughput {
         *listed += 1;
     }
 
-    /// An amount per second. Less than a second of traffic has no rate.
-    fn rate(&self, amount: i64) -> Cell {
-        let (Some(first), Some(last)) = (self.first, self.last) else {
-            return Cell::Unknown;
-        };
-        let seconds = (last.time - first.time).as_secs_f64();
-        if seconds < 1.0 || self.bytes == 0 {
-            return Cell::Unknown;
+    /// An amount per second of the capture. There is no rate without traffic, or in less than a second.
+    fn rate(&self, amount: Option<i64>, context: &TableContext) -> Cell {
+        let state = context.state;
+        let seconds = (state.now - state.capture.coverage.start).as_secs_f64();
+        match amount {
+            Some(amount) if seconds >= 1.0 && self.bytes > 0 => Cell::Float(amount as f64 / seconds),
+            _ => Cell::Unknown,
         }
-        Cell::Float(amount as f64 / seconds)
     }
 
     /// The client ids, in the order in which they have appeared in the capture.
@@ -100,6 +83,8 @@ pub(crate) struct TopicRow {
     unresolved_id: Option<[u8; 16]>,
     produced: TopicThroughput,
     consumed: TopicThroughput,
+    records_produced: ProducedRecords,
+    records_consumed: i64,
     errors: u32,
     /// The times from a batch's Produce request to the first Fetch response that delivers it to a consumer.
     latency: Durations,
@@ -115,30 +100,30 @@ impl Row for TopicRow {
         status(),
         data("Producers", PLAIN_LIST, |row, context| row.produced.clients(context)),
         data("Records produced", ColumnType::Integer, |row, context| {
-            context.observed(Some(row.produced.records))
+            context.observed(row.produced_count())
         }),
         data("Bytes sent", ColumnType::Integer, |row, context| {
             context.observed(Some(row.produced.bytes))
         }),
         data("Consumers", PLAIN_LIST, |row, context| row.consumed.clients(context)),
         data("Records consumed", ColumnType::Integer, |row, context| {
-            context.observed(Some(row.consumed.records))
+            context.observed(Some(row.records_consumed))
         }),
         data("Bytes consumed", ColumnType::Integer, |row, context| {
             context.observed(Some(row.consumed.bytes))
         }),
         integer("Errors", |row, _| to_integer(row.errors)),
-        data("Produced/s", ColumnType::Decimal, |row, _| {
-            row.produced.rate(row.produced.records)
+        data("Produced/s", ColumnType::Decimal, |row, context| {
+            row.produced.rate(row.produced_count(), context)
         }),
-        data("Bytes sent/s", ColumnType::Decimal, |row, _| {
-            row.produced.rate(row.produced.bytes)
+        data("Bytes sent/s", ColumnType::Decimal, |row, context| {
+            row.produced.rate(Some(row.produced.bytes), context)
         }),
-        data("Consumed/s", ColumnType::Decimal, |row, _| {
-            row.consumed.rate(row.consumed.records)
+        data("Consumed/s", ColumnType::Decimal, |row, context| {
+            row.consumed.rate(Some(row.records_consumed), context)
         }),
-        data("Bytes consumed/s", ColumnType::Decimal, |row, _| {
-            row.consumed.rate(row.consumed.bytes)
+        data("Bytes consumed/s", ColumnType::Decimal, |row, context| {
+            row.consumed.rate(Some(row.consumed.bytes), context)
         }),
         duration("Produce to fetch", |row| row.latency.mean()),
         duration("Max produce to fetch", |row| row.latency.max),
@@ -170,6 +155,10 @@ impl Row for TopicRow {
 }
 
 impl TopicRow {
+    fn produced_count(&self) -> Option<i64> {
+        to_integer(self.records_produced.count()?)
+    }
+
     fn layout(&self) -> Option<&TopicLayout> {
         self.layout.as_deref().map(|(layout, _)| layout)
     }
@@ -180,6 +169,8 @@ impl TopicRow {
             unresolved_id,
             produced: TopicThroughput::default(),
             consumed: TopicThroughput::default(),
+            records_produced: ProducedRecords::default(),
+            records_consumed: 0,
             errors: 0,
             latency: Durations::default(),
             layout: None,
@@ -190,6 +181,8 @@ impl TopicRow {
     fn merge_earlier(&mut self, earlier: TopicRow) {
         self.produced.merge_earlier(earlier.produced);
         self.consumed.merge_earlier(earlier.consumed);
+        self.records_produced.add(earlier.records_produced);
+        self.records_consumed += earlier.records_consumed;
         self.errors = self.errors.saturating_add(earlier.errors);
         self.latency.merge(earlier.latency);
     }
@@ -238,18 +231,19 @@ impl Table for TopicTable {
             else {
                 continue;
             };
-            row.errors = row.errors.saturating_add(traffic.failed_partitions.len() as u32);
+            row.errors = row.errors.saturating_add(traffic.errors);
             match traffic.usage {
                 TopicUse::Produce => {
-                    let records = traffic.produced_delta();
-                    row.produced.add(traffic, records, pdu.frame_ref);
+                    row.records_produced.add(traffic.produced);
+                    row.produced.bytes += i64::from(traffic.bytes);
                     row.produced.add_client(pdu.client, &mut self.listed_clients);
                     for checksum in &traffic.batch_checksums {
                         self.unconsumed.get_or_insert_with((topic, *checksum), || now);
                     }
                 }
                 TopicUse::Consume => {
-                    row.consumed.add(traffic, traffic.records.into(), pdu.frame_ref);
+                    row.records_consumed += i64::from(traffic.records);
+                    row.consumed.bytes += i64::from(traffic.bytes);
                     row.consumed.add_client(pdu.client, &mut self.listed_clients);
                     for checksum in &traffic.batch_checksums {
                         if let Some(produced_at) = self.unconsumed.remove(&(topic, *checksum)) {

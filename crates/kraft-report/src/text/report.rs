@@ -170,19 +170,23 @@ impl Report {
             .flat_map(|list| (0..list.entries.len()).map(move |index| (list, index)))
     }
 
-    /// `67 records produced, 3 consumed`. If the capture lacks packets or parts of them, those are lower bounds.
+    /// `67 records produced, 3 consumed`. If the capture lacks packets, parts of them or one direction, those are lower
+    /// bounds.
     fn record_counts(&self) -> String {
-        let produced = self.capture.records_produced;
-        let consumed = self.capture.records_consumed;
-        let counts = format!("{} produced, {consumed} consumed", pluralize(produced, "record"));
-        let is_lacking =
-            |entry: &NotRead| [NotReadReason::PacketsMissing, NotReadReason::PacketsCut].contains(&entry.reason);
-        if !self.not_read.iter().any(is_lacking) {
-            counts
-        } else if produced == 0 && consumed == 0 {
-            "an unknown number of records".to_owned()
-        } else {
-            format!("at least {counts}")
+        use NotReadReason::{OneDirection, PacketsCut, PacketsMissing};
+
+        let is_gap = |entry: &NotRead| [PacketsMissing, PacketsCut, OneDirection].contains(&entry.reason);
+        let has_gaps = self.not_read.iter().any(is_gap);
+        let at_least = if has_gaps { "at least " } else { "" };
+        match (self.capture.records_produced, self.capture.records_consumed) {
+            (None | Some(0), 0) if has_gaps => "an unknown number of records".to_owned(),
+            (None, consumed) => format!("an unknown number of records produced, {at_least}{consumed} consumed"),
+            (Some(produced), consumed) => {
+                format!(
+                    "{at_least}{} produced, {consumed} consumed",
+                    pluralize(produced, "record")
+                )
+            }
         }
     }
 

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use kraft_protocol::util::{Mergeable, Name, OrderBy, TimeDelta, TimeGrid, TimeSeries};
+use kraft_state::facts::ProducedRecords;
 use kraft_state::{LagValue, State};
 
 use super::{GroupLag, Interval};
@@ -15,8 +16,7 @@ const MAX_LAG_GROUPS: usize = 5;
 /// The counters of one interval.
 #[derive(Clone, Copy, Debug, Default)]
 struct IntervalTotals {
-    /// Negative if more records of earlier intervals were rejected than new ones were sent.
-    produced: i64,
+    produced: u64,
     consumed: u64,
     errors: u64,
     /// The number of requests in `total_latency` and `max_latency`.
@@ -43,7 +43,7 @@ impl Mergeable for IntervalTotals {
 pub(super) struct MetricsBuilder {
     totals: TimeSeries<IntervalTotals>,
     /// The record counts of the selection after the previous PDU.
-    previous_produced: u64,
+    previous_produced: ProducedRecords,
     previous_consumed: u64,
 }
 
@@ -51,7 +51,7 @@ impl MetricsBuilder {
     /// Counts the PDU that was just added to `selection`.
     pub(super) fn add_pdu(&mut self, pdu: &TappedPdu, selection: &Selection) {
         let mut totals = IntervalTotals {
-            produced: selection.records_produced.wrapping_sub(self.previous_produced) as i64,
+            produced: selection.records_produced.completed - self.previous_produced.completed,
             consumed: selection.records_consumed - self.previous_consumed,
             ..IntervalTotals::default()
         };
@@ -73,17 +73,13 @@ impl MetricsBuilder {
 
     /// The metrics for each interval of a grid.
     pub(super) fn intervals(&self, grid: TimeGrid) -> Vec<Interval> {
-        // Going backwards, rejected records are subtracted from the last intervals in which records were produced.
-        let mut deficit = 0;
+        let knows_produced = self.previous_produced.count().is_some();
         let mut intervals = Vec::with_capacity(grid.len);
-        for (index, totals) in self.totals.resample(grid).into_iter().enumerate().rev() {
+        for (index, totals) in self.totals.resample(grid).into_iter().enumerate() {
             let totals = totals.unwrap_or_default();
-            let produced = totals.produced + deficit;
-            deficit = produced.min(0);
-
             let mut interval = Interval {
                 start: grid.start_of(index),
-                records_produced: produced.max(0) as u64,
+                records_produced: knows_produced.then_some(totals.produced),
                 records_consumed: totals.consumed,
                 errors: totals.errors,
                 mean_latency: None,
@@ -95,7 +91,6 @@ impl MetricsBuilder {
             }
             intervals.push(interval);
         }
-        intervals.reverse();
         intervals
     }
 }

@@ -108,8 +108,8 @@ pub enum LaneState {
 pub struct Interval {
     /// The start of the interval.
     pub start: Timestamp,
-    /// The number of records that producers have sent, excluding those that were rejected.
-    pub records_produced: u64,
+    /// The number of records that were acknowledged, or sent with `acks=0`. `None` if the capture's total is unknown.
+    pub records_produced: Option<u64>,
     /// The number of records that consumers have fetched.
     pub records_consumed: u64,
     /// The number of responses with an error. Errors that healthy clients get do not count.

@@ -19,8 +19,9 @@ use super::fetch::FetchConfig;
 use super::group::GroupRequest;
 use super::metadata::{TopicLayout, resolve_topic, topic_layouts};
 use super::offsets::fetched_groups;
-use super::partitions::{PartitionEntry, PartitionKey, read_partitions};
-use super::produce::ProducerSettings;
+use super::partitions::{PartitionEntry, read_partitions};
+use super::produce::{ProducerSettings, expects_response};
+use crate::RequestAppends;
 
 /// The way in which a client uses a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +30,29 @@ pub enum TopicUse {
     Produce,
     /// The client consumes from the topic.
     Consume,
+}
+
+/// The records of some Produce requests and responses, by their outcome.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProducedRecords {
+    /// The records that were acknowledged, or sent with `acks=0`.
+    pub completed: u64,
+    /// The records without a result. A request adds to them, and its response subtracts from them.
+    pending: i64,
+}
+
+impl ProducedRecords {
+    /// Adds the records of other messages.
+    pub fn add(&mut self, other: ProducedRecords) {
+        self.completed += other.completed;
+        self.pending += other.pending;
+    }
+
+    /// The number of produced records. Returns `None` instead of 0 if some records have no result, because the broker
+    /// may have appended them.
+    pub fn count(self) -> Option<u64> {
+        (self.completed > 0 || self.pending <= 0).then_some(self.completed)
+    }
 }
 
 /// The records and errors that one message carries for one topic.
@@ -46,10 +70,10 @@ pub struct TopicTraffic {
     pub bytes: u32,
     /// The number of partitions.
     pub partitions: usize,
-    /// The partitions with an error.
-    pub failed_partitions: Vec<PartitionKey>,
-    /// For a Produce response: the number of records that the request has sent to those partitions.
-    pub rejected_records: i64,
+    /// The number of partitions with an error.
+    pub errors: u32,
+    /// The effect of a Produce request or response on the number of produced records.
+    pub produced: ProducedRecords,
     /// For a Produce request: the codec of a batch, if any is compressed.
     pub codec: Option<Codec>,
     /// The CRCs of the record batches.
@@ -63,7 +87,7 @@ pub struct MessageTraffic {
     pub group: Option<Name>,
     /// The groups in an OffsetFetch response. A monitoring tool asks for many at once.
     pub fetched_groups: Vec<Name>,
-    /// The topics with records or errors.
+    /// The topics with records, acknowledgments or errors.
     pub topics: SmallVec<[TopicTraffic; 1]>,
     /// All topics whose partitions the message lists, also those without records and errors.
     pub named_topics: SmallVec<[Name; 2]>,
@@ -98,12 +122,14 @@ pub struct CountedError {
 
 impl MessageTraffic {
     /// Reads a message. `is_complete` says whether it was decoded to its end. `dropped` has the byte offsets of the
-    /// partitions whose records do not count, in ascending order.
+    /// partitions whose records do not count, in ascending order. For a Produce response, `sent` has the records of
+    /// its request.
     pub fn read(
         message: &'static MessageSpec,
         view: &StructView,
         is_complete: bool,
         dropped: &[u32],
+        sent: &RequestAppends,
         fetch_offset_of: impl Fn(&PartitionEntry) -> Option<i64>,
         names: &NameTable,
     ) -> MessageTraffic {
@@ -143,7 +169,16 @@ impl MessageTraffic {
             traffic.named_topics.extend(counted_topic(&of_topic[0].topic, names));
             traffic
                 .topics
-                .extend(TopicTraffic::read(of_topic, usage, &fetch_offset_of, names));
+                .extend(TopicTraffic::read(of_topic, usage, sent, &fetch_offset_of, names));
+        }
+        if message.id == PRODUCE_REQUEST.id {
+            for topic in &mut traffic.topics {
+                if expects_response(*view) {
+                    topic.produced.pending = topic.records.into();
+                } else {
+                    topic.produced.completed = topic.records.into();
+                }
+            }
         }
         traffic
     }
@@ -153,9 +188,10 @@ impl MessageTraffic {
         for topic in &mut self.topics {
             topic.records = 0;
             topic.bytes = 0;
+            topic.produced = ProducedRecords::default();
             topic.batch_checksums.clear();
         }
-        self.topics.retain(|topic| !topic.failed_partitions.is_empty());
+        self.topics.retain(|topic| topic.errors > 0);
     }
 }
 
@@ -220,10 +256,11 @@ fn requested_topics(request: &StructView, names: &NameTable) -> SmallVec<[Name; 
 }
 
 impl TopicTraffic {
-    /// Adds up the partitions of one topic. Returns `None` if they have neither records nor errors.
+    /// Adds up the partitions of one topic. Returns `None` if they have no records, acknowledgments or errors.
     fn read(
         partitions: &[PartitionEntry],
         usage: TopicUse,
+        sent: &RequestAppends,
         fetch_offset_of: impl Fn(&PartitionEntry) -> Option<i64>,
         names: &NameTable,
     ) -> Option<TopicTraffic> {
@@ -235,16 +272,20 @@ impl TopicTraffic {
             unresolved_id: if is_unresolved { id_or_name.uuid() } else { None },
             usage,
             records: 0,
-            rejected_records: 0,
+            produced: ProducedRecords::default(),
             bytes: 0,
             partitions: partitions.len(),
-            failed_partitions: Vec::new(),
+            errors: 0,
             codec: None,
             batch_checksums: SmallVec::new(),
         };
         for partition in partitions {
+            let answered = sent.sent_to(partition.key()).unwrap_or(0);
+            traffic.produced.pending -= i64::from(answered);
             if partition.has_error() {
-                traffic.failed_partitions.push(partition.key());
+                traffic.errors += 1;
+            } else {
+                traffic.produced.completed += u64::from(answered);
             }
             traffic.bytes = traffic.bytes.saturating_add(partition.size);
             if usage == TopicUse::Produce && traffic.codec.is_none() {
@@ -258,14 +299,9 @@ impl TopicTraffic {
             traffic.records = traffic.records.saturating_add(records);
             traffic.batch_checksums.extend(batch_checksums(partition.batches()));
         }
-        if traffic.bytes == 0 && traffic.failed_partitions.is_empty() {
+        if traffic.bytes == 0 && traffic.errors == 0 && traffic.produced.completed == 0 {
             return None;
         }
         Some(traffic)
-    }
-
-    /// The change in the number of produced records. Records count as produced until a response rejects them.
-    pub fn produced_delta(&self) -> i64 {
-        i64::from(self.records) - self.rejected_records
     }
 }

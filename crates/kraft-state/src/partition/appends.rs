@@ -5,13 +5,13 @@
 
 use std::ops::Range;
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashSet;
 use kraft_protocol::bytes::FoundValue;
 use kraft_protocol::decode::records::RecordTally;
 use kraft_protocol::summary::SentRecords;
 use kraft_protocol::util::{PduId, SearchCursor};
 
-use crate::facts::{PartitionEntry, PartitionKey, TopicTraffic, partition_key};
+use crate::facts::{PartitionEntry, PartitionKey, partition_key};
 
 /// The records that one request sends to one partition. The fields use sentinels, because `Option` would make the
 /// struct larger.
@@ -43,6 +43,14 @@ impl Append {
 
 /// The appends of one request.
 pub struct RequestAppends<'a>(pub &'a [Append]);
+
+impl RequestAppends<'_> {
+    /// The number of records that the request has sent to a partition; `None` if that is unknown.
+    pub(crate) fn sent_to(&self, partition: PartitionKey) -> Option<u32> {
+        let position = position_of(self.0, partition)?;
+        Some(self.0[position].records.unsigned_abs())
+    }
+}
 
 impl SentRecords for RequestAppends<'_> {
     fn partition_count(&self) -> usize {
@@ -111,18 +119,6 @@ impl Appends {
             if let (Some(position), Some(offset)) = (position_of(appends, partition.key()), partition.base_offset()) {
                 appends[position].base_offset = offset;
             }
-        }
-    }
-
-    /// Fills in the number of records that the response to `request` rejects in each of its `topics`.
-    pub fn count_rejected(&self, request: PduId, topics: &mut [TopicTraffic]) {
-        let mut sent = HashMap::<u32, i64>::default();
-        for append in self.of_request(request) {
-            *sent.entry(append.key).or_default() += i64::from(append.records.abs());
-        }
-        for topic in topics {
-            let failed = topic.failed_partitions.iter();
-            topic.rejected_records = failed.filter_map(|key| sent.remove(&short_key(*key))).sum();
         }
     }
 

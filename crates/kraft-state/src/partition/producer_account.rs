@@ -180,8 +180,11 @@ impl ProducerAccount {
     /// Counts the result for a request. A response that comes too late still proves that the records were appended.
     pub(crate) fn add_result(&mut self, request: PduId, error: i64, response: &Facts) {
         let Some(index) = self.open.iter().position(|batch| batch.request.pdu == request) else {
-            self.acknowledged = None;
-            self.failed = None;
+            // A producer that has given up may have sent the records again, and does not learn this result.
+            if !response.is_too_late {
+                self.acknowledged = None;
+                self.failed = None;
+            }
             return;
         };
         let records = u64::from(self.open[index].records);
