@@ -81,6 +81,11 @@ impl JudgedEpisode {
             && !self.episode.failure.symptom.is_state
     }
 
+    /// Whether the problem is an effect that cannot be undone, such as lost or duplicated records.
+    pub fn is_damage(&self) -> bool {
+        self.episode.failure.persistence() == Persistence::Damage && self.status <= Status::Warning
+    }
+
     /// Whether the problem only repeats an error that healthy clients get, too. The table of errors has those.
     fn is_routine(&self, state: &State) -> bool {
         const TOPIC_EXISTS: i64 = code("TOPIC_ALREADY_EXISTS");

@@ -57,15 +57,15 @@ pub struct Entry {
     /// Whether the entry is about a long pause in consuming that is over, and may have been intended.
     #[serde(default)]
     pub pause: bool,
+    /// Whether the entry is about an effect that cannot be undone, such as lost records.
+    pub damage: bool,
     /// The suggested fix. May be empty.
     pub remedy: RedactableText,
-    /// All affected clients, brokers and nodes.
+    /// The clients, brokers and nodes that were seen to be affected. There may be others.
     pub who: Vec<RedactableText>,
-    /// The first few affected parties and partitions, and their cluster. Empty if the other texts leave no doubt. For a
+    /// Examples of the affected parties and partitions, and their cluster. Empty if the other texts leave no doubt. For a
     /// node that cannot join, it has the step at which the node is stuck.
     pub affected: RedactableText,
-    /// The number of clients in those related entries that only show a wait or a retry.
-    pub waiting_clients: u64,
     /// The values in `text` and `remedy`, by name.
     pub values: Cells,
     /// The number of frames in which it has occurred, which are those that `filter` finds. Copies of a packet do not
@@ -265,13 +265,6 @@ impl<'a> EntryBuilder<'a> {
         let with_related = |group: &EntryGroup| {
             let mut entry = self.entry(group);
             entry.related = self.related_entries(room.take(&group.related), group.main());
-            let waiting = group
-                .related
-                .iter()
-                .filter(|related| related.main().is_waiting_client());
-            let members = waiting.flat_map(|related| &related.members);
-            let clients: HashSet<_> = members.filter_map(|member| member.component.client()).collect();
-            entry.waiting_clients = clients.len() as u64;
             entry
         };
         listed.iter().map(with_related).collect()
@@ -287,12 +280,12 @@ impl<'a> EntryBuilder<'a> {
             let main = group.main();
             let is_restatement = main.headline.finding.text.wording() == culprit.headline.finding.text.wording()
                 || group.members.iter().all(|member| member.restates(culprit));
-            // The count of waiting clients must hide neither a further server that hangs, nor an error that persists.
+            // A waiting client is only worth a line for a further server that hangs, or for an error that persists.
             let is_news = (main.is_outage() && told_servers.insert(main.server()))
                 || (main.status == Status::Problem && told_errors.insert(main.episode.failure.attributes.error));
             entries.push(Entry {
                 remedy: RedactableText::default(),
-                redundant: is_restatement || (main.is_waiting_client() && !is_news),
+                redundant: is_restatement || (main.is_waiting_client() && !is_news && !main.is_damage()),
                 ..self.entry(group)
             });
         }
@@ -332,8 +325,8 @@ impl<'a> EntryBuilder<'a> {
             flapping: group.members.iter().any(|member| member.episode.is_flapping),
             circumstances: main.episode.failure.circumstances().collect(),
             affected: self.affected(group, &parties),
-            waiting_clients: 0,
             pause: main.episode.failure.is_pause(),
+            damage: group.members.iter().any(|member| member.is_damage()),
             remedy: self.remedy(&main.headline),
             who: parties
                 .iter()
@@ -438,7 +431,7 @@ impl<'a> EntryBuilder<'a> {
             write_list("", &stuck.nodes, &mut text, |node, out| node.write(names, out));
             let _ = write!(text.text, ", stuck at {}", stuck.step);
         } else if is_ambiguous {
-            write_list("", parties, &mut text, |who, out| write_who(*who, names, out));
+            write_examples(parties, &mut text, |who, out| write_who(*who, names, out));
         }
         write_targets(group, names, &mut text);
         write_clusters(group, &self.shared_node_ids, self.state, &mut text);
@@ -547,7 +540,7 @@ fn write_targets(group: &EntryGroup, names: &NameTable, out: &mut RedactableText
         }
     }
     if targets.len() > 1 {
-        write_list("", &targets, out, |target, out| {
+        write_examples(&targets, out, |target, out| {
             Argument::Target(*target).write(names, out);
         });
     }
@@ -571,6 +564,13 @@ fn write_clusters(group: &EntryGroup, shared_node_ids: &HashSet<i32>, state: &St
         _ => "clusters ",
     };
     write_list(start, &clusters, out, |cluster, out| state.names.write(*cluster, out));
+}
+
+/// Writes `e.g. a, b and c`. The others are not counted, because not all who are affected have an episode in the entry.
+fn write_examples<T>(items: &[T], out: &mut RedactableText, write_item: impl Fn(&T, &mut RedactableText)) {
+    // A single item only says which party the text means.
+    let start = if items.len() > 1 { "e.g. " } else { "" };
+    write_list(start, &items[..items.len().min(MAX_LISTED)], out, write_item);
 }
 
 /// Writes `a, b and c`, or `a, b, c and 7 more`, after `start`. A semicolon parts it from an earlier list.

@@ -7,7 +7,7 @@ use anstyle::AnsiColor::{Green, Red};
 use kraft_diagnosis::{Certainty, EntryState};
 use kraft_protocol::util::Timestamp;
 
-use super::lines::{FAINT, INDENT, Lines, NORMAL, Style, TimeFormat, pluralize, with_full_stop};
+use super::lines::{FAINT, INDENT, Lines, NORMAL, Style, TimeFormat, with_full_stop};
 use crate::cell::Cell;
 use crate::entry::{Entry, MAX_LISTED};
 use crate::updates::ProblemUpdate;
@@ -57,29 +57,36 @@ impl Entry {
     }
 
     /// The lines below the title that have content. Beyond `max_related`, related entries are only counted, and `more` says
-    /// where they are.
+    /// where they are. Damage is always shown.
     pub(crate) fn lines(&self, time_format: TimeFormat, max_related: usize, more: &str) -> Vec<LabeledLine> {
         let mut lines = self.explanation();
         lines.push((Label::When, self.when(time_format, "")));
         lines.extend(self.fix());
 
-        let mut telling = self.related.iter().filter(|related| !related.redundant);
-        for related in telling.by_ref().take(max_related) {
-            let times = related.times(time_format);
-            lines.push((
-                Label::Related,
-                format!("{times}, {}: {}", related.state, related.title()),
-            ));
+        let mut omitted = 0;
+        let telling = self.related.iter().filter(|related| !related.redundant);
+        for (index, related) in telling.enumerate() {
+            if index < max_related || related.damage {
+                lines.push((Label::Related, related.related_line(time_format)));
+            } else {
+                omitted += 1;
+            }
         }
-        if let omitted @ 1.. = telling.count() {
-            lines.push((Label::Related, format!("{omitted} more. {more}.")));
-        }
-        if self.waiting_clients > 0 {
-            let clients = pluralize(self.waiting_clients, "client");
-            lines.push((Label::Related, format!("{clients} had to wait or retry.")));
+        if omitted > 0 {
+            lines.push((Label::Related, format!("{omitted} not shown. {more}.")));
         }
         lines.push((Label::Packets, self.proof_filter.clone()));
         lines
+    }
+
+    /// The line for this entry below the one from which it follows.
+    fn related_line(&self, time_format: TimeFormat) -> String {
+        let mut line = format!("{}, {}: {}", self.times(time_format), self.state, self.title());
+        // A cause alone does not say what the damage is.
+        if self.damage && self.text != self.title_words() {
+            let _ = write!(line, " {}", with_full_stop(&self.text));
+        }
+        line
     }
 
     /// The observation or the cause, whichever is not the title, and those who are affected.

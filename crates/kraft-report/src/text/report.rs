@@ -19,7 +19,7 @@ use crate::{EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict, menu};
 
 /// The maximum number of entries in each list on a terminal.
 const MAX_ENTRIES_ON_SCREEN: usize = 10;
-/// The number of related entries that are shown under one entry.
+/// The number of related entries that the Diagnosis window shows under an entry that is not selected.
 const MAX_RELATED_SHOWN: usize = 5;
 /// The maximum number of lines of a brief report including its overview, when wrapped at [`TABLE_WIDTH`]. The empty
 /// line before the overview and the closing verdict bring the total to 60.
@@ -66,7 +66,8 @@ impl EntryList<'_> {
 impl Report {
     /// Writes the report as text that fits a screen or two. If there are problems or warnings, the text has these
     /// entries, what was not read, and the main events of the cluster. Otherwise, it has all entries and a short
-    /// overview. A narrowed report is always [verbose](Report::write_verbose_text).
+    /// overview. Related entries are only counted, unless they are [damage](Entry::damage).
+    /// A narrowed report is always [verbose](Report::write_verbose_text).
     ///
     /// # Errors
     /// Fails if `out` fails.
@@ -365,15 +366,14 @@ impl<'a> ReportWriter<'a> {
     fn add_entry(&mut self, list: EntryList, index: usize) {
         let entry = &list.entries[index];
         let mut name = list.name_of(index);
-        // In the window, an entry has to be selected to see all related ones.
-        let mut max_related = MAX_RELATED_SHOWN;
         if self.is_selected(entry) {
             name = format!("{name} of {}", list.entries.len());
-            max_related = usize::MAX;
         }
-        let more = match self.frontend {
-            Frontend::CommandLine => "See --json, or tshark -z kraft,json",
-            Frontend::Gui => "Select this entry with Next problem",
+        let (max_related, more) = match self.frontend {
+            Frontend::CommandLine if self.is_brief => (0, "Add -v (tshark: -z kraft,report,verbose)"),
+            Frontend::CommandLine => (MAX_ENTRIES_SHOWN, "See --json, or tshark -z kraft,json"),
+            Frontend::Gui if self.is_selected(entry) => (usize::MAX, ""),
+            Frontend::Gui => (MAX_RELATED_SHOWN, "Select this entry with Next problem"),
         };
         self.lines.blank_line();
         let title = format!("{name}, {}: {}", entry.state, entry.title());
