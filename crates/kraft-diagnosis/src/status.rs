@@ -190,9 +190,10 @@ fn status_over_time(sum: &Episode, past: &PastEpisodes, has_worked: bool, now: T
 
 /// Whether episodes have come back until the end of the capture, so that the next one was not due yet.
 fn keeps_recurring(sum: &Episode, now: Timestamp) -> bool {
-    // After a recovery, an earlier incident is no reason to expect another one.
+    // After a recovery, an earlier incident is no reason to expect another one. A setback such as a restart is
+    // different: each one ends with a recovery, and the fault is that they recur.
     let recent = match sum.parts.last() {
-        Some(latest) if sum.recovered_at().is_some() => latest,
+        Some(latest) if sum.recovered_at().is_some() && !sum.failure.is_setback => latest,
         _ => sum,
     };
     let count = recent.past.as_ref().map_or(1, |past| past.count);
