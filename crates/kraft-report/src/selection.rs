@@ -239,7 +239,7 @@ fn read_traffic(dissection: &Dissection, pdu: &Pdu, tape: &Tape, state: &State) 
     let fetch_offset_of = |entry: &PartitionEntry| state.partitions.lags.fetch_offset(id, entry.range.at, entry.offset);
     let kind = dissection.body?;
     let sent = match dissection.request {
-        Some(request) if kind.id == PRODUCE_RESPONSE.id => state.partitions.appends.of_request(request),
+        Some(request) if kind.id == PRODUCE_RESPONSE.id => state.partitions.appends.awaited(request),
         _ => &[],
     };
     let mut traffic = MessageTraffic::read(

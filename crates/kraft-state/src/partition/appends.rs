@@ -89,6 +89,8 @@ pub struct Appends {
     entries: Vec<Append>,
     /// The position at which the last search in `entries` ended.
     cursor: SearchCursor,
+    /// The requests whose response only came after their records had been sent again.
+    pub(crate) given_up: HashSet<PduId>,
 }
 
 impl Appends {
@@ -127,6 +129,15 @@ impl Appends {
         &self.entries[self.range_of(request)]
     }
 
+    /// The appends for which the response to `request` counts. If a retry has come first, only its response counts.
+    pub fn awaited(&self, request: PduId) -> &[Append] {
+        if self.given_up.contains(&request) {
+            &[]
+        } else {
+            self.of_request(request)
+        }
+    }
+
     fn range_of(&self, request: PduId) -> Range<usize> {
         let start = self
             .cursor
@@ -140,5 +151,6 @@ impl Appends {
     /// Evicts the appends of all requests that are not in `needed`.
     pub(crate) fn keep_only(&mut self, needed: &HashSet<PduId>) {
         self.entries.retain(|append| needed.contains(&append.request));
+        self.given_up.retain(|request| needed.contains(request));
     }
 }

@@ -42,13 +42,15 @@ pub struct OpenBatch {
 pub struct ProducerAccount {
     /// The records in all requests. Each attempt counts.
     pub sent: u64,
-    /// The records in successful responses that came before the producer closed its connection. `None` if responses
-    /// could not be matched with their records.
+    /// The records in successful responses that came before the producer closed its connection or sent them again.
+    /// `None` if responses could not be matched with their records.
     pub acknowledged: Option<u64>,
     /// The records in responses with an error. `None` like `acknowledged`.
     pub failed: Option<u64>,
     /// The request of the last acknowledged records.
     pub last_acknowledged: Option<PduId>,
+    /// The latest request whose records were sent again although they had not been rejected.
+    last_given_up: Option<PduId>,
     /// The records that may be in the log twice.
     duplicated: u64,
     /// The batches that may be sent again, oldest first.
@@ -77,6 +79,7 @@ impl ProducerAccount {
             acknowledged: Some(0),
             failed: Some(0),
             last_acknowledged: None,
+            last_given_up: None,
             duplicated: 0,
             open: VecDeque::new(),
         }
@@ -88,6 +91,7 @@ impl ProducerAccount {
         self.acknowledged = sum(self.acknowledged, other.acknowledged);
         self.failed = sum(self.failed, other.failed);
         self.last_acknowledged = self.last_acknowledged.max(other.last_acknowledged);
+        self.last_given_up = self.last_given_up.max(other.last_given_up);
         self.duplicated += other.duplicated;
         self.open.extend(other.open);
         self.open.make_contiguous().sort_by_key(|batch| batch.request.pdu);
@@ -171,20 +175,25 @@ impl ProducerAccount {
                 let records = earlier.records.min(batch.records - repeated.records);
                 earlier.records -= records;
                 repeated.records += records;
+                if earlier.rejection.is_none() {
+                    self.last_given_up = self.last_given_up.max(Some(earlier.request.pdu));
+                }
             }
         }
         self.open.retain(|earlier| earlier.records > 0);
         Some(repeated)
     }
 
+    /// Whether the producer has sent the records of a request again, instead of waiting for its response.
+    pub(crate) fn has_given_up(&self, request: PduId) -> bool {
+        Some(request) <= self.last_given_up && self.open.iter().all(|batch| batch.request.pdu != request)
+    }
+
     /// Counts the result for a request. A response that comes too late still proves that the records were appended.
     pub(crate) fn add_result(&mut self, request: PduId, error: i64, response: &Facts) {
         let Some(index) = self.open.iter().position(|batch| batch.request.pdu == request) else {
-            // A producer that has given up may have sent the records again, and does not learn this result.
-            if !response.is_too_late {
-                self.acknowledged = None;
-                self.failed = None;
-            }
+            self.acknowledged = None;
+            self.failed = None;
             return;
         };
         let records = u64::from(self.open[index].records);

@@ -48,7 +48,12 @@ fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state
     let Some(target) = partition.target(&state.names) else {
         return;
     };
-    if let Some(account) = state.partitions.producer_accounts.get_mut(&(response.client, target)) {
+    let Some(account) = state.partitions.producer_accounts.get_mut(&(response.client, target)) else {
+        return;
+    };
+    if account.has_given_up(request) {
+        state.partitions.appends.given_up.insert(request);
+    } else {
         account.add_result(request, partition.error.into(), response);
     }
 }
