@@ -89,27 +89,35 @@ fn mechanism_refused(context: &Context) -> Finding {
             .once_per(key)
     };
     let compare = "Compare sasl.enabled.mechanisms and `sasl.mechanism`";
+    // All brokers usually have the same setting, which makes one entry.
+    let server = say!("{address}", address = context.facts.server).example();
     match (asked, enabled) {
         (Some(asked), Some(only)) => find(
             say!(
-                "SASL mechanism {asked} is not enabled on the server, only {only}",
+                "SASL mechanism {asked} is not enabled on {server}, only {only}",
                 asked,
+                server,
                 only
             ),
             compare,
         ),
         (None, Some(only)) => find(
-            say!("The SASL mechanism is not enabled on the server, only {only}", only),
+            say!(
+                "The SASL mechanism is not enabled on {server}, only {only}",
+                server,
+                only
+            ),
             compare,
         ),
         (Some(asked), None) => find(
             say!(
-                "SASL mechanism {asked} is not enabled on the server, nor is any other",
-                asked
+                "SASL mechanism {asked} is not enabled on {server}, nor is any other",
+                asked,
+                server
             ),
             "Check sasl.enabled.mechanisms there",
         ),
-        (None, None) => find(say!("The SASL mechanism is not enabled on the server"), compare),
+        (None, None) => find(say!("The SASL mechanism is not enabled on {server}", server), compare),
     }
 }
 

@@ -35,6 +35,9 @@ rules! {
 
 const COORDINATOR_NOT_AVAILABLE: i64 = code("COORDINATOR_NOT_AVAILABLE");
 
+/// The words in the meaning of an error code that are replaced with the server's address.
+const THE_SERVER: &str = "the server";
+
 /// An error with this code as a failed attempt of the client. Errors can be frequent, so the text is only built at the
 /// end of the capture, by [`add_words`].
 pub(super) fn error_failure(
@@ -97,7 +100,9 @@ pub(super) fn describe(context: &Context, error: &ResponseError, episode: &OpenE
     };
     let finding = rule.at(error.range, "", "").about(error.target());
     let mut finding = if is_retriable {
-        finding.once_per(error.code)
+        // A text that names one server must not count the errors of another.
+        let names_server = error.code == COORDINATOR_NOT_AVAILABLE || known(error.code).meaning.contains(THE_SERVER);
+        finding.once_per((error.code, names_server.then_some(facts.server)))
     } else {
         // The broker that forwards a request gets the same response as the administrator.
         finding.once_per((
@@ -138,6 +143,9 @@ fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
 
 /// The meaning of an error code. A coordinator that cannot replicate a write calls itself unavailable, too.
 fn meaning(context: &Context, error: i64) -> Argument {
+    if let Some((before, after)) = known(error).meaning.split_once(THE_SERVER) {
+        return say!("{before}{server}{after}", before, server = context.facts.server, after).into();
+    }
     if error != COORDINATOR_NOT_AVAILABLE || context.facts.kind.key == FIND_COORDINATOR_REQUEST.key {
         return Argument::Term(known(error).meaning);
     }
