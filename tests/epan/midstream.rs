@@ -47,7 +47,7 @@ fn reports(file: &str) -> [Report; 3] {
 }
 
 /// Returns the number of messages and of produced records in each report.
-fn counts(file: &str) -> [(u64, u64); 3] {
+fn counts(file: &str) -> [(u64, Option<u64>); 3] {
     reports(file).map(|report| (report.capture.messages, report.capture.records_produced))
 }
 
@@ -98,7 +98,7 @@ fn a_request_is_found_inside_a_segment() {
     send(&mut writer, &mut connection, Client, &burst()[MSS..]);
     respond_to_burst(&mut writer, &mut connection);
     let file = tshark().write("inside.pcap", &writer.finish());
-    assert_eq!((counts(&file), paired_ids(&file)), ([(7, 3); 3], vec![2, 3, 4]));
+    assert_eq!((counts(&file), paired_ids(&file)), ([(7, Some(3)); 3], vec![2, 3, 4]));
     let info = tshark().run(&["-r", &file, "-Y", "kraft.expert.unframed", "-Tfields", "-e_ws.col.Info"]);
     assert_eq!(info.lines().next(), Some("Continuation"));
 }
@@ -114,7 +114,7 @@ fn after_a_hole_over_a_header_the_next_request_is_found_inside_a_segment() {
     send(&mut writer, &mut connection, Client, &burst[second + MSS..]);
     respond_to_burst(&mut writer, &mut connection);
     let file = tshark().write("hole-over-header.pcap", &writer.finish());
-    assert_eq!((counts(&file), paired_ids(&file)), ([(7, 3); 3], vec![1, 3, 4]));
+    assert_eq!((counts(&file), paired_ids(&file)), ([(7, Some(3)); 3], vec![1, 3, 4]));
 }
 
 #[test]
@@ -127,7 +127,10 @@ fn a_connection_that_begins_with_another_protocol_is_not_searched() {
     ]
     .concat();
     send(&mut writer, &mut connection, Client, &upload);
-    assert_eq!(counts(&tshark().write("upload.pcap", &writer.finish())), [(0, 0); 3]);
+    assert_eq!(
+        counts(&tshark().write("upload.pcap", &writer.finish())),
+        [(0, Some(0)); 3]
+    );
 }
 
 #[test]
@@ -138,7 +141,7 @@ fn the_tail_of_a_response_is_not_reported_as_a_bad_size() {
     send(&mut writer, &mut connection, Server, &[0xff; 40]);
     send(&mut writer, &mut connection, Server, &response(VERSION, 2, 1));
     let file = tshark().write("rest-of-response.pcap", &writer.finish());
-    assert_eq!(counts(&file), [(2, 1); 3]);
+    assert_eq!(counts(&file), [(2, Some(1)); 3]);
 }
 
 /// A broker sends the start of a long response in a short segment, which is complete. The later segments are truncated.
@@ -230,7 +233,7 @@ fn a_guessed_size_does_not_swallow_later_messages() {
             let file = heartbeats_after(&format!("guess-{index}-{size}.pcap"), BROKER_PORT, tail, size);
             assert_eq!(
                 (counts(&file), paired_ids(&file)),
-                ([(6, 0); 3], vec![10, 11, 12]),
+                ([(6, Some(0)); 3], vec![10, 11, 12]),
                 "{file}"
             );
         }
@@ -240,14 +243,17 @@ fn a_guessed_size_does_not_swallow_later_messages() {
 #[test]
 fn the_first_size_prefix_may_have_its_own_segment() {
     let file = heartbeats_after("own-segment.pcap", BROKER_PORT, (Client, &[]), 4);
-    assert_eq!((counts(&file), paired_ids(&file)), ([(6, 0); 3], vec![10, 11, 12]));
+    assert_eq!(
+        (counts(&file), paired_ids(&file)),
+        ([(6, Some(0)); 3], vec![10, 11, 12])
+    );
 }
 
 #[test]
 fn group_traffic_is_found_on_any_port() {
     for port in [UNASSIGNED_PORT, CLIENT_PORT + 1] {
         let file = heartbeats_after(&format!("group-{port}.pcap"), port, (Client, &[]), MSS);
-        assert_eq!(counts(&file), [(6, 0); 3]);
+        assert_eq!(counts(&file), [(6, Some(0)); 3]);
     }
 }
 
@@ -256,7 +262,10 @@ fn a_connection_is_taken_back_from_another_heuristic() {
     let mut response = vec![0, 0, 0, 40, 0, 0, 0, 9];
     response.resize(44, 0);
     let file = heartbeats_after("smpp.pcap", UNASSIGNED_PORT, (Server, &response), MSS);
-    assert_eq!((counts(&file), paired_ids(&file)), ([(6, 0); 3], vec![10, 11, 12]));
+    assert_eq!(
+        (counts(&file), paired_ids(&file)),
+        ([(6, Some(0)); 3], vec![10, 11, 12])
+    );
     assert_eq!(
         tshark().run(&["--disable-heuristic", "kraft_tcp", "-r", &file, "-Y", "kraft"]),
         ""

@@ -30,7 +30,7 @@ fn the_report_has_the_keys_that_its_page_lists() {
         assert_eq!(keys(report), documented_keys("Keys"));
         assert_eq!(
             (&report["format"], &report["version"]),
-            (&json!(3), &json!(env!("CARGO_PKG_VERSION")))
+            (&json!(4), &json!(env!("CARGO_PKG_VERSION")))
         );
         assert_eq!(keys(&report["capture"]), documented_keys("capture"));
         for entry in entries(report) {
@@ -274,7 +274,7 @@ fn produce(records: i32) -> Vec<u8> {
     let partition = PartitionProduceData::default().with_records(Some(batch_with_payload(0, 0, records, &[]).into()));
     let topic = TopicProduceData::default().with_name(TopicName(StrBytes::from_static_str("orders")));
     let request = ProduceRequest::default()
-        .with_acks(1)
+        .with_acks(0)
         .with_topic_data(vec![topic.with_partition_data(vec![partition])]);
     let mut bytes = vec![0, 0, 0, VERSION, 0, 0, 0, 1, 0, 1, b'k'];
     request

@@ -62,7 +62,7 @@ fn a_real_docker_host_gives_the_numbers_of_its_client() {
         let capture = on_host.capture;
         assert_eq!(
             (capture.records_produced, capture.records_consumed, capture.clients),
-            (20, 20, 2)
+            (Some(20), 20, 2)
         );
         assert_eq!(capture.messages, at_client.capture.messages);
 
@@ -84,7 +84,7 @@ fn three_legs_count_once_wherever_the_capture_begins() {
     let all = case("docker-hairpin");
     for start in 100..200 {
         let capture = report_of(&all[start..]).capture;
-        let records = capture.records_produced.max(capture.records_consumed);
+        let records = capture.records_produced.unwrap_or(0).max(capture.records_consumed);
         assert!(records <= 20, "from frame {start}: {capture:?}");
     }
 }
@@ -110,7 +110,7 @@ fn the_two_sides_of_a_nat_may_be_written_in_batches() {
     let capture = report_of_case("docker-two-interfaces.pcapng").capture;
     assert_eq!(
         (capture.messages, capture.records_produced, capture.records_consumed),
-        (138, 20, 20)
+        (138, Some(20), 20)
     );
 }
 
@@ -124,10 +124,13 @@ fn the_far_side_of_a_nat_counts_when_the_near_side_ends() {
             .map(|frame| translated(frame, End::Server)),
     );
 
-    let all = report_of(&once).capture.records_produced;
+    let all = report_of(&once)
+        .capture
+        .records_produced
+        .expect("records are acknowledged");
     let report = report_of(&both_sides);
     assert_eq!(report.not_read[0].reason, NotReadReason::PacketsMissing, "{report}");
-    let counted = report.capture.records_produced;
+    let counted = report.capture.records_produced.expect("records are acknowledged");
     assert!((all * 3 / 4..=all).contains(&counted), "{counted} of {all}");
 }
 
@@ -154,7 +157,7 @@ fn two_identical_real_clients_stay_two() {
     let capture = report_of_case("docker-twins.pcap").capture;
     assert_eq!(
         (capture.messages, capture.records_produced, capture.clients),
-        (96, 40, 2)
+        (96, Some(40), 2)
     );
 }
 
@@ -168,7 +171,7 @@ fn both_legs_of_a_real_proxy_give_the_report_of_the_clients_leg() {
     };
     let (outbound, inbound): (Vec<Frame>, Vec<Frame>) = both_legs.iter().cloned().partition(is_outbound);
     let expected = report_of(&inbound);
-    assert!(expected.capture.records_produced > 10 && report_of(&outbound).capture.records_produced > 10);
+    assert!(expected.capture.records_produced > Some(10) && report_of(&outbound).capture.records_produced > Some(10));
 
     assert_eq!(substance(&report_of(&both_legs)), substance(&expected));
     let file = pcap(&both_legs);
@@ -196,7 +199,7 @@ fn a_published_port_of_docker_counts_once() {
     assert_eq!(report.verdict, Verdict::Ok, "{report}");
     assert_eq!(
         (capture.records_produced, capture.records_consumed, capture.clients),
-        (15, 15, 2)
+        (Some(15), 15, 2)
     );
     assert_eq!(report.tables["clients"].len(), 2);
     assert_eq!(report.tables["servers"].len(), 1);

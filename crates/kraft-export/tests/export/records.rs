@@ -304,8 +304,8 @@ fn the_records_of_a_proxied_client_are_exported_once() {
         let export = Export::of(Reader::new().file(capture).direction(direction));
         export.records.iter().filter(|record| record.status == "ok").count() as u64
     };
-    assert!(counts.records_produced > 10);
-    assert_eq!(count(RecordDirection::Produce), counts.records_produced);
+    assert!(counts.records_produced > Some(10));
+    assert_eq!(Some(count(RecordDirection::Produce)), counts.records_produced);
     assert_eq!(count(RecordDirection::Fetch), counts.records_consumed);
 }
 

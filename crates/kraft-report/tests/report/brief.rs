@@ -4,7 +4,9 @@ use kraft_report::{Report, Style};
 use kraft_testing::corpus::{all_captures, in_parallel, name, regression_captures};
 use kraft_testing::files::in_repository;
 use kraft_testing::recordings::read_capture;
-use kraft_testing::reports::verbose;
+use kraft_testing::reports::{report, verbose};
+use kraft_testing::scenario::Scenario;
+use kraft_testing::scenes::progress::{Produce, produce_records};
 
 fn count_lines(report: &Report) -> usize {
     let terminal = Style {
@@ -77,4 +79,44 @@ fn a_related_entry_that_repeats_the_headline_is_only_in_json() {
     let related = &report.problems[0].related[0];
     assert_eq!((related.rule.as_str(), related.redundant), ("duplicate_node_id", true));
     assert!(!verbose(&report).contains("Related"));
+}
+
+fn related_lines(text: &str) -> Vec<&str> {
+    let related = text.lines().filter_map(|line| line.strip_prefix("  Related"));
+    related.map(str::trim).collect()
+}
+
+#[test]
+fn related_entries_are_only_counted_without_verbose() {
+    let report = kraft_capture::report(in_repository("captures/faults/report-poison-pill.pcap")).expect("a capture");
+    assert_eq!(
+        related_lines(&report.to_string()),
+        ["1 not shown. Add -v (tshark: -z kraft,report,verbose)."]
+    );
+    let text = &report.problems[0].related[0].text;
+    assert_eq!(
+        related_lines(&verbose(&report)),
+        [format!("12:05:03 to 12:05:54, ongoing: {text}.")]
+    );
+}
+
+#[test]
+fn related_damage_is_shown_without_verbose() {
+    const TOO_LARGE: i16 = 10;
+    const NOT_AUTHORIZED: i16 = 29;
+    let mut scenario = Scenario::new();
+    for error in [NOT_AUTHORIZED, TOO_LARGE, 0] {
+        let produce = Produce {
+            timestamp_ms: scenario.time_ms(),
+            error,
+            ..Produce::default()
+        };
+        produce_records(&mut scenario, produce);
+        scenario.pause(1000);
+    }
+    let brief = report(&scenario).to_string();
+    assert!(
+        related_lines(&brief)[0].ends_with("and continued without retrying."),
+        "{brief}"
+    );
 }

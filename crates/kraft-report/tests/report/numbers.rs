@@ -10,11 +10,14 @@ use kraft_testing::corpus::{self, in_parallel};
 /// The sum of a column; `None` if a cell is unknown.
 fn total(report: &Report, table: &str, key: &str) -> Option<u64> {
     let rows = report.tables.get(table).into_iter().flatten();
-    rows.map(|row| match row[key] {
+    rows.map(|row| number(&row[key])).sum()
+}
+
+fn number(cell: &Cell) -> Option<u64> {
+    match *cell {
         Cell::Number(number) => u64::try_from(number).ok(),
         _ => None,
-    })
-    .sum()
+    }
 }
 
 fn row_count(report: &Report, table: &str) -> usize {
@@ -29,9 +32,11 @@ fn compare_participants(report: &Report) {
 }
 
 fn compare_totals(report: &Report) {
-    let produced = Some(report.capture.records_produced);
     let consumed = Some(report.capture.records_consumed);
-    assert_eq!(total(report, "topics", "records_produced"), produced);
+    // The number of a topic is only unknown if none of its records counts.
+    let topics = report.tables.get("topics").into_iter().flatten();
+    let produced: u64 = topics.filter_map(|row| number(&row["records_produced"])).sum();
+    assert_eq!(produced, report.capture.records_produced.unwrap_or(0));
     assert_eq!(total(report, "topics", "records_consumed"), consumed);
     assert_eq!(total(report, "consumers", "received"), consumed);
 }
@@ -48,7 +53,12 @@ fn compare_with_records(report: &Report, records: &[Record]) {
     let failed = count(|status| matches!(status, RecordStatus::Error(_)));
 
     assert_eq!(report.capture.records_consumed, consumed.len() as u64);
-    assert_eq!(report.capture.records_produced, sent.len() as u64 - failed);
+    // The status of a record does not tell `acks=0` from a missing response.
+    let producers = report.tables.get("producers").into_iter().flatten();
+    let without_acks = producers.filter(|row| row["acks"] == "0");
+    let produced = acknowledged + without_acks.filter_map(|row| number(&row["sent"])).sum::<u64>();
+    let is_known = produced > 0 || failed == sent.len() as u64;
+    assert_eq!(report.capture.records_produced, is_known.then_some(produced));
     assert_eq!(total(report, "producers", "sent"), Some(sent.len() as u64));
     for (key, expected) in [("acknowledged", acknowledged), ("failed", failed)] {
         // The table does not know the outcomes of a producer with `acks=0`.

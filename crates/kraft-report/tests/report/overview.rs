@@ -8,7 +8,9 @@ use kraft_testing::capture_writer::{CaptureWriter, End};
 use kraft_testing::corpus::{all_captures, in_parallel, name, regression_captures};
 use kraft_testing::files::in_repository;
 use kraft_testing::produce;
-use kraft_testing::reports::verbose;
+use kraft_testing::reports::{self, verbose};
+use kraft_testing::scenario::Scenario;
+use kraft_testing::scenes::progress::{append, report_isr};
 
 const LATE_POLL: &str = "faults/clients-late-poll.pcap";
 
@@ -73,7 +75,10 @@ fn every_overview_fits_120_columns_and_agrees_with_its_report() {
         let totals = ["records_produced", "records_consumed"].map(|key| sum(&report, "topics", key));
         assert_eq!(
             totals,
-            [report.capture.records_produced, report.capture.records_consumed],
+            [
+                report.capture.records_produced.unwrap_or(0),
+                report.capture.records_consumed
+            ],
             "{}",
             name(capture)
         );
@@ -308,4 +313,16 @@ fn a_table_that_lacks_rows_is_not_called_empty() {
         .write_tables(&["producers"], Style::PLAIN, &mut text)
         .expect("a vector can be written");
     assert!(text.starts_with(b"Producers: unknown\n1 more row exceeds"));
+}
+
+#[test]
+fn old_metadata_does_not_tell_which_partitions_are_offline() {
+    let offline_after = |seconds: i64| {
+        let mut scenario = Scenario::new();
+        report_isr(&mut scenario, 0, &[1, 2, 3]);
+        scenario.pause(seconds * 1000);
+        append(&mut scenario, 0);
+        reports::report(&scenario).tables["topics"][0]["offline"].clone()
+    };
+    assert_eq!([10, 20].map(offline_after), [Cell::Number(0), Cell::Unknown]);
 }

@@ -13,7 +13,7 @@ fn records_below_the_fetch_offset_are_not_consumed() {
 #[test]
 fn the_messages_in_a_compressed_set_are_counted() {
     let capture = report_of_recording("old-format-compressed").capture;
-    assert_eq!([capture.records_produced, capture.records_consumed], [50, 50]);
+    assert_eq!((capture.records_produced, capture.records_consumed), (Some(50), 50));
 }
 
 #[test]

@@ -167,8 +167,7 @@ fn a_long_name_is_never_cut_and_leaves_room_for_the_main_numbers() {
         Client                                                        Status   Topic   Sent  Compression  Batch size  Got error
         xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx  -        orders    20  none                 78          0
         web                                                           problem  orders    20  none                 78         20
-        (-v, or verbose in tshark, adds: Acks, Acked, Sent again, Age at send, Latency, Bytes, Records/request, Last, Client
-        address)"#]].assert_eq(&Vec::from_iter(tables.split("\n\n").take(3)).join("\n"));
+        (-v, or verbose in tshark, adds: Acks, Acked, Age at send, Latency, Bytes, Records/request, Last, Client address)"#]].assert_eq(&Vec::from_iter(tables.split("\n\n").take(3)).join("\n"));
     assert_eq!(
         table(200).matches(&"x".repeat(200)).count(),
         text.matches(&"x".repeat(60)).count()

@@ -574,7 +574,8 @@ fn topics_and_clients_count_produced_and_consumed_records() {
             "Max produce to fetch",
         ],
     );
-    assert_eq!(throughput, ["2 | 77 |  | 2.25 | 2.25"]);
+    let [produced, bytes, consumed] = [4.0, 154.0, 2.0].map(|amount| amount / 2.25);
+    assert_eq!(throughput, [format!("{produced} | {bytes} | {consumed} | 2.25 | 2.25")]);
     let clients = rows(&scenario, "clients", |_| true);
     let expected = ["shop | ::1 | 2 | ", "worker-2 | ::2 | 1 | 1"];
     assert_eq!(cells(&clients, &["Client", "Address", "Requests", "Errors"]), expected);

@@ -143,7 +143,7 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
         }
 
         let intervals = &report.timeline.intervals;
-        let produced: u64 = intervals.iter().map(|interval| interval.records_produced).sum();
+        let produced: Option<u64> = intervals.iter().map(|interval| interval.records_produced).sum();
         let consumed: u64 = intervals.iter().map(|interval| interval.records_consumed).sum();
         assert_eq!(
             (produced, consumed),

@@ -168,7 +168,7 @@ const OTHER_ERRORS: &[OtherError] = &[
         scene: "wrong-mechanism",
         log: "Client SASL mechanism '{}' not enabled in the server, enabled mechanisms are [{}]",
         rule: "sasl_mechanism",
-        text_part: &["SASL mechanism {0} is not enabled on the server", ", only {1}. "],
+        text_part: &["SASL mechanism {0} is not enabled on ", ", only {1}. "],
         evidence_info: None,
         repeats: true,
     },

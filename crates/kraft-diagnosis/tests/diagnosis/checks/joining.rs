@@ -93,9 +93,8 @@ fn another_program_on_the_host_of_a_working_node_raises_no_alarm() {
 }
 
 #[test]
-fn voters_with_three_cluster_ids_are_three_controllers_and_one_problem() {
+fn voters_with_three_cluster_ids_are_one_problem() {
     let report = report("three-cluster-ids");
-    assert_eq!(report.capture.controllers, 3);
     assert_eq!(
         *only_alarm(&report).headline(),
         "The voters have different cluster ids: node 1 has q1Sh-9_ISia_zwGINzRvyQ, node 2 has 5L6g3nShT-eMCtK--X86sw and \

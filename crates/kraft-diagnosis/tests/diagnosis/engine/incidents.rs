@@ -114,7 +114,7 @@ fn a_slow_server_is_one_entry_for_all_clients_with_the_numbers_of_its_period() {
         .work(60);
     expect![[r#"
         Warning 1, ended: Requests to [::]:9093 are slow: responses take up to 6.0 s (Produce from till).
-          Affected  till (::2) and shop (::2)
+          Affected  e.g. till (::2) and shop (::2)
           When      22:15:41 to 22:16:13 (32 s), 8 times
           Fix       The latency breakdown (--table latency) shows where the time goes.
           Packets   frame.number in {264, 278}  (rule slow_responses)"#]]

@@ -215,7 +215,7 @@ fn an_isr_that_was_short_for_long_stays_a_warning() {
         scenario.request(connection, 2, &AlterPartitionRequest::default());
         scenario.respond(connection, &AlterPartitionResponse::default().with_topics(vec![topic]));
     }
-    expect!["warning, ended, [90] s: The in-sync replicas (ISR) of AAAAEAAAAAAAAAAAAAAAAA-0 shrank to 1 replica, and have not recovered for 90 s"].assert_eq(&entries(&scenario));
+    expect!["warning, ended, [90] s: The in-sync replicas (ISR) of AAAAEAAAAAAAAAAAAAAAAA-0 shrank to 1 replica, and did not recover for 90 s"].assert_eq(&entries(&scenario));
 }
 
 /// A producer with one connection.

@@ -58,7 +58,10 @@ fn one_cause_that_hits_many_producers_is_one_entry() {
         (None, 2000),
         "too many frames for a filter"
     );
-    assert!(entry.affected.ends_with(" and 1997 more"), "{entry}");
+    assert_eq!(
+        entry.affected.to_string(),
+        format!("e.g. {}, {} and {}", entry.who[0], entry.who[1], entry.who[2])
+    );
 }
 
 #[test]

@@ -145,7 +145,11 @@ fn topics_that_are_only_known_by_their_ids_count() {
     );
     assert_eq!(
         counted,
-        [report.capture.records_produced, report.capture.records_consumed].map(|count| count as i64)
+        [
+            report.capture.records_produced.expect("records are acknowledged"),
+            report.capture.records_consumed
+        ]
+        .map(|count| count as i64)
     );
 }
 

@@ -5,8 +5,8 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kraft_net::Side;
 use kraft_testing::batches::{batch_at_time, record};
 use kraft_testing::consumer::{Consumer, orders};
-use kraft_testing::reports::{first_cell, report};
-use kraft_testing::scenario::{CONTROLLER_2, HOST_2, Scenario};
+use kraft_testing::reports::{first_cell, report, verbose};
+use kraft_testing::scenario::{CONTROLLER, CONTROLLER_2, HOST_2, Scenario};
 use kraft_testing::scenes::progress::{
     NOTHING, Produce, of_producer, produce_records, produce_to, reported_rules, with_clusters,
 };
@@ -74,8 +74,31 @@ fn rejected_records_do_not_count_as_produced() {
             report.capture.records_produced,
             &*first_cell(&scenario, "topics", "Records produced")
         ),
-        (2, "2")
+        (Some(2), "2")
     );
+}
+
+#[test]
+fn a_timeout_names_each_server_on_which_it_happens() {
+    const TIMED_OUT: i16 = 7;
+    let mut scenario = Scenario::new();
+    for leader in [CONTROLLER, CONTROLLER_2].repeat(15) {
+        let produce = Produce {
+            error: TIMED_OUT,
+            ..Produce::default()
+        };
+        produce_to(&mut scenario, leader, produce);
+        scenario.pause(1000);
+    }
+    let report = report(&scenario);
+    let text = verbose(&report);
+    assert_eq!(report.tables["servers"].len(), 2);
+    for server in &report.tables["servers"] {
+        assert!(
+            text.contains(&format!("the request timed out on {}", server["address"])),
+            "{text}"
+        );
+    }
 }
 
 #[test]

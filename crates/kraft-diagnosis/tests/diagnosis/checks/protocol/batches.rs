@@ -40,7 +40,7 @@ fn an_invalid_batch_with_acks_0_is_not_counted_as_produced() {
     let report = conversation.report();
     assert_only_problem(&report, "invalid_batch_produced", "checksum");
     assert!(report.problems[0].remedy.contains("drops the records"), "{report}");
-    assert_eq!(report.capture.records_produced, 1);
+    assert_eq!(report.capture.records_produced, Some(1));
 }
 
 #[test]

@@ -78,7 +78,7 @@ fn the_reaction_of_the_peer_is_folded_under_the_violation() {
 fn a_batch_that_kafka_stores_is_not_called_rejected() {
     let report = recorded_report("offset-deltas-zero");
     assert!(report.problems[0].remedy.contains("Kafka stores"), "{report}");
-    assert_eq!(report.capture.records_produced, 3);
+    assert_eq!(report.capture.records_produced, Some(3));
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn the_records_of_a_malformed_request_are_not_counted() {
 
     let report = conversation.report();
     assert_only_problem(&report, "malformed_request", "Produce v7");
-    assert_eq!(report.capture.records_produced, 1);
+    assert_eq!(report.capture.records_produced, None);
     assert_eq!(report.tables["producers"][0]["sent"], 1);
 }
 

@@ -225,7 +225,7 @@ fn a_retriable_error_is_a_problem_if_the_client_gives_up() {
 #[test]
 fn one_error_in_many_partitions_is_one_entry() {
     let text = &report(&produce_with_errors(&[6, 6, 6], 15).0).problems[0].affected;
-    assert!(*text == "orders-0, orders-1, orders-2 and 997 more", "{text}");
+    assert!(*text == "e.g. orders-0, orders-1 and orders-2", "{text}");
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_handshake(scenario, false, 0, &["PLAIN", "SCRAM-SHA-256"]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL mechanism SCRAM-SHA-256 is not enabled on the server, only PLAIN, GSSAPI. Compare \
+        text: "SASL mechanism SCRAM-SHA-256 is not enabled on [::]:9093, only PLAIN, GSSAPI. Compare \
                sasl.enabled.mechanisms and sasl.mechanism",
     },
     Pair {
@@ -39,7 +39,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_handshake(scenario, true, 0, &["PLAIN"]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The SASL mechanism is not enabled on the server, only PLAIN. Compare sasl.enabled.mechanisms and \
+        text: "The SASL mechanism is not enabled on [::]:9093, only PLAIN. Compare sasl.enabled.mechanisms and \
                sasl.mechanism",
     },
     Pair {
@@ -48,7 +48,7 @@ pub(super) const PAIRS: &[Pair] = &[
         does_not_trigger: |scenario| sasl_handshake(scenario, false, 34, &[]),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL mechanism SCRAM-SHA-256 is not enabled on the server, nor is any other. Check \
+        text: "SASL mechanism SCRAM-SHA-256 is not enabled on [::]:9093, nor is any other. Check \
                sasl.enabled.mechanisms there",
     },
     Pair {
@@ -162,7 +162,7 @@ fn the_login_of_a_node_to_itself_is_no_success() {
         cause_of(only_alarm(&report)),
         "SASL user controller_user failed to authenticate"
     );
-    assert_eq!(only_alarm(&report).affected, "10.82.0.13 and 10.82.0.11");
+    assert_eq!(only_alarm(&report).affected, "e.g. 10.82.0.13 and 10.82.0.11");
 }
 
 /// A client requests SCRAM-SHA-256 from a server with the mechanisms `enabled`. If `is_truncated`, the requested
