@@ -10,7 +10,7 @@ use super::circumstance::Effect;
 use super::component::Status;
 use super::episode::{Episode, Failure, PastEpisodes, Persistence};
 use super::repeat::Repeat;
-use super::rule::RuleRole;
+use super::rule::{Blame, RuleRole};
 use super::sentence::{Argument, Extent, measured, seconds};
 use crate::say;
 
@@ -190,10 +190,11 @@ fn status_over_time(sum: &Episode, past: &PastEpisodes, has_worked: bool, now: T
 
 /// Whether episodes have come back until the end of the capture, so that the next one was not due yet.
 fn keeps_recurring(sum: &Episode, now: Timestamp) -> bool {
-    // After a recovery, an earlier incident is no reason to expect another one. A setback such as a restart is
-    // different: each one ends with a recovery, and the fault is that they recur.
+    // After a recovery, earlier periods are only a reason to expect another one if they form a series. Those of a
+    // consequence such as slowness do not, because each may have another culprit.
+    let is_series = sum.parts.len() >= REPEATED as usize && sum.failure.symptom.blame != Blame::Consequence;
     let recent = match sum.parts.last() {
-        Some(latest) if sum.recovered_at().is_some() && !sum.failure.is_setback => latest,
+        Some(latest) if sum.recovered_at().is_some() && !is_series => latest,
         _ => sum,
     };
     let count = recent.past.as_ref().map_or(1, |past| past.count);
