@@ -274,15 +274,17 @@ impl<'a> EntryBuilder<'a> {
     /// remedy.
     fn related_entries(&self, groups: &[EntryGroup], culprit: &JudgedEpisode) -> Vec<Entry> {
         let mut told_servers = HashSet::from_iter([culprit.server()]);
-        let mut told_errors = HashSet::from_iter([None, culprit.episode.failure.attributes.error]);
+        let mut told_errors = HashSet::from_iter([(culprit.episode.failure.attributes.error, culprit.server())]);
         let mut entries = Vec::new();
         for group in groups {
             let main = group.main();
             let is_restatement = main.headline.finding.text.wording() == culprit.headline.finding.text.wording()
                 || group.members.iter().all(|member| member.restates(culprit));
+            let error = main.episode.failure.attributes.error;
+            let persists = main.status == Status::Problem && error.is_some();
             // A waiting client is only worth a line for a further server that hangs, or for an error that persists.
             let is_news = (main.is_outage() && told_servers.insert(main.server()))
-                || (main.status == Status::Problem && told_errors.insert(main.episode.failure.attributes.error));
+                || (persists && told_errors.insert((error, main.server())));
             entries.push(Entry {
                 remedy: RedactableText::default(),
                 redundant: is_restatement || (main.is_waiting_client() && !is_news && !main.is_damage()),

@@ -71,7 +71,7 @@ const fn row(name: &'static str, reaction: ClientReaction, meaning: &'static str
 /// All error codes, starting with -1.
 #[rustfmt::skip]
 pub static ERROR_CODES: [ErrorCode; 138] = [
-    row("UNKNOWN_SERVER_ERROR", Fatal, "the server has failed unexpectedly",
+    row("UNKNOWN_SERVER_ERROR", Fatal, "the request failed unexpectedly on the server",
         "The server log has the exception"),
     row("NONE", Routine, "there is no error", ""),
     row("OFFSET_OUT_OF_RANGE", Fatal, "the partition does not have this offset",
