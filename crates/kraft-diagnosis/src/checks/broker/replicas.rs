@@ -200,8 +200,8 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (NodeId, Failure)>
         };
         for &replica in &partition.out_of_sync {
             let node = cluster.node(replica.broker);
-            let has_room = brokers.len() < MAX_BROKERS || brokers.contains_key(&node);
-            if !has_room || !has_dropped_out(node, &replica, state) {
+            let is_known = brokers.contains_key(&node);
+            if (brokers.len() == MAX_BROKERS && !is_known) || !has_dropped_out(node, &replica, state) {
                 continue;
             }
             let absences = brokers.entry(node).or_insert(Absences {
@@ -209,7 +209,7 @@ fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (NodeId, Failure)>
                 replica,
                 has_others: false,
             });
-            absences.has_others |= absences.target != target;
+            absences.has_others = is_known;
             if replica.occurrences.first.pdu < absences.replica.occurrences.first.pdu {
                 absences.target = target;
                 absences.replica = replica;

@@ -174,7 +174,14 @@ fn the_waits_for_one_generation_are_one_rebalance() {
                 scenario.respond(connection, &SyncGroupResponse::default());
             }
         }
-        report(&scenario).warnings[0].text.to_string()
+        let report = report(&scenario);
+        let mut entries = report
+            .problems
+            .iter()
+            .chain(&report.warnings)
+            .flat_map(kraft_report::Entry::with_related);
+        let entry = entries.find(|entry| entry.symptom == "rebalance_stuck");
+        entry.unwrap_or_else(|| panic!("{report}")).text.to_string()
     };
     assert_eq!(text_after(1), "Group billing waited for a rebalance for 26 s");
     assert_eq!(

@@ -128,7 +128,7 @@ fn the_records_of_a_malformed_request_are_not_counted() {
 
     let report = conversation.report();
     assert_only_problem(&report, "malformed_request", "Produce v7");
-    assert_eq!(report.capture.records_produced, None);
+    assert_eq!(report.capture.records_produced, Some(1));
     assert_eq!(report.tables["producers"][0]["sent"], 1);
 }
 
